@@ -21,7 +21,7 @@ export class NodeObserver {
   readonly #observations = new Map<NodeId, NodeObservation>();
   /** Nodes whose observation changed since the store heard of it. */
   readonly #changed = new Set<NodeId>();
-  /** Set when all nodes are to be looked at: this manager begins to lead, or a write has failed. */
+  /** Set when all nodes are to be looked at: this manager begins to lead, a link key has its turn, or a write has failed. */
   #isLookDue = false;
   #leading = false;
   #startedAtMs = 0;
@@ -60,11 +60,18 @@ export class NodeObserver {
     this.#observations.delete(nodeId);
   }
 
-  /** The longer a node is silent, the worse it looks. Time alone changes nothing for one with a session. */
+  /** The longer a node is silent, the worse it looks. Time alone changes nothing for one with a session, unless its new link key waits. */
   async timePassed(): Promise<void> {
-    for (const { id, status } of this.#options.store.view().nodes.all()) {
-      if (status.state !== 'down' && this.#observations.get(id)?.connected !== true) this.#changed.add(id);
+    const view = this.#options.store.view();
+    let isKeyWaiting = false;
+    for (const { id, status } of view.nodes.all()) {
+      const observation = this.#observations.get(id);
+      if (observation?.connected === true)
+        isKeyWaiting ||= observation.registration.linkKey !== status.linkKey;
+      else if (status.state !== 'down') this.#changed.add(id);
     }
+    const times = { nowMs: this.#options.clock.nowMs(), changedAtMs: this.#linkKeyChangedAtMs };
+    this.#isLookDue ||= isKeyWaiting && nextLinkKeyChange(view, this.#observations, times) !== undefined;
     await this.#write();
   }
 
