@@ -3,21 +3,39 @@ import { mapOf, type ElementSet } from './element-set.js';
 import type { PublishedPort } from './program.js';
 
 /**
- * Backends in turn, by a counter of the rule's own: each new connection goes to the next one. The port is part of
- * the translation only for published ports; a virtual address keeps the port the client asked for.
+ * Up to so many backends have a rule each, more share a map. The kernel names and finds a table's maps by walking all of them: with one for
+ * each service, 4,000 published services take 19 s to load.
+ */
+const backendRulesMax = 32;
+
+/**
+ * Backends in turn, by counters of the rules' own: of n backends the first rule takes every nth connection, the second every (n - 1)th of
+ * the rest, and so on. The port is part of the translation only for published ports; a virtual address keeps the port the client asked for.
  *
- * The last rule is for a packet that is inside the chain at the very moment a transaction takes effect: it still
+ * The rule behind a map is for a packet that is inside the chain at the very moment a transaction takes effect: it still
  * walks the old rules, whose map is already empty to it, and without a rule that needs no map it would be refused.
  */
 export function toBackends(backends: readonly string[], match: string, port?: number): string[] {
-  const [address = ''] = backends;
-  const first = port === undefined ? address : `${address.includes(':') ? `[${address}]` : address}:${port}`;
-  const fallback = `${match}dnat to ${first}`;
-  if (backends.length === 1) return [fallback];
-  const target = (address: string): string => (port === undefined ? address : `${address} . ${port}`);
-  const map = backends.map((address, index) => `${index} : ${target(address)}`).join(', ');
-  const family = address.includes(':') ? 'ip6' : 'ip';
-  return [`${match}dnat ${family} to numgen inc mod ${backends.length} map { ${map} }`, fallback];
+  if (backends.length <= backendRulesMax) {
+    return backends.map((address, index) => {
+      const left = backends.length - index;
+      return `${match}${left === 1 ? '' : `numgen inc mod ${left} == 0 `}${translation(address, port)}`;
+    });
+  }
+  const [first = ''] = backends;
+  const map = backends.map(
+    (address, index) => `${index} : ${address}${port === undefined ? '' : ` . ${port}`}`,
+  );
+  const family = first.includes(':') ? 'ip6' : 'ip';
+  return [
+    `${match}dnat ${family} to numgen inc mod ${backends.length} map { ${map.join(', ')} }`,
+    `${match}${translation(first, port)}`,
+  ];
+}
+
+function translation(address: string, port: number | undefined): string {
+  if (port === undefined) return `dnat to ${address}`;
+  return `dnat to ${address.includes(':') ? `[${address}]` : address}:${port}`;
 }
 
 /** Ports that keep their number on the way to one container have one chain there: it may have tens of thousands. */

@@ -58,12 +58,11 @@ describe('diffPrograms', () => {
     const next = withBackends(['10.0.2.5', '10.0.3.5'], { generation: 8, localBackends: [] });
     expect(diffPrograms(base, next).split('\n')).to.deep.equal([
       'flush chain ip enxame_spec vip_web_front',
-      'add rule ip enxame_spec vip_web_front dnat ip to numgen inc mod 2 map { 0 : 10.0.2.5, 1 : 10.0.3.5 }',
-      'add rule ip enxame_spec vip_web_front dnat to 10.0.2.5',
+      'add rule ip enxame_spec vip_web_front numgen inc mod 2 == 0 dnat to 10.0.2.5',
+      'add rule ip enxame_spec vip_web_front dnat to 10.0.3.5',
       'flush chain ip enxame_spec port_tcp_8080',
-      'add rule ip enxame_spec port_tcp_8080 meta l4proto tcp dnat ip to numgen inc mod 2 map ' +
-        '{ 0 : 10.0.2.5 . 80, 1 : 10.0.3.5 . 80 }',
-      'add rule ip enxame_spec port_tcp_8080 meta l4proto tcp dnat to 10.0.2.5:80',
+      'add rule ip enxame_spec port_tcp_8080 meta l4proto tcp numgen inc mod 2 == 0 dnat to 10.0.2.5:80',
+      'add rule ip enxame_spec port_tcp_8080 meta l4proto tcp dnat to 10.0.3.5:80',
       'delete element ip enxame_spec generation { 0x00000000 . 0x00000007 }',
       'delete element ip enxame_spec hairpin { 10.0.1.5 . 10.0.1.5 }',
       'add element ip enxame_spec generation { 0x00000000 . 0x00000008 }',
@@ -201,6 +200,35 @@ describe('the kernel takes every script', function () {
     expect(listing().trim()).to.equal('');
     run(removalScript('spec'));
   });
+
+  it('takes 10,000 published ports with several backends each', () => {
+    const port = { protocol: 'tcp', targetPort: 80, backends: ['10.0.1.5', '10.0.2.5'] } as const;
+    const publishedPorts = Array.from({ length: 10_000 }, (_, index) => ({
+      ...port,
+      publishedPort: 20_000 + index,
+    }));
+    run(diffPrograms(undefined, { ...base, publishedPorts }));
+    expect(nft('list', 'chain', 'ip', 'enxame_spec', 'port_tcp_29999')).to.include('dnat to 10.0.2.5:80');
+    run(removalScript('spec'));
+  });
+
+  for (const count of [5, 32, 33]) {
+    it(`sends connections to ${count} backends in turn`, () => {
+      const backends = Array.from({ length: count }, (_, index) => `127.0.1.${index + 1}`);
+      const publishedPorts = [{ protocol: 'tcp', publishedPort: 8080, targetPort: 80, backends } as const];
+      run(diffPrograms(undefined, { ...base, publishedPorts }));
+      execFileSync('ip', ['-n', namespace, 'link', 'set', 'lo', 'up']);
+      const client = `
+        let left = ${2 * count};
+        const next = () => (left-- === 0 ? process.exit() : net.connect(8080, '127.0.0.1'));
+        net.createServer(({ localAddress }) => next(fs.writeSync(1, localAddress + ' '))).listen(80, '0.0.0.0', next);`;
+      const reached = execFileSync('ip', ['netns', 'exec', namespace, process.execPath, '-e', client], {
+        timeout: 15_000,
+      });
+      expect(reached.toString().trim().split(' ')).to.deep.equal([...backends, ...backends]);
+      run(removalScript('spec'));
+    });
+  }
 
   it('takes a large program', () => {
     const backends = Array.from({ length: 1000 }, (_, index) => `10.0.${1 + (index >> 8)}.${index & 255}`);

@@ -33,8 +33,7 @@ export function flowDevices(links: readonly LinkJson[], tag: string): string[] {
 }
 
 interface NftObject {
-  table?: { family: string; name: string };
-  chain?: { name: string; hook?: string; type?: string; policy?: string };
+  chain?: { family?: string; table?: string; name: string; hook?: string; type?: string; policy?: string };
   rule?: { chain: string };
 }
 
@@ -62,10 +61,14 @@ async function hasOtherRules(): Promise<boolean> {
   // There when tables of the kernel's older packet filter are.
   const older = await readFile('/proc/self/net/ip_tables_names', 'utf8').catch(() => '');
   if (/^(?!nat$)./m.test(older)) return true;
-  for (const { table } of await list('tables')) {
-    if (table === undefined || !['ip', 'inet'].includes(table.family) || table.name.startsWith(tableName('')))
+  // Not `list tables`, for which nft 1.0.6 reads every rule of the balancer.
+  const seen = new Set<string>();
+  for (const { chain } of await list('chains')) {
+    const { family = '', table = '' } = chain ?? {};
+    if (!['ip', 'inet'].includes(family) || table.startsWith(tableName('')) || seen.has(`${family} ${table}`))
       continue;
-    if (watchesPackets(await list('table', table.family, table.name))) return true;
+    seen.add(`${family} ${table}`);
+    if (watchesPackets(await list('table', family, table))) return true;
   }
   return false;
 }
