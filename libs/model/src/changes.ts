@@ -1,5 +1,6 @@
 /** Changes as they travel in the Raft log, and the views that the control loops read. */
 import type { NetworkId, NodeId, ServiceId } from './ids.js';
+import type { NetworkKind } from './network-kinds.js';
 import type {
   Attachment,
   Cluster,
@@ -14,6 +15,7 @@ import type {
   Tables,
   Task,
 } from './objects.js';
+import type { TaskState } from './task-state.js';
 
 type Stored<T extends TableName> = Tables[T];
 /** An object as its writer proposes it: the store fills in the meta fields. */
@@ -63,10 +65,13 @@ export interface StoreEvent {
   changes: readonly AppliedChange[];
 }
 
+/** The same object in later views for as long as nothing in the table changes. */
 export interface TableView<T> {
   get(id: string): Readonly<T> | undefined;
   /** In ascending order of id. */
   all(): Iterable<Readonly<T>>;
+  /** By the beginning of their ids. */
+  startingWith(prefix: string): readonly Readonly<T>[];
   readonly size: number;
 }
 
@@ -83,6 +88,7 @@ export interface ClusterView {
   readonly secrets: TableView<Secret>;
   readonly configs: TableView<Config>;
   readonly attachments: TableView<Attachment>;
+  readonly taskCounts: Readonly<Record<TaskState, number>>;
   serviceByName(name: string): Readonly<Service> | undefined;
   networkByName(name: string): Readonly<Network> | undefined;
   secretByName(name: string): Readonly<Secret> | undefined;
@@ -94,6 +100,11 @@ export interface ClusterView {
   /** In ascending order of id; empty for an unknown id. */
   tasksOfService(id: ServiceId): readonly Readonly<Task>[];
   tasksOfNode(id: NodeId): readonly Readonly<Task>[];
+  attachmentsOfNode(id: NodeId): readonly Readonly<Attachment>[];
+  attachmentsOfNetwork(id: NetworkId): readonly Readonly<Attachment>[];
+  /** Those with neither an address nor a reason why not. */
+  waitingAttachments(): readonly Readonly<Attachment>[];
+  networksOfKind(kind: NetworkKind): readonly Readonly<Network>[];
   /** Services whose spec names the network by its id or by its name. */
   servicesOfNetwork(id: NetworkId): readonly Readonly<Service>[];
   revisionsOfService(id: ServiceId): readonly Readonly<Revision>[];

@@ -32,6 +32,8 @@ export type ObjectId =
   | ConfigId
   | AttachmentId;
 
+export const idLength = 25;
+const digits = '0123456789abcdefghijklmnopqrstuvwxyz';
 const digitsAtOnce = 5;
 const fiveDigits = 36 ** digitsAtOnce;
 
@@ -43,17 +45,20 @@ export function objectIdFromBytes<Id extends ObjectId>(random: Uint8Array): Id {
   // Long division by hand, five digits at a time: each of thousands of tasks gets an id, and big integers take ten times as long.
   const rest: number[] = [];
   for (let at = 0; at < 16; at += 2) rest.push(((random[at] ?? 0) << 8) | (random[at + 1] ?? 0));
-  let text = '';
+  const codes = Array<number>(idLength);
   for (let group = 0; group < 5; group++) {
     let remainder = 0;
     for (let at = 0; at < rest.length; at++) {
       const value = remainder * 65_536 + (rest[at] ?? 0);
       rest[at] = Math.floor(value / fiveDigits);
-      remainder = value % fiveDigits;
+      remainder = (value - rest[at]! * fiveDigits) | 0;
     }
-    text = remainder.toString(36).padStart(digitsAtOnce, '0') + text;
+    for (let digit = 1; digit <= digitsAtOnce; digit++) {
+      codes[idLength - group * digitsAtOnce - digit] = digits.charCodeAt(remainder % 36);
+      remainder = Math.floor(remainder / 36);
+    }
   }
-  return text as Id;
+  return String.fromCharCode(...codes) as Id;
 }
 
 /** Makes a fresh id of the asked type. Pure code takes one of these as an argument. */

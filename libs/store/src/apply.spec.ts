@@ -150,7 +150,12 @@ describe('store: applying a transaction', () => {
   it('knows since when the spec of an object is as it is', () => {
     const specVersions: (number | undefined)[] = [];
     let view = withChanges(viewOf({}), [service('s1', 'web')], at);
-    const steps = [{ previousRevisionId: revisionId }, { spec: { TaskTemplate: {} } }, { revisionId }, {}];
+    const steps = [
+      { previousRevisionId: revisionId },
+      { spec: { Name: 'web', TaskTemplate: {} } },
+      { revisionId },
+      {},
+    ];
     for (const [step, fields] of steps.entries()) {
       const patch = { op: 'patch', table: 'services', id: 's1', fields } as unknown as Change;
       view = withChanges(view, [patch], { index: 10 + step, atMs: 5 });

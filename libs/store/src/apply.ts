@@ -9,6 +9,7 @@ import {
   type Config,
   EnxameError,
   type ErrorCode,
+  extended,
   type Network,
   type Node,
   type Secret,
@@ -87,15 +88,11 @@ function put(writer: StateWriter, change: Change & { op: 'put' }, at: At): Appli
   if (writer.get(table, change.object.id) !== undefined) {
     return refuse('conflict', `${tableNouns[table]} ${change.object.id} already exists`);
   }
-  const object = freezeDeep({
-    ...change.object,
-    version: at.index,
-    createdAtMs: at.atMs,
-    updatedAtMs: at.atMs,
-  } as AnyObject);
+  const meta = { version: at.index, createdAtMs: at.atMs, updatedAtMs: at.atMs };
+  const object = freezeDeep(extended(change.object, meta) as AnyObject);
   const clash = findClash(writer, table, object);
   if (clash !== undefined) return clash;
-  writer.set(table, object);
+  writer.add(table, object);
   return { table, id: object.id, after: object } as AppliedChange;
 }
 
@@ -111,7 +108,7 @@ function patch(
   const fields = effectiveFields(table, before, change.fields);
   if (fields.size === 0) return undefined;
 
-  const draft: Record<string, unknown> = { ...before };
+  const draft: Record<string, unknown> = extended(before, {});
   for (const [name, value] of fields) {
     if (value === undefined || value === null) delete draft[name];
     else draft[name] = value;
@@ -123,7 +120,7 @@ function patch(
   const after = freezeDeep(draft as unknown as AnyObject);
   const clash = findClash(writer, table, after);
   if (clash !== undefined) return clash;
-  writer.set(table, after);
+  writer.replace(table, before, after);
   return { table, id, before, after } as AppliedChange;
 }
 

@@ -12,7 +12,7 @@ export function encodeChanges(changes: readonly Change[]): string {
 }
 
 function withNulls(change: Change): unknown {
-  if (change.op !== 'patch') return change;
+  if (change.op !== 'patch' || !Object.values(change.fields).includes(undefined)) return change;
   const fields: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(change.fields))
     fields[name] = value === undefined ? null : value;

@@ -3,14 +3,15 @@
  * are found without a look at those of others, and under their own ids, which are in memory once.
  */
 import { Entries, OrderedMap } from './ordered-map.js';
+import type { Owner } from './page.js';
 
 export class GroupedMap<V> {
   readonly #groups: OrderedMap<OrderedMap<V>>;
-  /** Groups copied since this map was: no other one has them. */
-  readonly #own = new Set<OrderedMap<V>>();
+  readonly #owner: Owner | undefined;
 
-  private constructor(groups: OrderedMap<OrderedMap<V>>) {
+  private constructor(groups: OrderedMap<OrderedMap<V>>, owner?: Owner) {
     this.#groups = groups;
+    this.#owner = owner;
   }
 
   static empty<V>(): GroupedMap<V> {
@@ -23,8 +24,8 @@ export class GroupedMap<V> {
     return new GroupedMap<V>(OrderedMap.of(maps));
   }
 
-  copy(): GroupedMap<V> {
-    return new GroupedMap<V>(this.#groups.copy());
+  writableBy(owner: Owner): GroupedMap<V> {
+    return this.#owner === owner ? this : new GroupedMap<V>(this.#groups.writableBy(owner), owner);
   }
 
   set(group: string, key: string, value: V): void {
@@ -54,11 +55,10 @@ export class GroupedMap<V> {
   }
 
   #writable(group: string): OrderedMap<V> {
+    if (this.#owner === undefined) throw new Error('a map without an owner cannot be written');
     const members = this.#groups.get(group);
-    if (members !== undefined && this.#own.has(members)) return members;
-    const copy = members?.copy() ?? OrderedMap.empty<V>();
-    this.#own.add(copy);
-    this.#groups.set(group, copy);
-    return copy;
+    const writable = (members ?? OrderedMap.empty<V>()).writableBy(this.#owner);
+    if (writable !== members) this.#groups.set(group, writable);
+    return writable;
   }
 }

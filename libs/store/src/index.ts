@@ -8,6 +8,6 @@ export {
 } from './cluster-store.js';
 export { decodeEntry, encodeChanges, encodeEntry } from './entry.js';
 export { StoreMachine } from './machine.js';
-export { canonicalJson, decodeSnapshot, encodeSnapshot } from './snapshot.js';
+export { decodeSnapshot, encodeSnapshot } from './snapshot.js';
 export { StoreState } from './state.js';
 export { applyChanges, type PlainObjects, previewChanges, viewOf, withChanges } from './view.js';

@@ -1,7 +1,7 @@
 /** Where objects are found beside their own tables. Derived from the object alone, so removal needs no bookkeeping. */
 import {
   isTerminal,
-  type AddressHolder,
+  networkKinds,
   type Attachment,
   type Config,
   type Network,
@@ -23,6 +23,7 @@ interface NameIndexes {
   secretNames: OrderedMap<Readonly<Secret>>;
   configNames: OrderedMap<Readonly<Config>>;
   waitingTasks: OrderedMap<Readonly<Task>>;
+  waitingAttachments: OrderedMap<Readonly<Attachment>>;
   nodeIndexes: OrderedMap<Readonly<Node>>;
   managers: OrderedMap<Readonly<Node>>;
 }
@@ -30,15 +31,26 @@ interface NameIndexes {
 /** Objects by what they belong to, there by their own id. */
 interface GroupIndexes {
   tasksByService: GroupedMap<Readonly<Task>>;
-  tasksByNode: GroupedMap<Readonly<Task>>;
+  attachmentsByNode: GroupedMap<Readonly<Attachment>>;
+  attachmentsByNetwork: GroupedMap<Readonly<Attachment>>;
+  networksByKind: GroupedMap<Readonly<Network>>;
   revisionsByService: GroupedMap<Readonly<Revision>>;
   servicesByNetwork: GroupedMap<Readonly<Service>>;
   servicesByPort: GroupedMap<Readonly<Service>>;
-  /** By network, there by address. */
-  addressHolders: GroupedMap<Readonly<AddressHolder>>;
 }
 
-export type Indexes = NameIndexes & GroupIndexes;
+/** The same with ids in place of objects: these are read rarely, and a task's new status leaves them as they are. */
+interface IdIndexes {
+  tasksByNode: GroupedMap<string>;
+  /** By network, there by address. */
+  addressHolders: GroupedMap<string>;
+}
+
+export type Indexes = NameIndexes & GroupIndexes & IdIndexes;
+
+export function holdsIds(index: keyof Indexes): index is keyof IdIndexes {
+  return index === 'tasksByNode' || index === 'addressHolders';
+}
 
 export function emptyIndexes(): Indexes {
   return {
@@ -47,10 +59,14 @@ export function emptyIndexes(): Indexes {
     secretNames: OrderedMap.empty(),
     configNames: OrderedMap.empty(),
     waitingTasks: OrderedMap.empty(),
+    waitingAttachments: OrderedMap.empty(),
     nodeIndexes: OrderedMap.empty(),
     managers: OrderedMap.empty(),
     tasksByService: GroupedMap.empty(),
     tasksByNode: GroupedMap.empty(),
+    attachmentsByNode: GroupedMap.empty(),
+    attachmentsByNetwork: GroupedMap.empty(),
+    networksByKind: GroupedMap.empty(),
     revisionsByService: GroupedMap.empty(),
     servicesByNetwork: GroupedMap.empty(),
     servicesByPort: GroupedMap.empty(),
@@ -60,10 +76,10 @@ export function emptyIndexes(): Indexes {
 
 export type IndexEntry =
   | { index: keyof NameIndexes; group?: undefined; key: string }
-  | { index: keyof GroupIndexes; group: string; key: string };
+  | { index: keyof GroupIndexes | keyof IdIndexes; group: string; key: string };
 
-export function isSameEntry(one: IndexEntry, other: IndexEntry): boolean {
-  return one.index === other.index && one.key === other.key && one.group === other.group;
+export function isSameEntry(one: IndexEntry, other: IndexEntry | undefined): boolean {
+  return one.index === other?.index && one.key === other.key && one.group === other.group;
 }
 
 export function indexEntries(table: TableName, object: Readonly<Tables[TableName]>): IndexEntry[] {
@@ -71,7 +87,7 @@ export function indexEntries(table: TableName, object: Readonly<Tables[TableName
     case 'services':
       return entriesOfService(object as Service);
     case 'networks':
-      return [{ index: 'networkNames', key: (object as Network).spec.Name }];
+      return entriesOfNetwork(object as Network);
     case 'secrets':
       return [{ index: 'secretNames', key: (object as Secret).spec.Name }];
     case 'configs':
@@ -80,10 +96,8 @@ export function indexEntries(table: TableName, object: Readonly<Tables[TableName
       return [{ index: 'revisionsByService', group: (object as Revision).serviceId, key: object.id }];
     case 'tasks':
       return entriesOfTask(object as Task);
-    case 'attachments': {
-      const { id, networkId, address } = object as Attachment;
-      return address === undefined ? [] : [addressEntry(networkId, address, id)];
-    }
+    case 'attachments':
+      return entriesOfAttachment(object as Attachment);
     case 'nodes': {
       const { id, index, manager } = object as Node;
       const entries: IndexEntry[] = [{ index: 'nodeIndexes', key: String(index) }];
@@ -93,6 +107,23 @@ export function indexEntries(table: TableName, object: Readonly<Tables[TableName
     case 'clusters':
       return [];
   }
+}
+
+function entriesOfNetwork(network: Network): IndexEntry[] {
+  const entries: IndexEntry[] = [{ index: 'networkNames', key: network.spec.Name }];
+  for (const [kind, isOfKind] of Object.entries(networkKinds))
+    if (isOfKind(network)) entries.push({ index: 'networksByKind', group: kind, key: network.id });
+  return entries;
+}
+
+function entriesOfAttachment({ id, nodeId, networkId, address, error }: Attachment): IndexEntry[] {
+  const entries: IndexEntry[] = [
+    { index: 'attachmentsByNode', group: nodeId, key: id },
+    { index: 'attachmentsByNetwork', group: networkId, key: id },
+  ];
+  if (address !== undefined) entries.push(addressEntry(networkId, address, id));
+  else if (error === undefined) entries.push({ index: 'waitingAttachments', key: id });
+  return entries;
 }
 
 function entriesOfService(service: Service): IndexEntry[] {

@@ -24,7 +24,7 @@ export class StoreMachine {
       const result = applyTransaction(this.#state, transaction, entry.index);
       this.#state = result.state;
       outcomes.push(result.outcome);
-      changes.push(...result.applied);
+      for (const change of result.applied) changes.push(change);
       atMs = transaction.atMs;
     }
     this.#emit({ index: entry.index, atMs, changes });

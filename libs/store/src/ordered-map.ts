@@ -1,17 +1,11 @@
 /**
- * An ordered map from string to value whose copy costs the same however large it is: copies share their nodes and
- * a write copies only the few nodes above its key. A map that a view holds is never written again.
+ * An ordered map from string to value whose copy costs the same however large it is: copies share their pages, and a write copies only
+ * the few above its key. A B+tree whose pages go when they are empty and are never merged (Johnson and Shasha, "B-trees with inserts and
+ * deletes: why free-at-empty is better than merge-at-half", 1993).
  */
-import sortedBtree from 'sorted-btree';
-import bulk from 'sorted-btree/extended/bulkLoad.js';
+import { abbreviate, Page, type Owner } from './page.js';
 
-/** By UTF-16 code unit, never by locale: every member must order keys alike. */
-function compareKeys(a: string, b: string): number {
-  if (a < b) return -1;
-  return a > b ? 1 : 0;
-}
-
-const nodeSizeMax = 32;
+const pageSizeMax = 32;
 
 /** Entries of a map that is made at once. They may come in any order; of equal keys the last one counts. */
 export class Entries<V> {
@@ -29,7 +23,7 @@ export class Entries<V> {
   ascending(): { keys: string[]; values: V[] } {
     if (!this.#isAscending) {
       const latest = new Map(this.#keys.map((key, at) => [key, this.#values[at] as V]));
-      this.#keys = [...latest.keys()].sort(compareKeys);
+      this.#keys = [...latest.keys()].sort();
       this.#values = this.#keys.map((key) => latest.get(key) as V);
       this.#isAscending = true;
     }
@@ -37,62 +31,165 @@ export class Entries<V> {
   }
 }
 
-export class OrderedMap<V> {
-  readonly #tree: sortedBtree.default<string, V>;
+/** Of values at the height 0, of pages above it. */
+type AnyPage = Page<unknown>;
 
-  private constructor(tree: sortedBtree.default<string, V>) {
-    this.#tree = tree;
+export class OrderedMap<V> {
+  readonly #owner: Owner | undefined;
+  #root: AnyPage;
+  #height: number;
+  #size: number;
+
+  private constructor(owner: Owner | undefined, root: AnyPage, height: number, size: number) {
+    this.#owner = owner;
+    this.#root = root;
+    this.#height = height;
+    this.#size = size;
   }
 
   static empty<V>(): OrderedMap<V> {
-    return new OrderedMap<V>(new sortedBtree.default<string, V>(undefined, compareKeys, nodeSizeMax));
+    return new OrderedMap<V>(undefined, new Page(undefined, [], []), 0, 0);
   }
 
   /** The same as of setting one after the other, in a fraction of the time. */
   static of<V>(entries: Entries<V>): OrderedMap<V> {
     const { keys, values } = entries.ascending();
-    return new OrderedMap<V>(bulk.bulkLoad(keys, values, nodeSizeMax, compareKeys));
+    let root: AnyPage = new Page(undefined, keys, values);
+    let height = 0;
+    for (; root.keys.length > pageSizeMax; height++) {
+      const pages: AnyPage[] = [];
+      for (let from = 0; from < root.keys.length; from += pageSizeMax) {
+        const part = <T>(all: readonly T[]): T[] => all.slice(from, from + pageSizeMax);
+        pages.push(new Page(undefined, part(root.keys), part(root.items), part(root.abbreviations)));
+      }
+      root = pageAbove(pages);
+    }
+    return new OrderedMap<V>(undefined, root, height, keys.length);
   }
 
-  copy(): OrderedMap<V> {
-    return new OrderedMap<V>(this.#tree.clone());
+  /** The map that this owner may write to. An owner writes no more once another one has copied from it. */
+  writableBy(owner: Owner): OrderedMap<V> {
+    return this.#owner === owner ? this : new OrderedMap<V>(owner, this.#root, this.#height, this.#size);
   }
 
   get size(): number {
-    return this.#tree.size;
+    return this.#size;
   }
 
   get(key: string): V | undefined {
-    return this.#tree.get(key);
+    const abbreviation = abbreviate(key);
+    let page = this.#root;
+    for (let height = this.#height; height > 0; height--)
+      page = page.items[page.below(key, abbreviation)] as AnyPage;
+    const at = page.find(key, abbreviation);
+    return at < 0 ? undefined : (page.items[at] as V);
   }
 
   set(key: string, value: V): void {
-    this.#tree.set(key, value);
+    const root = (this.#root = this.#writable(this.#root));
+    this.#setIn(root, this.#height, key, abbreviate(key), value);
+    if (root.keys.length <= pageSizeMax) return;
+    this.#root = pageAbove([root, root.split()]);
+    this.#height++;
   }
 
   delete(key: string): void {
-    this.#tree.delete(key);
+    this.#root = this.#writable(this.#root);
+    this.#deleteIn(this.#root, this.#height, key, abbreviate(key));
+    for (; this.#height > 0 && this.#root.items.length === 1; this.#height--)
+      this.#root = this.#root.items[0] as AnyPage;
   }
 
-  keys(): Iterable<string> {
-    return this.#tree.keys();
+  *keys(): Iterable<string> {
+    for (const leaf of leavesOf(this.#root, this.#height)) yield* leaf.keys;
   }
 
   /** In ascending order of key; may be walked any number of times. */
-  values(): Iterable<V> {
-    return { [Symbol.iterator]: () => this.#tree.values() };
+  all(): Iterable<V> {
+    return { [Symbol.iterator]: () => this.#values() };
   }
 
   toArray(): V[] {
-    return this.#tree.valuesArray();
+    const found: unknown[] = [];
+    for (const leaf of leavesOf(this.#root, this.#height)) found.push(...leaf.items);
+    return found as V[];
   }
 
   /** The values whose keys are `first`, `last` or between them, in ascending order of key. */
   between(first: string, last: string): V[] {
-    const found: V[] = [];
-    this.#tree.forRange(first, last, true, (_key, value) => {
-      found.push(value);
-    });
-    return found;
+    const found: unknown[] = [];
+    collect(this.#root, this.#height, first, last, found);
+    return found as V[];
   }
+
+  startingWith(prefix: string): V[] {
+    return this.between(prefix, prefix + afterEveryKey);
+  }
+
+  *#values(): Generator<V, void> {
+    for (const leaf of leavesOf(this.#root, this.#height)) for (const value of leaf.items) yield value as V;
+  }
+
+  #writable(page: unknown): AnyPage {
+    if (this.#owner === undefined) throw new Error('a map without an owner cannot be written');
+    return (page as AnyPage).writableBy(this.#owner);
+  }
+
+  #setIn(page: AnyPage, height: number, key: string, abbreviation: number, value: V): void {
+    if (height > 0) {
+      const at = page.below(key, abbreviation);
+      const below = (page.items[at] = this.#writable(page.items[at]));
+      this.#setIn(below, height - 1, key, abbreviation, value);
+      if (below.items.length <= pageSizeMax) return;
+      const upper = below.split();
+      page.insert(at + 1, upper.keys[0]!, upper);
+      return;
+    }
+    const at = page.find(key, abbreviation);
+    if (at >= 0) page.items[at] = value;
+    else {
+      page.insert(~at, key, value);
+      this.#size++;
+    }
+  }
+
+  #deleteIn(page: AnyPage, height: number, key: string, abbreviation: number): void {
+    if (height > 0) {
+      const at = page.below(key, abbreviation);
+      const below = (page.items[at] = this.#writable(page.items[at]));
+      this.#deleteIn(below, height - 1, key, abbreviation);
+      if (below.items.length === 0) page.remove(at);
+      return;
+    }
+    const at = page.find(key, abbreviation);
+    if (at < 0) return;
+    page.remove(at);
+    this.#size--;
+  }
+}
+
+/** U+FFFF is no character: no id contains it. */
+export const afterEveryKey = '\uffff';
+
+function pageAbove(pages: AnyPage[]): AnyPage {
+  const firstKeys = pages.map(({ keys }) => keys[0]!);
+  return new Page(undefined, firstKeys, pages);
+}
+
+function* leavesOf(page: AnyPage, height: number): Generator<AnyPage, void> {
+  if (height === 0) yield page;
+  else for (const below of page.items) yield* leavesOf(below as AnyPage, height - 1);
+}
+
+function collect(page: AnyPage, height: number, first: string, last: string, found: unknown[]): void {
+  if (height > 0) {
+    const end = page.below(last, abbreviate(last));
+    for (let at = page.below(first, abbreviate(first)); at <= end; at++)
+      collect(page.items[at] as AnyPage, height - 1, first, last, found);
+    return;
+  }
+  const from = page.find(first, abbreviate(first));
+  const to = page.find(last, abbreviate(last));
+  const end = to < 0 ? ~to : to + 1;
+  for (let at = from < 0 ? ~from : from; at < end; at++) found.push(page.items[at]);
 }

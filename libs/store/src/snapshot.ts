@@ -3,6 +3,7 @@
  * Two members at the same index write the same bytes.
  */
 import { EnxameError, type TableName, type Tables, tableNames } from '#libs/model';
+import { CanonicalWriter } from './canonical-json.js';
 import { freezeDeep } from './freeze.js';
 import { StateLoader } from './state-loader.js';
 import type { StoreState } from './state.js';
@@ -12,17 +13,15 @@ const chunkBytes = 64 * 1024;
 
 /** Chunks are made as they are asked for, so that a large store does not stall the event loop. */
 export function* encodeSnapshot(state: StoreState): Generator<Buffer> {
-  let lines = `${canonicalJson({ format: snapshotFormat, index: state.index })}\n`;
+  const writer = new CanonicalWriter();
+  writer.line({ format: snapshotFormat, index: state.index });
   for (const table of tableNames) {
     for (const object of state.table(table).all()) {
-      lines += `${canonicalJson({ table, object })}\n`;
-      if (lines.length >= chunkBytes) {
-        yield Buffer.from(lines, 'utf8');
-        lines = '';
-      }
+      writer.line({ table, object });
+      if (writer.length >= chunkBytes) yield writer.take();
     }
   }
-  yield Buffer.from(lines, 'utf8');
+  yield writer.take();
 }
 
 export function decodeSnapshot(chunks: Iterable<Uint8Array>): StoreState {
@@ -68,50 +67,4 @@ function loadChunk(loader: StateLoader, chunk: Uint8Array, known: number | undef
     }
   }
   return index;
-}
-
-/** JSON with the keys of every object in ascending order. By hand: a large cluster's snapshots are much of what its changes cost. */
-export function canonicalJson(value: unknown): string {
-  if (typeof value === 'string') return quoted(value);
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
-  let text = '';
-  if (Array.isArray(value)) {
-    for (const item of value) text += `${text === '' ? '' : ','}${canonicalJson(item ?? null)}`;
-    return `[${text}]`;
-  }
-  for (const { name, quotedName } of namesOf(value)) {
-    const member = (value as Record<string, unknown>)[name];
-    if (member !== undefined) text += `${text === '' ? '' : ','}${quotedName}:${canonicalJson(member)}`;
-  }
-  return `{${text}}`;
-}
-
-/** What JSON may write in another way than it is. */
-const special = /[^ !#-[\]-~]/;
-
-function quoted(text: string): string {
-  return special.test(text) ? JSON.stringify(text) : `"${text}"`;
-}
-
-type Names = readonly { name: string; quotedName: string }[];
-
-/**
- * Objects of a table have the same names in the same order, which are sorted once. By the first name and by how many there are; users' labels
- * are names, too, and without end.
- */
-const knownNames = new Map<string, { unsorted: readonly string[]; sorted: Names }[]>();
-const firstNamesMax = 1_000;
-const namesMax = 32;
-
-function namesOf(value: object): Names {
-  const unsorted = Object.keys(value);
-  const [first = ''] = unsorted;
-  let ofFirst = knownNames.get(first);
-  const known = ofFirst?.[unsorted.length];
-  if (known?.unsorted.every((name, at) => name === unsorted[at])) return known.sorted;
-  const sorted = unsorted.toSorted().map((name) => ({ name, quotedName: quoted(name) }));
-  if (unsorted.length > namesMax) return sorted;
-  if (ofFirst === undefined && knownNames.size < firstNamesMax) knownNames.set(first, (ofFirst = []));
-  if (ofFirst !== undefined) ofFirst[unsorted.length] = { unsorted, sorted };
-  return sorted;
 }

@@ -1,6 +1,8 @@
 import type { Change, NetworkId, NodeId, RevisionId, ServiceId, TaskId } from '#libs/model';
 import { expect } from 'chai';
-import { canonicalJson, decodeSnapshot, encodeSnapshot } from './snapshot.js';
+import fc from 'fast-check';
+import { CanonicalWriter } from './canonical-json.js';
+import { decodeSnapshot, encodeSnapshot } from './snapshot.js';
 import type { StoreState } from './state.js';
 import { viewOf, withChanges } from './view.js';
 
@@ -29,6 +31,7 @@ function found(view: StoreState): unknown {
   return {
     services: serviceIds.map((id) => view.tasksOfService(id)),
     nodes: nodeIds.map((id) => view.tasksOfNode(id)),
+    counts: view.taskCounts,
     waiting: view.waitingTasks(),
     holders: view.addressHolders(networkId, '10.0.1.0', '10.0.3.255'),
     all: [...view.tasks.all()],
@@ -52,6 +55,12 @@ describe('store: a state from its snapshot', () => {
   });
 });
 
+function canonicalJson(value: unknown): string {
+  const writer = new CanonicalWriter();
+  writer.line(value);
+  return writer.take().toString().trimEnd();
+}
+
 describe('store: canonical JSON', () => {
   const cases: [string, unknown, string][] = [
     [
@@ -72,6 +81,15 @@ describe('store: canonical JSON', () => {
       expect(canonicalJson(value)).to.equal(text);
     });
   }
+
+  it('reads back as what JSON.stringify writes', () => {
+    fc.assert(
+      fc.property(fc.array(fc.jsonValue({ stringUnit: 'binary' }), { size: 'medium' }), (value) => {
+        expect(JSON.parse(canonicalJson(value))).to.deep.equal(JSON.parse(JSON.stringify(value)));
+      }),
+      { seed: 4 },
+    );
+  });
 
   it('writes every character, in values and in names, as JSON has it', () => {
     for (let code = 0; code < 0x300; code++) {

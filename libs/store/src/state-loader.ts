@@ -1,18 +1,20 @@
 /** Makes a state of all its objects at once, as a snapshot brings them: object by object each would look for its places in every index. */
-import type { TableName, Tables } from '#libs/model';
+import type { TableName, Tables, Task } from '#libs/model';
 import { GroupedMap } from './grouped-map.js';
-import { emptyIndexes, indexEntries } from './indexes.js';
+import { emptyIndexes, holdsIds, indexEntries } from './indexes.js';
 import { Entries, OrderedMap } from './ordered-map.js';
-import { emptyTables, StoreState, type Maps } from './state.js';
+import { emptyTables, noTasks, StoreState, type Maps } from './state.js';
 
-type Objects = Entries<Readonly<Tables[TableName]>>;
+type Objects = Entries<unknown>;
 
 export class StateLoader {
   readonly #named = new Map<keyof Maps, Objects>();
   readonly #grouped = new Map<keyof Maps, Map<string, Objects>>();
+  readonly #taskCounts = noTasks();
 
   add(table: TableName, object: Readonly<Tables[TableName]>): void {
     entriesOf(this.#named, table).add(object.id, object);
+    if (table === 'tasks') this.#taskCounts[(object as Task).status.state]++;
     for (const { index, group, key } of indexEntries(table, object)) {
       if (group === undefined) {
         entriesOf(this.#named, index).add(key, object);
@@ -20,7 +22,7 @@ export class StateLoader {
       }
       let groups = this.#grouped.get(index);
       if (groups === undefined) this.#grouped.set(index, (groups = new Map()));
-      entriesOf(groups, group).add(key, object);
+      entriesOf(groups, group).add(key, holdsIds(index) ? object.id : object);
     }
   }
 
@@ -34,7 +36,7 @@ export class StateLoader {
       maps[name] = GroupedMap.of(groups);
       yield;
     }
-    return new StoreState(index, maps as unknown as Maps);
+    return new StoreState(index, maps as unknown as Maps, this.#taskCounts);
   }
 }
 

@@ -10,6 +10,7 @@ import {
   type Config,
   type Network,
   type NetworkId,
+  type NetworkKind,
   type Node,
   type NodeId,
   type Revision,
@@ -20,16 +21,20 @@ import {
   type Tables,
   type TableView,
   type Task,
+  type TaskState,
+  taskStateOrder,
 } from '#libs/model';
 import {
   addressKey,
   emptyIndexes,
+  holdsIds,
   indexEntries,
   isSameEntry,
   type IndexEntry,
   type Indexes,
 } from './indexes.js';
-import { OrderedMap } from './ordered-map.js';
+import { afterEveryKey, OrderedMap } from './ordered-map.js';
+import type { Owner } from './page.js';
 
 type TableMaps = { [T in TableName]: OrderedMap<Readonly<Tables[T]>> };
 
@@ -49,6 +54,12 @@ export function emptyTables(): TableMaps {
   };
 }
 
+type TaskCounts = Record<TaskState, number>;
+
+export function noTasks(): TaskCounts {
+  return Object.fromEntries(Object.keys(taskStateOrder).map((state) => [state, 0])) as TaskCounts;
+}
+
 export class StoreState implements ClusterView {
   readonly nodes: TableView<Node>;
   readonly services: TableView<Service>;
@@ -64,31 +75,32 @@ export class StoreState implements ClusterView {
   constructor(
     readonly index: number,
     maps: Readonly<Maps>,
+    readonly taskCounts: Readonly<TaskCounts>,
   ) {
     this.#maps = maps;
 
-    this.nodes = tableView(maps.nodes);
-    this.services = tableView(maps.services);
-    this.revisions = tableView(maps.revisions);
-    this.tasks = tableView(maps.tasks);
-    this.networks = tableView(maps.networks);
-    this.secrets = tableView(maps.secrets);
-    this.configs = tableView(maps.configs);
-    this.attachments = tableView(maps.attachments);
+    this.nodes = maps.nodes;
+    this.services = maps.services;
+    this.revisions = maps.revisions;
+    this.tasks = maps.tasks;
+    this.networks = maps.networks;
+    this.secrets = maps.secrets;
+    this.configs = maps.configs;
+    this.attachments = maps.attachments;
   }
 
   static empty(): StoreState {
-    return new StoreState(0, { ...emptyTables(), ...emptyIndexes() });
+    return new StoreState(0, { ...emptyTables(), ...emptyIndexes() }, noTasks());
   }
 
   get cluster(): Readonly<Cluster> | undefined {
     // Asked for at every heartbeat of every node.
-    if (this.#cluster === undefined) [this.#cluster] = this.#maps.clusters.values();
+    if (this.#cluster === undefined) [this.#cluster] = this.#maps.clusters.all();
     return this.#cluster;
   }
 
   table<T extends TableName>(table: T): TableView<Tables[T]> {
-    return tableView(tableOf(this.#maps, table));
+    return tableOf(this.#maps, table);
   }
 
   serviceByName(name: string): Readonly<Service> | undefined {
@@ -122,7 +134,23 @@ export class StoreState implements ClusterView {
   }
 
   tasksOfNode(id: NodeId): readonly Readonly<Task>[] {
-    return this.#maps.tasksByNode.of(id);
+    return this.#maps.tasksByNode.of(id).map((taskId) => this.tasks.get(taskId)!);
+  }
+
+  attachmentsOfNode(id: NodeId): readonly Readonly<Attachment>[] {
+    return this.#maps.attachmentsByNode.of(id);
+  }
+
+  attachmentsOfNetwork(id: NetworkId): readonly Readonly<Attachment>[] {
+    return this.#maps.attachmentsByNetwork.of(id);
+  }
+
+  waitingAttachments(): readonly Readonly<Attachment>[] {
+    return this.#maps.waitingAttachments.toArray();
+  }
+
+  networksOfKind(kind: NetworkKind): readonly Readonly<Network>[] {
+    return this.#maps.networksByKind.of(kind);
   }
 
   /** Services whose spec names the network by its id or by its name. */
@@ -150,28 +178,31 @@ export class StoreState implements ClusterView {
   }
 
   addressHolders(network: NetworkId, first: string, last: string): readonly Readonly<AddressHolder>[] {
-    // U+FFFF is no character: no id contains it.
-    return this.#maps.addressHolders.between(network, addressKey(first), `${addressKey(last)}\uffff`);
+    return this.#maps.addressHolders
+      .between(network, addressKey(first), addressKey(last) + afterEveryKey)
+      .map((id) => this.services.get(id) ?? this.attachments.get(id) ?? this.tasks.get(id)!);
   }
 
   /** The same tables at a later entry that changed nothing. */
   at(index: number): StoreState {
-    return new StoreState(index, this.#maps);
+    return new StoreState(index, this.#maps, this.taskCounts);
   }
 
   /** Begins a set of writes that becomes a new state, or is dropped; this state stays as it is either way. */
   writer(): StateWriter {
-    return new StateWriter(this.#maps);
+    return new StateWriter(this.#maps, this.taskCounts);
   }
 }
 
 /** Writes to copies. A map is copied the first time it is written. */
 export class StateWriter {
   readonly #maps: Maps;
-  readonly #copied = new Set<keyof Maps>();
+  readonly #taskCounts: TaskCounts;
+  readonly #owner: Owner = Symbol('writer');
 
-  constructor(maps: Readonly<Maps>) {
+  constructor(maps: Readonly<Maps>, taskCounts: Readonly<TaskCounts>) {
     this.#maps = { ...maps };
+    this.#taskCounts = { ...taskCounts };
   }
 
   get<T extends TableName>(table: T, id: string): Readonly<Tables[T]> | undefined {
@@ -179,7 +210,7 @@ export class StateWriter {
   }
 
   all<T extends TableName>(table: T): Iterable<Readonly<Tables[T]>> {
-    return tableOf(this.#maps, table).values();
+    return tableOf(this.#maps, table).all();
   }
 
   serviceByName(name: string): Readonly<Service> | undefined {
@@ -203,31 +234,50 @@ export class StateWriter {
   }
 
   set<T extends TableName>(table: T, object: Readonly<Tables[T]>): void {
-    const before = this.#maps[table].get(object.id);
-    this.#writable(table);
-    tableOf(this.#maps, table).set(object.id, object);
-    const entries = indexEntries(table, object);
-    if (before !== undefined) {
-      for (const old of indexEntries(table, before))
-        if (!entries.some((entry) => isSameEntry(entry, old))) this.#removeEntry(old);
-    }
-    for (const entry of entries) this.#setEntry(entry, object);
+    const before = this.get(table, object.id);
+    if (before === undefined) this.add(table, object);
+    else this.replace(table, before, object);
+  }
+
+  /** For an id that the table does not have. */
+  add<T extends TableName>(table: T, object: Readonly<Tables[T]>): void {
+    this.#writable(table).set(object.id, object as never);
+    this.#count(table, object, 1);
+    for (const entry of indexEntries(table, object)) this.#setEntry(entry, object);
+  }
+
+  /** `before`: what `get` gives now. */
+  replace<T extends TableName>(table: T, before: Readonly<Tables[T]>, after: Readonly<Tables[T]>): void {
+    this.#writable(table).set(after.id, after as never);
+    this.#count(table, before, -1);
+    this.#count(table, after, 1);
+    const [old, entries] = [indexEntries(table, before), indexEntries(table, after)];
+    // Compared by position: an entry that has only moved in the list is removed and set again.
+    for (const [at, entry] of old.entries()) if (!isSameEntry(entry, entries[at])) this.#removeEntry(entry);
+    for (const [at, entry] of entries.entries())
+      if (!holdsIds(entry.index) || !isSameEntry(entry, old[at])) this.#setEntry(entry, after);
   }
 
   delete(table: TableName, id: string): void {
     const before = this.#maps[table].get(id);
     if (before === undefined) return;
+    this.#count(table, before, -1);
     for (const entry of indexEntries(table, before)) this.#removeEntry(entry);
     this.#writable(table).delete(id);
   }
 
   finish(index: number): StoreState {
-    return new StoreState(index, this.#maps);
+    return new StoreState(index, this.#maps, this.#taskCounts);
+  }
+
+  #count(table: TableName, object: Readonly<Tables[TableName]>, by: 1 | -1): void {
+    if (table === 'tasks') this.#taskCounts[(object as Task).status.state] += by;
   }
 
   #setEntry(entry: IndexEntry, object: Readonly<Tables[TableName]>): void {
-    if (entry.group === undefined) this.#writable(entry.index).set(entry.key, object as never);
-    else this.#writable(entry.index).set(entry.group, entry.key, object as never);
+    const value = (holdsIds(entry.index) ? object.id : object) as never;
+    if (entry.group === undefined) this.#writable(entry.index).set(entry.key, value);
+    else this.#writable(entry.index).set(entry.group, entry.key, value);
   }
 
   #removeEntry(entry: IndexEntry): void {
@@ -236,24 +286,13 @@ export class StateWriter {
   }
 
   #writable<K extends keyof Maps>(name: K): Maps[K] {
-    if (!this.#copied.has(name)) {
-      this.#copied.add(name);
-      this.#maps[name] = this.#maps[name].copy() as Maps[K];
-    }
-    return this.#maps[name];
+    const map = this.#maps[name];
+    const writable = map.writableBy(this.#owner) as Maps[K];
+    if (writable !== map) this.#maps[name] = writable;
+    return writable;
   }
 }
 
 function tableOf<T extends TableName>(maps: TableMaps, table: T): OrderedMap<Readonly<Tables[T]>> {
   return maps[table];
-}
-
-function tableView<T>(map: OrderedMap<Readonly<T>>): TableView<T> {
-  return {
-    get: (id) => map.get(id),
-    all: () => map.values(),
-    get size() {
-      return map.size;
-    },
-  };
 }

@@ -69,7 +69,12 @@ class CountingStore implements ClusterStore {
     };
     const all = (): Iterable<Readonly<Task>> => this.#each(view.tasks.all());
     const counted: Partial<ClusterView> = {
-      tasks: { get: (id) => view.tasks.get(id), all, size: view.tasks.size },
+      tasks: {
+        get: (id) => view.tasks.get(id),
+        all,
+        startingWith: (prefix) => count(view.tasks.startingWith(prefix)),
+        size: view.tasks.size,
+      },
       tasksOfService: (id) => count(view.tasksOfService(id)),
       tasksOfNode: (id) => count(view.tasksOfNode(id)),
     };

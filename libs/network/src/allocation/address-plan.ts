@@ -116,21 +116,15 @@ export function* virtualIpRanges(pool: AddressPool, blocks: ReadonlySet<string>)
   }
 }
 
-/** The lowest block of the range that no node has and that may be given away: some hold virtual addresses. */
-export function freeBlock(
-  subnet: Prefix,
-  blocks: ReadonlySet<string>,
-  isAvailable: (block: Prefix) => boolean,
-): Prefix | undefined {
+/** The blocks of a range that no node has, the lowest first. */
+export function* freeBlocks(subnet: Prefix, blocks: ReadonlySet<string>): Generator<Prefix, void> {
   const length = blockLength(subnet);
-  if (length === undefined) return undefined;
+  if (length === undefined) return;
   const size = 2 ** (32 - length);
   for (let base = subnet.base + size; base < subnet.base + subnet.size; base += size) {
     const block: Prefix = { base, length, size };
-    if (blocks.has(formatPrefix(block))) continue;
-    if (isAvailable(block)) return block;
+    if (!blocks.has(formatPrefix(block))) yield block;
   }
-  return undefined;
 }
 
 export function blocksTaken(blocks: Readonly<Record<string, readonly string[]>>): Set<string> {

@@ -6,7 +6,7 @@ import type { Prefix } from '../ipv4.js';
 import {
   blockLength,
   blocksTaken,
-  freeBlock,
+  freeBlocks,
   mayHave,
   poolsOf,
   probe,
@@ -22,7 +22,8 @@ export class AddressSpace {
   readonly #given = new Set<number>();
   readonly #view: ClusterView;
   readonly #newBlocks = new Map<NodeId, string[]>();
-  #takenBlocks: Set<string> | undefined;
+  /** Each search goes on where the last one of this pass ended. */
+  readonly #freeBlocks = new Map<AddressPool, Generator<Prefix, void>>();
 
   constructor(
     view: ClusterView,
@@ -73,13 +74,19 @@ export class AddressSpace {
       const address = contains(pool.range, block.base) ? this.#take(pool, block, hash) : undefined;
       if (address !== undefined) return address;
     }
-    this.#takenBlocks ??= blocksTaken(this.network.blocks);
-    const block = freeBlock(pool.range, this.#takenBlocks, (free) => !this.#holdsVirtualIp(free));
+    const block = this.#nextBlock(pool);
     if (!block) return undefined;
     const text = formatPrefix(block);
-    this.#takenBlocks.add(text);
     this.#newBlocks.set(nodeId, [...(this.#newBlocks.get(nodeId) ?? []), text]);
     return this.#take(pool, block, hash);
+  }
+
+  #nextBlock(pool: AddressPool): Prefix | undefined {
+    const free = this.#freeBlocks.get(pool) ?? freeBlocks(pool.range, blocksTaken(this.network.blocks));
+    this.#freeBlocks.set(pool, free);
+    for (let next = free.next(); !next.done; next = free.next())
+      if (!this.#holdsVirtualIp(next.value)) return next.value;
+    return undefined;
   }
 
   /** Takes a given address if it is free. */

@@ -11,10 +11,7 @@ import { addressSpaces, type AddressSpace } from './address-space.js';
  * and is final: the next start of the container asks anew.
  */
 export function allocateAttachments(view: ClusterView): Change[] {
-  const waiting: Readonly<Attachment>[] = [];
-  for (const attachment of view.attachments.all()) {
-    if (attachment.address === undefined && attachment.error === undefined) waiting.push(attachment);
-  }
+  const waiting = view.waitingAttachments();
   if (waiting.length === 0) return [];
   const spaces = addressSpaces(view, new Set<NetworkId>(waiting.map(({ networkId }) => networkId)));
   const changes: Change[] = [];

@@ -2,7 +2,7 @@
 import type { Change, ClusterView, NetworkId, NodeId, Task, TaskId, TaskNetwork } from '#libs/model';
 import { formatIpv4 } from '../ipv4.js';
 import { addressSpaces, type AddressSpace } from './address-space.js';
-import { networksOfTask } from './attachments.js';
+import { networksOfTasks } from './attachments.js';
 
 export interface TaskPlacement {
   task: Readonly<Task>;
@@ -27,7 +27,7 @@ export function allocateTaskAddresses(
   placements: readonly TaskPlacement[],
 ): TaskAddresses {
   const result: TaskAddresses = { networks: new Map(), changes: [], failures: new Map() };
-  const attachments = placements.map((placement) => networksOfTask(view, placement.task));
+  const attachments = placements.map(({ task }) => task).map(networksOfTasks(view));
   const wanted = new Set<NetworkId>();
   for (const entry of attachments) {
     if ('networks' in entry) for (const network of entry.networks) wanted.add(network.id);

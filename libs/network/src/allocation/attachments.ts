@@ -6,6 +6,7 @@ import {
   type ClusterView,
   type Network,
   type NetworkAttachmentConfig,
+  type RevisionId,
   type Service,
   type ServiceSpec,
   type Task,
@@ -16,8 +17,7 @@ export type Attachments = { networks: Readonly<Network>[] } | { missing: string 
 
 /** The network of services that name none: the one made with the cluster. */
 export function ingressNetwork(view: ClusterView): Readonly<Network> | undefined {
-  for (const network of view.networks.all()) if (network.spec.Ingress) return network;
-  return undefined;
+  return view.networksOfKind('ingress')[0];
 }
 
 /** Whether every node takes connections for the service. */
@@ -71,10 +71,16 @@ export function networksOfService(view: ClusterView, service: Readonly<Service>)
   return resolve(view, template.Networks?.length ? template.Networks : (networks ?? []), service.spec);
 }
 
-/** A task keeps the networks of its own revision while its service moves on. */
-export function networksOfTask(view: ClusterView, task: Readonly<Task>): Attachments {
-  const service = view.services.get(task.serviceId);
-  const template = view.revisions.get(task.revisionId)?.taskTemplate ?? service?.spec.TaskTemplate;
-  const own = template?.Networks;
-  return resolve(view, own?.length ? own : (service?.spec.Networks ?? []), service?.spec);
+/** Finds the networks of tasks, once for all of a revision: a task keeps those of its own while its service moves on. */
+export function networksOfTasks(view: ClusterView): (task: Readonly<Task>) => Attachments {
+  const known = new Map<RevisionId, Attachments>();
+  return ({ serviceId, revisionId }) => {
+    let attachments = known.get(revisionId);
+    if (attachments !== undefined) return attachments;
+    const service = view.services.get(serviceId);
+    const own = (view.revisions.get(revisionId)?.taskTemplate ?? service?.spec.TaskTemplate)?.Networks;
+    attachments = resolve(view, own?.length ? own : (service?.spec.Networks ?? []), service?.spec);
+    known.set(revisionId, attachments);
+    return attachments;
+  };
 }

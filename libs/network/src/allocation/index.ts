@@ -8,7 +8,6 @@ export {
   isOnEveryNode,
   isPublished,
   networksOfService,
-  networksOfTask,
 } from './attachments.js';
 export { planNetworkAllocation } from './plan-network-allocation.js';
 export { findPortConflict } from './ports.js';

@@ -14,7 +14,7 @@ import type {
 import { hash32 } from '../hash.js';
 import { formatIpv4 } from '../ipv4.js';
 import { blocksTaken, mayHave, poolsOf, probe, virtualIpRanges } from './address-plan.js';
-import { isOnEveryNode, networksOfService, networksOfTask } from './attachments.js';
+import { isOnEveryNode, networksOfService, networksOfTasks, type Attachments } from './attachments.js';
 import { PortRegistry } from './ports.js';
 import { planSubnets, type NetworkPlan } from './subnets.js';
 
@@ -49,6 +49,7 @@ interface Pass {
   /** Virtual IPs given out here, and so not in the view yet. */
   given: Set<string>;
   ports: PortRegistry;
+  networksOf(task: Readonly<Task>): Attachments;
 }
 
 /** The network's subnet once the pass has been written. */
@@ -123,7 +124,7 @@ function taskBlocker(
 ): string | undefined {
   const refusal = refused.get(task.serviceId);
   if (refusal !== undefined) return refusal;
-  const attachments = networksOfTask(pass.view, task);
+  const attachments = pass.networksOf(task);
   if ('missing' in attachments) return attachments.missing;
   const waiting = attachments.networks.find((network) => subnetOf(pass, network) === undefined);
   return waiting && lacksSubnet(pass, waiting);
@@ -157,7 +158,13 @@ export function planNetworkAllocation(
 ): AllocationPlan {
   const subnets = planSubnets(view);
   const changes = planNetworks(view, subnets, scope.nodesHaveLeft);
-  const pass: Pass = { view, subnets, given: new Set(), ports: new PortRegistry(view) };
+  const pass: Pass = {
+    view,
+    subnets,
+    given: new Set(),
+    ports: new PortRegistry(view),
+    networksOf: networksOfTasks(view),
+  };
   const refused = new Map<ServiceId, string>();
   for (const service of scope.services) {
     const endpoint = endpointFor(pass, service);

@@ -1,5 +1,5 @@
 /** Subnets and VXLAN identifiers of networks. */
-import { isNodeLocal, type ClusterView, type Network, type NetworkSpec, type Node } from '#libs/model';
+import { type ClusterView, type Network, type NetworkSpec } from '#libs/model';
 import { formatPrefix, overlap, parseIpv4, parsePrefix } from '../ipv4.js';
 import type { Prefix } from '../ipv4.js';
 import { formatIpv6Prefix, ipv6Overlap, isIpv6, parseIpv6Prefix, type Ipv6Prefix } from '../ipv6.js';
@@ -15,19 +15,17 @@ const vniLast = 2 ** 24 - 1;
 const prefixLengthMax = 29;
 
 function takenIn(view: ClusterView): TakenAddresses {
-  const taken = new TakenAddresses();
+  const taken = new TakenAddresses(addressesOf(view.nodes));
   for (const network of view.networks.all()) {
     for (const prefix of prefixesOf(network)) taken.add(prefix, network.spec.Name);
     if (network.vni !== undefined) taken.vnis.add(network.vni);
   }
-  for (const { status } of view.nodes.all())
-    for (const address of addressesOf(status)) taken.addNode(address);
   return taken;
 }
 
 /** By object: those of a view never change, and each new network keeps away from all of them. */
 const prefixes = new WeakMap<Readonly<Network>, Prefix[]>();
-const nodeAddresses = new WeakMap<Readonly<Node['status']>, number[]>();
+const nodeAddresses = new WeakMap<ClusterView['nodes'], Uint32Array>();
 
 /** Of all its subnets, once it has them. */
 function prefixesOf(network: Readonly<Network>): readonly Prefix[] {
@@ -41,12 +39,13 @@ function prefixesOf(network: Readonly<Network>): readonly Prefix[] {
   return found;
 }
 
-function addressesOf(status: Readonly<Node['status']>): number[] {
-  let found = nodeAddresses.get(status);
+/** In ascending order. */
+function addressesOf(nodes: ClusterView['nodes']): Uint32Array {
+  let found = nodeAddresses.get(nodes);
   if (found === undefined) {
-    const { address, dataPathAddress = address } = status;
-    found = [address, dataPathAddress].flatMap((text) => parseIpv4(text) ?? []);
-    nodeAddresses.set(status, found);
+    const texts = [...nodes.all()].flatMap(({ status }) => [status.address, status.dataPathAddress ?? '']);
+    found = Uint32Array.from(texts.flatMap((text) => parseIpv4(text) ?? [])).sort();
+    nodeAddresses.set(nodes, found);
   }
   return found;
 }
@@ -102,7 +101,7 @@ export function findSubnetConflict(
 function findPoolConflict(view: ClusterView): string | undefined {
   if (view.cluster === undefined) return undefined;
   const taken = takenIn(view);
-  for (const { subnet } of planSubnets(view).subnets.values()) taken.add(storedPrefix(subnet), '');
+  planSubnets(view, taken);
   const result = freeSubnet(view, taken);
   return typeof result === 'string' ? result : undefined;
 }
@@ -147,17 +146,14 @@ function ipv6SubnetsOf(network: { id: string; spec: NetworkSpec }): Ipv6Prefix[]
   return [first, ...more.map(({ Subnet = '' }) => Subnet)].flatMap((text) => parseIpv6Prefix(text) ?? []);
 }
 
-/** Gives every network that lacks one a subnet and an identifier, in ascending order of id. */
-export function planSubnets(view: ClusterView): NetworkPlan {
+/** Gives every network that lacks one a subnet and an identifier, in ascending order of id. `known`: what is taken in the view, which these are added to. */
+export function planSubnets(view: ClusterView, known?: TakenAddresses): NetworkPlan {
   const plan: NetworkPlan = { subnets: new Map(), failures: new Map() };
-  const waiting: Readonly<Network>[] = [];
-  const served: Readonly<Network>[] = [];
-  for (const network of view.networks.all()) {
-    if (isNodeLocal(network.spec)) continue;
-    (network.subnet === undefined || network.vni === undefined ? waiting : served).push(network);
-  }
+  const waiting = [...view.networksOfKind('waiting')];
   if (waiting.length === 0) return plan;
-  const taken = takenIn(view);
+  const hasIpv6 = waiting.some((network) => ipv6SubnetOf(network) !== undefined);
+  const served = hasIpv6 ? [...view.networks.all()].filter(({ subnet }) => subnet !== undefined) : [];
+  const taken = known ?? takenIn(view);
   // Subnets that users named come first, so that no pool allocation of this same pass takes one away.
   const isChosen = ({ spec }: Readonly<Network>): boolean => requestedSubnets(spec).length > 0;
   waiting.sort((a, b) => Number(isChosen(b)) - Number(isChosen(a)));

@@ -1,5 +1,5 @@
 /** Subnets, node addresses and identifiers that a new network must keep away from. */
-import { contains, overlap, prefixAt } from '../ipv4.js';
+import { contains, overlap } from '../ipv4.js';
 import type { Prefix } from '../ipv4.js';
 
 interface TakenSubnet {
@@ -23,18 +23,18 @@ const dockersLength = 24;
 export class TakenAddresses {
   readonly vnis = new Set<number>();
   readonly #subnets: TakenSubnet[] = [];
-  readonly #nodes: number[] = [];
+  readonly #nodes: Uint32Array;
   /** By the size of the subnets. */
   readonly #cuts = new Map<number, Cut>();
+
+  /** `nodes`: their addresses in ascending order. */
+  constructor(nodes: Uint32Array) {
+    this.#nodes = nodes;
+  }
 
   add(prefix: Prefix, owner: string): void {
     this.#subnets.push({ prefix, owner });
     for (const [size, cut] of this.#cuts) take(cut, size, prefix);
-  }
-
-  /** Call before any subnet is looked for. */
-  addNode(address: number): void {
-    this.#nodes.push(address);
   }
 
   overlapping(prefix: Prefix): TakenSubnet | undefined {
@@ -42,7 +42,13 @@ export class TakenAddresses {
   }
 
   hasNodeIn(prefix: Prefix): boolean {
-    return this.#nodes.some((address) => contains(prefix, address));
+    let [low, high] = [0, this.#nodes.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#nodes[middle]! < prefix.base) low = middle + 1;
+      else high = middle;
+    }
+    return low < this.#nodes.length && contains(prefix, this.#nodes[low]!);
   }
 
   /** A free subnet of this length. */
@@ -52,8 +58,11 @@ export class TakenAddresses {
     const isFromEnd = length < dockersLength;
     let base = isFromEnd ? pool.base + pool.size - size : pool.base;
     while (base >= pool.base && base < pool.base + pool.size) {
-      const candidate = prefixAt(base, length);
-      const other = numbers.has(base / size) ? candidate : large.find((prefix) => overlap(prefix, candidate));
+      const candidate = { base, length, size };
+      const other =
+        numbers.has(base / size) || this.hasNodeIn(candidate)
+          ? candidate
+          : large.find((prefix) => overlap(prefix, candidate));
       if (other === undefined) return candidate;
       base = isFromEnd ? other.base - size : other.base + other.size;
     }
@@ -63,7 +72,7 @@ export class TakenAddresses {
   #cutInto(size: number): Cut {
     let cut = this.#cuts.get(size);
     if (cut === undefined) {
-      cut = { numbers: new Set(this.#nodes.map((address) => Math.floor(address / size))), large: [] };
+      cut = { numbers: new Set(), large: [] };
       for (const { prefix } of this.#subnets) take(cut, size, prefix);
       this.#cuts.set(size, cut);
     }

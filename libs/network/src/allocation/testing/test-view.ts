@@ -1,7 +1,5 @@
 /** A cluster view made of plain objects, for tests of the allocator. */
 import {
-  isTerminal,
-  type AddressHolder,
   type Attachment,
   type Change,
   type Cluster,
@@ -15,11 +13,10 @@ import {
   type RevisionId,
   type Service,
   type ServiceId,
-  type TableView,
   type Task,
   type TaskId,
 } from '#libs/model';
-import { parseIpv4 } from '../../ipv4.js';
+import { viewOf as storeViewOf } from '#libs/store';
 
 export interface TestObjects {
   cluster: Cluster;
@@ -34,7 +31,13 @@ export interface TestObjects {
 const meta = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
 
 export function emptyCluster(addressPools = ['10.0.0.0/8'], subnetSize = 16): TestObjects {
-  const cluster = { ...meta, addressPools, subnetSize, dataPathPort: 4789 } as unknown as Cluster;
+  const cluster = {
+    ...meta,
+    id: 'cluster',
+    addressPools,
+    subnetSize,
+    dataPathPort: 4789,
+  } as unknown as Cluster;
   return { cluster, nodes: [], services: [], revisions: [], tasks: [], networks: [], attachments: [] };
 }
 
@@ -81,67 +84,8 @@ export function task(name: string, owner: Service, rest: Partial<Task> = {}): Ta
   };
 }
 
-function table<T extends { id: string }>(objects: readonly T[]): TableView<T> {
-  const sorted = [...objects].sort((a, b) => (a.id < b.id ? -1 : 1));
-  return { get: (id) => sorted.find((object) => object.id === id), all: () => sorted, size: sorted.length };
-}
-
 export function viewOf(objects: TestObjects): ClusterView {
-  return {
-    index: 1,
-    cluster: objects.cluster,
-    nodes: table(objects.nodes),
-    services: table(objects.services),
-    revisions: table(objects.revisions),
-    tasks: table(objects.tasks),
-    networks: table(objects.networks),
-    secrets: table([]),
-    configs: table([]),
-    attachments: table(objects.attachments),
-    secretByName: () => undefined,
-    configByName: () => undefined,
-    serviceByName: (name) => objects.services.find((entry) => entry.spec.Name === name),
-    networkByName: (name) => objects.networks.find((entry) => entry.spec.Name === name),
-    managers: () => objects.nodes.filter(({ manager }) => manager !== undefined),
-    serviceIds: () => objects.services.map(({ id }) => id).sort(),
-    tasksOfService: (id) => objects.tasks.filter((entry) => entry.serviceId === id),
-    tasksOfNode: (id) => objects.tasks.filter((entry) => entry.nodeId === id),
-    servicesOfNetwork: (id) => {
-      const name = objects.networks.find((entry) => entry.id === id)?.spec.Name;
-      const isMeant = ({ Target }: { Target?: string }) => Target === id || Target === name;
-      return objects.services.filter(({ spec }) => spec.TaskTemplate.Networks?.some(isMeant));
-    },
-    revisionsOfService: (id) => objects.revisions.filter((entry) => entry.serviceId === id),
-    waitingTasks: () => objects.tasks.filter(({ status }) => ['new', 'pending'].includes(status.state)),
-    servicesOfPort: (port) => objects.services.filter((entry) => portsOf(entry).includes(port)),
-    addressHolders: (network, first, last) => holdersBetween(objects, network, [first, last]),
-  };
-}
-
-function portsOf({ spec, endpoint }: Service): string[] {
-  const ports = [...(spec.EndpointSpec?.Ports ?? []), ...(endpoint?.ports ?? [])];
-  return ports.map(({ PublishedPort = 0, Protocol = 'tcp' }) => `${PublishedPort}/${Protocol}`);
-}
-
-function holdersBetween(
-  { services, tasks, attachments }: TestObjects,
-  network: NetworkId,
-  [first, last]: [string, string],
-): AddressHolder[] {
-  const isMeant = (at: { networkId: NetworkId; address?: string }): boolean => {
-    const address = parseIpv4(at.address ?? '');
-    return (
-      at.networkId === network &&
-      address !== undefined &&
-      address >= parseIpv4(first)! &&
-      address <= parseIpv4(last)!
-    );
-  };
-  return [
-    ...services.filter(({ endpoint }) => endpoint?.virtualIps.some(isMeant)),
-    ...tasks.filter(({ status, networks }) => !isTerminal(status.state) && networks.some(isMeant)),
-    ...attachments.filter(isMeant),
-  ];
+  return storeViewOf(objects);
 }
 
 /** Applies patches as the store would. */
