@@ -61,7 +61,7 @@ function isOnEncrypted(view: ClusterView, service: Service, { taskTemplate }: Re
   const isPublished = (service.spec.EndpointSpec?.Ports?.length ?? 0) > 0;
   // Tasks on no network of the cluster are on ingress, as are those with published ports.
   if (named.length === 0 || (isPublished && networks.some(({ spec }) => isNodeLocal(spec))))
-    networks.push(...[...view.networks.all()].filter(({ spec }) => spec.Ingress));
+    networks.push(...view.networksOfKind('ingress'));
   return networks.some(({ spec }) => isWhollyEncrypted(view.cluster, spec));
 }
 

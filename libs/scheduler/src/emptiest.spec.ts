@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { Demand } from './demand.js';
 import { emptiestNodes } from './emptiest.js';
+import { LoadOrder } from './load-order.js';
 import { emptyLoad, recentFailuresMax, type NodeLoad } from './node-load.js';
 import { rankNodes } from './ranking.js';
 
@@ -38,7 +39,7 @@ describe('the emptiest nodes', () => {
             loadOf(total, ofService, keepsFailing),
           );
           const accepts = (load: NodeLoad): boolean => nodes[loads.indexOf(load)]!.accepts;
-          const found = emptiestNodes({ demand, loads, nowMs, accepts }, count);
+          const found = emptiestNodes(new LoadOrder(loads), { demand, nowMs, accepts }, count);
           if (found === undefined) return;
           answers++;
           const ranking = rankNodes({ demand, loads, nowMs, accepts, isNew: false });

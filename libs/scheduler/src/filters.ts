@@ -140,6 +140,11 @@ export function explainRefusals(demand: Demand, loads: Iterable<NodeLoad>): stri
     const filter = refusingFilter(demand, load, among);
     if (filter !== undefined) refusals.set(filter, (refusals.get(filter) ?? 0) + 1);
   }
+  return explainCounts(refusals);
+}
+
+/** `refusals`: how many nodes each filter has refused. */
+export function explainCounts(refusals: ReadonlyMap<Filter, number>): string {
   if (refusals.size === 0) return 'no suitable node';
   // The sort is stable and the map keeps first-seen order, so ties are put in the order the filters are asked.
   const reasons = [...refusals]

@@ -3,6 +3,7 @@ import { applyChanges, StoreState } from '#libs/store';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { NodeLoads } from './node-loads.js';
+import { schedule } from './schedule.js';
 
 const nodes = ['n1', 'n2', 'n3'] as NodeId[];
 const services = ['web', 'db'] as ServiceId[];
@@ -112,7 +113,51 @@ function inverse(applied: readonly AppliedChange[]): AppliedChange[] {
     .map(({ table, id, before, after }) => ({ table, id, before: after, after: before }) as AppliedChange);
 }
 
+/** Tasks without a node, more than fit: each wants a port of the node itself. */
+const waiting = services.flatMap((serviceId) =>
+  [2, 3].map(
+    (slot): Change => ({
+      op: 'put',
+      table: 'tasks',
+      object: {
+        id: `${serviceId}-${slot}` as TaskId,
+        serviceId,
+        revisionId: `${serviceId}-1` as RevisionId,
+        slot,
+        networks: [],
+        desiredState: 'running',
+        cause: 'create',
+        status: { state: 'pending', atMs: 0, message: '' },
+      },
+    }),
+  ),
+);
+
 describe('the loads of nodes', () => {
+  it('lead to the same places and reasons with what earlier runs kept as without it', () => {
+    const number = fc.nat({ max: 11 });
+    const steps = fc.array(fc.tuple(fc.nat({ max: 5 }), number, number, number), { minLength: 30 });
+    let kept = 0;
+    fc.assert(
+      fc.property(steps, (drawn) => {
+        let view = applyChanges(StoreState.empty(), waiting, { index: 1, atMs: 0 }).state;
+        const loads = NodeLoads.measure(view);
+        for (const [index, numbers] of drawn.entries()) {
+          const { state, applied } = applyChanges(view, step(view, numbers), {
+            index: index + 2,
+            atMs: index,
+          });
+          view = state;
+          loads.follow(view, applied);
+          kept += loads.refusals.size;
+          expect(schedule(view, { nowMs: 0, loads })).to.deep.equal(schedule(view, { nowMs: 0 }));
+        }
+      }),
+      { seed: 8, numRuns: 200 },
+    );
+    expect(kept).to.be.above(1_000);
+  });
+
   it('are the same followed change by change, measured anew, and after a change was taken back', () => {
     const number = fc.nat({ max: 11 });
     const steps = fc.array(fc.tuple(fc.nat({ max: 5 }), number, number, number), { maxLength: 40 });

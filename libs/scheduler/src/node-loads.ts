@@ -16,7 +16,9 @@ import {
 import { countClaim } from './claims.js';
 import { hostPortsOf, reservationOf } from './demand.js';
 import { takesTasks } from './filters.js';
+import { LoadOrder } from './load-order.js';
 import { add, emptyLoad, holdsPlace, type Loads, type NodeLoad } from './node-load.js';
+import type { Refusals } from './refusals.js';
 
 interface Reservation {
   nanoCpus: number;
@@ -31,6 +33,9 @@ export class NodeLoads {
   readonly #portsHeld = new Map<TaskId, readonly string[]>();
   #sorted: NodeLoad[] | undefined;
   #takers: NodeLoad[] | undefined;
+  #order: LoadOrder | undefined;
+  /** Of the tasks that the last run of the scheduler found no node for, by their group. They hear of every change. */
+  readonly refusals = new Map<string, Refusals>();
 
   static measure(view: ClusterView): NodeLoads {
     const loads = new NodeLoads();
@@ -71,6 +76,18 @@ export class NodeLoads {
     return this.#takers;
   }
 
+  /** The same by their number of tasks. */
+  order(): LoadOrder {
+    this.#order ??= new LoadOrder(this.takers());
+    return this.#order;
+  }
+
+  /** Call after a change of a load. */
+  changed(load: NodeLoad): void {
+    this.#order?.changed(load);
+    for (const refusals of this.refusals.values()) refusals.changed(load);
+  }
+
   /** `view` shows the store after the changes. */
   follow(view: ClusterView, changes: readonly AppliedChange[]): void {
     const measured = new Set<NodeId>();
@@ -80,6 +97,7 @@ export class NodeLoads {
     for (const change of changes) {
       if (change.table !== 'tasks') continue;
       const { before, after } = change;
+      if (before !== undefined && after !== undefined && weighsTheSame(before, after)) continue;
       if (before?.nodeId !== undefined && !measured.has(before.nodeId)) this.#countTask(view, before, -1);
       if (after?.nodeId !== undefined && !measured.has(after.nodeId)) this.#countTask(view, after, 1);
     }
@@ -92,6 +110,8 @@ export class NodeLoads {
       for (const task of view.tasksOfService(change.id)) {
         this.#releasePorts(task);
         if (holdsPlace(task)) this.#holdPorts(view, task);
+        const load = task.nodeId === undefined ? undefined : this.#loads.get(task.nodeId);
+        if (load !== undefined) this.changed(load);
       }
     }
   }
@@ -100,8 +120,9 @@ export class NodeLoads {
   #followNode(view: ClusterView, change: AppliedChange & { table: 'nodes' }): boolean {
     const { id, after } = change;
     const load = this.#loads.get(id);
-    this.#takers = undefined;
     if (after === undefined) {
+      if (load !== undefined) for (const refusals of this.refusals.values()) refusals.removed(load);
+      this.#takersChanged();
       this.#loads.delete(id);
       this.#sorted = undefined;
       return false;
@@ -115,12 +136,23 @@ export class NodeLoads {
     const { nanoCpus, memoryBytes } = load.node.description.resources;
     load.freeNanoCpus += after.description.resources.nanoCpus - nanoCpus;
     load.freeMemoryBytes += after.description.resources.memoryBytes - memoryBytes;
+    const tookTasks = takesTasks(load);
     load.node = after;
+    if (takesTasks(load) !== tookTasks) this.#takersChanged();
+    this.changed(load);
     return false;
   }
 
+  #takersChanged(): void {
+    this.#takers = undefined;
+    this.#order = undefined;
+  }
+
   #addNode(view: ClusterView, node: Readonly<Node>): void {
-    this.#loads.set(node.id, emptyLoad(node));
+    const load = emptyLoad(node);
+    this.#loads.set(node.id, load);
+    this.#takersChanged();
+    this.changed(load);
     this.#sorted = undefined;
     for (const task of view.tasksOfNode(node.id)) {
       this.#portsHeld.delete(task.id);
@@ -133,6 +165,7 @@ export class NodeLoads {
     if (load === undefined) return;
     if (isTerminal(task.status.state)) countFailure(load, task, count);
     if (!holdsPlace(task)) return;
+    this.changed(load);
     const { nanoCpus, memoryBytes } = this.#reservationOf(view, task.revisionId);
     load.freeNanoCpus -= count * nanoCpus;
     load.freeMemoryBytes -= count * memoryBytes;
@@ -171,6 +204,17 @@ export class NodeLoads {
     const load = task.nodeId === undefined ? undefined : this.#loads.get(task.nodeId);
     if (load !== undefined) for (const port of ports) add(load.hostPortsInUse, port, -1);
   }
+}
+
+/** True for the steps of a task from its placement until it is asked to stop: most of all changes. */
+function weighsTheSame(before: Readonly<Task>, after: Readonly<Task>): boolean {
+  return (
+    holdsPlace(before) &&
+    holdsPlace(after) &&
+    isWanted(before) === isWanted(after) &&
+    before.nodeId === after.nodeId &&
+    before.genericResources === after.genericResources
+  );
 }
 
 function countFailure(load: NodeLoad, task: Readonly<Task>, count: 1 | -1): void {

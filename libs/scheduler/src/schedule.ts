@@ -12,9 +12,10 @@ import { claimFrom, countClaim } from './claims.js';
 import { demandOf, type Demand } from './demand.js';
 import { emptiestNodes } from './emptiest.js';
 import { explainRefusals, filtersFor, filtersOfTakers, refusingFilter } from './filters.js';
-import { countOutgoing, countPlaced, holdsPlace, type Loads, type NodeLoad } from './node-load.js';
+import { countOutgoing, countPlaced, holdsPlace, type NodeLoad } from './node-load.js';
 import { NodeLoads } from './node-loads.js';
 import { rankNodes } from './ranking.js';
+import { Refusals } from './refusals.js';
 
 export interface TaskPlacement {
   task: Readonly<Task>;
@@ -29,17 +30,19 @@ export interface Schedule {
 }
 
 interface Group {
+  key: string;
   demand: Demand;
   tasks: Readonly<Task>[];
 }
+
+/** Each takes some 40 bytes for every node. Further groups that wait ask all nodes in every run. */
+const refusalsKeptMax = 256;
 
 /** Run over the waiting tasks. */
 interface Run {
   view: ClusterView;
   nowMs: number;
-  loads: readonly NodeLoad[];
-  takers: readonly NodeLoad[];
-  byNode: Loads;
+  loads: NodeLoads;
   /** Takes back what the run has counted on the loads: the store will say what came of it. */
   undo: (() => void)[];
   /** Services of the tasks placed in this run. */
@@ -65,15 +68,13 @@ export function schedule(
     if (task.nodeId === undefined) addToGroup(view, groups, task);
     else preassigned.push(task);
   }
+  for (const key of loads?.refusals.keys() ?? []) if (!groups.has(key)) loads?.refusals.delete(key);
   if (preassigned.length === 0 && groups.size === 0) return result;
 
-  const known = loads ?? NodeLoads.measure(view);
   const run: Run = {
     view,
     nowMs,
-    loads: known.all(),
-    takers: known.takers(),
-    byNode: known.byNode,
+    loads: loads ?? NodeLoads.measure(view),
     undo: [],
     placed: new Set(),
     result,
@@ -89,14 +90,14 @@ export function schedule(
 }
 
 function addToGroup(view: ClusterView, groups: Map<string, Group>, task: Readonly<Task>): void {
-  const key = `${task.serviceId} ${task.revisionId}`;
+  const key = task.revisionId;
   const group = groups.get(key);
   if (group !== undefined) {
     group.tasks.push(task);
     return;
   }
   const demand = demandOf(view, task);
-  if (demand !== undefined) groups.set(key, { demand, tasks: [task] });
+  if (demand !== undefined) groups.set(key, { key, demand, tasks: [task] });
 }
 
 // Services are served in the order they began to wait, so that a big one does not starve the others by its name.
@@ -114,25 +115,32 @@ function countTasksOnTheirWayOut(run: Run, groups: Iterable<Group>): void {
   for (const { demand, tasks } of groups) {
     const slots = new Set(tasks.map((task) => task.slot));
     for (const other of run.view.tasksOfService(demand.service.id)) {
-      const load = other.nodeId === undefined ? undefined : run.byNode.get(other.nodeId);
+      const load = other.nodeId === undefined ? undefined : run.loads.byNode.get(other.nodeId);
       if (load === undefined || !slots.has(other.slot) || counted.has(other.id)) continue;
       if (!holdsPlace(other) || !isWanted(other)) continue;
       counted.add(other.id);
-      countOutgoing(load, other.serviceId, 1);
-      run.undo.push(() => countOutgoing(load, other.serviceId, -1));
+      countForRun(run, load, (by) => countOutgoing(load, other.serviceId, by));
     }
   }
 }
 
+/** Counts something on a load until the run ends. */
+function countForRun({ loads, undo }: Run, load: NodeLoad, count: (by: 1 | -1) => void): void {
+  count(1);
+  loads.changed(load);
+  undo.push(() => {
+    count(-1);
+    loads.changed(load);
+  });
+}
+
 function place(run: Run, load: NodeLoad, demand: Demand, task: Readonly<Task>): void {
-  countPlaced(load, demand, 1);
+  countForRun(run, load, (by) => countPlaced(load, demand, by));
   run.placed.add(demand.service.id);
-  run.undo.push(() => countPlaced(load, demand, -1));
   const placement: TaskPlacement = { task, nodeId: load.node.id };
   if (demand.genericResources.size > 0) {
     const claim = claimFrom(load, demand.genericResources);
-    countClaim(load, claim, 1);
-    run.undo.push(() => countClaim(load, claim, -1));
+    countForRun(run, load, (by) => countClaim(load, claim, by));
     placement.genericResources = claim;
   }
   run.result.placements.push(placement);
@@ -140,37 +148,49 @@ function place(run: Run, load: NodeLoad, demand: Demand, task: Readonly<Task>): 
 
 function placePreassigned(run: Run, task: Readonly<Task>): void {
   const demand = demandOf(run.view, task);
-  const load = task.nodeId === undefined ? undefined : run.byNode.get(task.nodeId);
+  const load = task.nodeId === undefined ? undefined : run.loads.byNode.get(task.nodeId);
   if (demand === undefined || load === undefined) return;
   if (refusingFilter(demand, load) === undefined) place(run, load, demand, task);
   else run.result.unplaced.push({ task, explanation: explainRefusals(demand, [load]) });
 }
 
-function placeGroup(run: Run, { demand, tasks }: Group): void {
+function placeGroup(run: Run, group: Group): void {
+  const { key, demand, tasks } = group;
+  const known = run.loads.refusals.get(key);
+  let refusals = known?.isOf(demand) ? known : undefined;
+  const left = refusals?.explanation() === undefined ? tasks.slice(placeWhatFits(run, group)) : tasks;
+  if (left.length === 0) return;
+  refusals ??= new Refusals(demand, run.loads.all());
+  if (known !== undefined || run.loads.refusals.size < refusalsKeptMax) run.loads.refusals.set(key, refusals);
+  const explanation = refusals.explanation();
+  if (explanation === undefined) throw new Error('a node accepts a task that the ranking found none for');
+  for (const task of left) run.result.unplaced.push({ task, explanation });
+}
+
+/** Returns how many of the tasks, from the first on, have a node now. */
+function placeWhatFits(run: Run, { demand, tasks }: Group): number {
   const { nowMs } = run;
   // Spread preferences count the tasks of all nodes.
   const [loads, among] =
-    demand.spreadOver.length > 0 ? [run.loads, filtersFor(demand)] : [run.takers, filtersOfTakers(demand)];
+    demand.spreadOver.length > 0
+      ? [run.loads.all(), filtersFor(demand)]
+      : [run.loads.takers(), filtersOfTakers(demand)];
   const accepts = (load: NodeLoad) => refusingFilter(demand, load, among) === undefined;
-  const emptiest = emptiestNodes({ demand, loads, nowMs, accepts }, tasks.length);
+  const emptiest = emptiestNodes(run.loads.order(), { demand, nowMs, accepts }, tasks.length);
   if (emptiest !== undefined) {
     for (const [index, load] of emptiest.entries()) place(run, load, demand, tasks[index]!);
-    return;
+    return tasks.length;
   }
   const { id } = demand.service;
   const isNew = !run.placed.has(id) && !run.view.tasksOfService(id).some(holdsPlace);
   const ranking = rankNodes({ demand, loads, nowMs, isNew, accepts });
-  let explanation: string | undefined;
-  for (const task of tasks) {
-    const load = explanation === undefined ? ranking.best() : undefined;
-    if (load === undefined) {
-      explanation ??= explainRefusals(demand, run.loads);
-      run.result.unplaced.push({ task, explanation });
-      continue;
-    }
+  for (const [placed, task] of tasks.entries()) {
+    const load = ranking.best();
+    if (load === undefined) return placed;
     place(run, load, demand, task);
     ranking.placed(accepts(load));
   }
+  return tasks.length;
 }
 
 /** True when `incoming` could run on the node of `outgoing` once that one has left it. */
