@@ -409,3 +409,18 @@ describe('planning what tasks should exist', () => {
     it(`a job ${what}`, () => expect(linesOf(planOf(given).changes)).to.deep.equal(changes));
   }
 });
+
+describe('a very large service', () => {
+  it('gets its slots in steps, the lowest first', () => {
+    const spec = { Mode: { Replicated: { Replicas: 2_500 } } };
+    const slotsAfter = (length: number): unknown[] => {
+      const tasks = Array.from({ length }, (_, at) => ({ id: `t${at}`, slot: at + 1 }));
+      const slots = linesOf(planOf({ spec, tasks }).changes).map((line) => Number(line.split(' ')[4]));
+      return [slots[0], slots.at(-1), slots.length];
+    };
+    expect([slotsAfter(0), slotsAfter(2_000)]).to.deep.equal([
+      [1, 2_000, 2_000],
+      [2_001, 2_500, 500],
+    ]);
+  });
+});

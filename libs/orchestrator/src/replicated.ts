@@ -2,6 +2,12 @@
 import { isWanted, type NodeId } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
 
+/**
+ * New slots of one pass, so that the first tasks of a very large service run early and the leader answers meanwhile. Every pass looks at all slots,
+ * so the step grows with them.
+ */
+const slotsPerPass = 2_000;
+
 export function planReplicas(board: ServiceBoard): void {
   const replicas = board.service.spec.Mode?.Replicated?.Replicas ?? 1;
   const isOccupied = (slot: Slot) => slot.tasks.some(isWanted) || board.isFinished(slot);
@@ -17,7 +23,8 @@ export function planReplicas(board: ServiceBoard): void {
   }
   const cause = board.slots.size === 0 ? 'create' : 'scale';
   const taken = new Set([...kept].map((slot) => slot.order));
-  for (let slot = 1; taken.size < replicas; slot++) {
+  const goal = Math.min(replicas, taken.size + Math.max(slotsPerPass, taken.size / 8));
+  for (let slot = 1; taken.size < goal; slot++) {
     if (taken.has(slot)) continue;
     taken.add(slot);
     board.create({ slot, cause, revisionId: board.service.revisionId });

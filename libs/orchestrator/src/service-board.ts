@@ -3,12 +3,14 @@
  * pass, and every decision is recorded as a change. Made for one pass and thrown away.
  */
 import {
+  extended,
   isWanted,
   isJob,
   satisfiesConstraints,
   taskStateOrder,
   type Change,
   type DesiredState,
+  type Draft,
   type Node,
   type NodeId,
   type RevisionId,
@@ -210,20 +212,20 @@ export class ServiceBoard {
 
   create(made: NewTask): Readonly<Task> {
     const { nowMs, newId } = this.input;
-    const draft = {
+    const draft: Draft<Task> = {
       id: newId<TaskId>(),
       serviceId: this.#service.id,
       revisionId: made.revisionId,
       slot: made.slot,
-      ...(made.nodeId === undefined ? {} : { nodeId: made.nodeId }),
       networks: [],
-      desiredState: made.startGate === undefined ? this.goal : ('ready' as const),
-      ...(made.startGate === undefined ? {} : { startGate: made.startGate }),
+      desiredState: made.startGate === undefined ? this.goal : 'ready',
       cause: made.cause,
-      status: { state: 'new' as const, atMs: nowMs, message: 'created' },
+      status: { state: 'new', atMs: nowMs, message: 'created' },
     };
+    if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
+    if (made.startGate !== undefined) draft.startGate = made.startGate;
     this.#taskChanges.push({ op: 'put', table: 'tasks', object: draft });
-    const task: Task = { ...draft, version: 0, createdAtMs: nowMs, updatedAtMs: nowMs };
+    const task: Task = extended(draft, { version: 0, createdAtMs: nowMs, updatedAtMs: nowMs });
     this.slotFor(task).tasks.push(task);
     return task;
   }
@@ -238,7 +240,7 @@ export class ServiceBoard {
     this.#taskChanges.push({ op: 'patch', table: 'tasks', id: task.id, fields });
     const { tasks } = this.slotFor(task);
     const at = tasks.findIndex(({ id }) => id === task.id);
-    if (at >= 0) tasks[at] = { ...task, ...fields };
+    if (at >= 0) tasks[at] = extended(task, fields);
   }
 
   deleteTask(task: Readonly<Task>): void {

@@ -3,7 +3,8 @@ import { shownTaskSpec, type ClusterView, type RevisionId, type TaskSpec } from 
 
 export class TemplateComparison {
   readonly #view: ClusterView;
-  readonly #texts = new Map<string, string>();
+  readonly #texts = new Map<RevisionId, string>();
+  readonly #textsWithoutConstraints = new Map<RevisionId, string>();
 
   constructor(view: ClusterView) {
     this.#view = view;
@@ -20,16 +21,14 @@ export class TemplateComparison {
   }
 
   #text(id: RevisionId, withoutConstraints: boolean): string {
-    const key = `${id} ${withoutConstraints}`;
-    const known = this.#texts.get(key);
+    const texts = withoutConstraints ? this.#textsWithoutConstraints : this.#texts;
+    const known = texts.get(id);
     if (known !== undefined) return known;
     const template = this.#view.revisions.get(id)?.taskTemplate;
     // A revision that is not there equals itself only.
     const text =
-      template === undefined
-        ? key
-        : canonical(shownTaskSpec(withoutConstraints ? strip(template) : template));
-    this.#texts.set(key, text);
+      template === undefined ? id : canonical(shownTaskSpec(withoutConstraints ? strip(template) : template));
+    texts.set(id, text);
     return text;
   }
 }

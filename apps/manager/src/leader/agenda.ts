@@ -59,7 +59,10 @@ export class Agenda {
     }
     const services = new Set(this.#refused);
     for (const { serviceId } of view.waitingTasks()) services.add(serviceId);
-    const sizeOf = (id: ServiceId): number => 1 + view.tasksOfService(id).length;
+    // Tasks that are still to be made count, too.
+    const sizeOf = (id: ServiceId): number =>
+      1 +
+      Math.max(view.tasksOfService(id).length, view.services.get(id)?.spec.Mode?.Replicated?.Replicas ?? 0);
     let waiting = 0;
     for (const id of services) waiting += sizeOf(id);
     // As much again as what comes with every pass: else that would be most of the work.

@@ -1,5 +1,5 @@
 /** Makes one transaction of what several loops want, each of them on top of the ones before. */
-import type { Change, ClusterView, TableName } from '#libs/model';
+import { extended, type Change, type ClusterView, type TableName } from '#libs/model';
 
 /**
  * At most one change for each object: patches of one object become one patch, patches of a new object become part of
@@ -10,15 +10,19 @@ import type { Change, ClusterView, TableName } from '#libs/model';
  * them), templates before the tasks that refer to them, deletions of templates last.
  */
 export function foldChanges(base: ClusterView, changes: readonly Change[]): Change[] {
-  const folded = new Map<string, Change>();
+  const tables = new Map<TableName, Map<string, Change>>();
   for (const change of changes) {
-    const key = `${change.table} ${change.op === 'put' ? change.object.id : change.id}`;
-    const before = folded.get(key);
+    let folded = tables.get(change.table);
+    if (folded === undefined) tables.set(change.table, (folded = new Map()));
+    const id = change.op === 'put' ? change.object.id : change.id;
+    const before = folded.get(id);
     const after = before === undefined ? change : foldTwo(before, change);
-    if (after === undefined) folded.delete(key);
-    else folded.set(key, after);
+    if (after === undefined) folded.delete(id);
+    else folded.set(id, after);
   }
-  return [...folded.values()].map((change) => guardByBase(base, change)).sort((a, b) => rank(a) - rank(b));
+  return [...tables.values()]
+    .flatMap((folded) => Array.from(folded.values(), (change) => guardByBase(base, change)))
+    .sort((a, b) => rank(a) - rank(b));
 }
 
 function foldTwo(before: Change, after: Change): Change | undefined {
@@ -27,12 +31,10 @@ function foldTwo(before: Change, after: Change): Change | undefined {
   }
   if (after.op === 'delete') return before.op === 'put' ? undefined : after;
   if (before.op === 'put') {
-    const object: Record<string, unknown> = { ...before.object };
-    for (const [name, value] of Object.entries(after.fields)) {
-      if (value === undefined || value === null) delete object[name];
-      else object[name] = value;
-    }
-    return { ...before, object } as unknown as Change;
+    const object: Record<string, unknown> = extended(before.object, after.fields);
+    for (const name in after.fields)
+      if (object[name] === undefined || object[name] === null) delete object[name];
+    return { op: 'put', table: before.table, object } as unknown as Change;
   }
   const ifVersion = after.ifVersion ?? before.ifVersion;
   return {

@@ -97,8 +97,9 @@ export class LeaderLoops {
     const view = store.view();
     const scope = agenda.due(view, startedAtMs, tasksPerPassMax);
     const plan = this.#plan(view, startedAtMs, scope);
-    // Planning a large cluster takes a while: as much time goes to everybody else on this event loop.
+    // Planning a large cluster takes a while: as much time goes to everybody else on this event loop, the wait for the log included.
     const planningMs = clock.nowMs() - startedAtMs;
+    const restEndMs = startedAtMs + 2 * planningMs;
     agenda.planned(scope, plan);
     this.#setWakeTimer(agenda.wakeAtMs);
     if (agenda.isBehind) this.reconciler.kick('the last pass left something');
@@ -118,7 +119,7 @@ export class LeaderLoops {
     }
     if (plan.failedLoop) throw new LoopFailure('a loop could not make a plan');
     if (plan.changes.length > 0) this.#loggedErrors.clear();
-    return planningMs;
+    return Math.min(planningMs, restEndMs - clock.nowMs());
   }
 
   #plan(view: ClusterView, nowMs: number, scope: Scope): PassPlan {

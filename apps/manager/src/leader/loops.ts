@@ -66,15 +66,9 @@ export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): Lo
   for (const { task, nodeId, genericResources } of placements) {
     const networks = addresses.networks.get(task.id);
     if (networks === undefined) continue;
-    changes.push({
-      op: 'patch',
-      table: 'tasks',
-      id: task.id,
-      fields: {
-        ...placedFields(task.nodeId === undefined, { nowMs, nodeId, networks }),
-        ...(genericResources ? { genericResources } : {}),
-      },
-    });
+    const fields = placedFields(task.nodeId === undefined, { nowMs, nodeId, networks });
+    if (genericResources) fields.genericResources = genericResources;
+    changes.push({ op: 'patch', table: 'tasks', id: task.id, fields });
   }
   for (const [id, error] of waiting) {
     // Once, when the reason changes: a task that waits for a day must not fill the log.
@@ -88,7 +82,7 @@ export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): Lo
 function placedFields(
   isChosen: boolean,
   placed: { nowMs: number; nodeId: NodeId; networks: TaskNetwork[] },
-): Pick<Task, 'nodeId' | 'networks' | 'status'> {
+): Pick<Task, 'nodeId' | 'networks' | 'status' | 'genericResources'> {
   const { nowMs, nodeId, networks } = placed;
   const message = isChosen
     ? 'scheduler assigned task to node'

@@ -50,8 +50,7 @@ export function planPass(
 }
 
 function inverse(applied: readonly AppliedChange[]): AppliedChange[] {
-  return applied.toReversed().map(({ table, id, before, after }) => {
-    const change = { table, id, ...(after && { before: after }), ...(before && { after: before }) };
-    return change as AppliedChange;
-  });
+  return applied
+    .toReversed()
+    .map(({ table, id, before, after }) => ({ table, id, before: after, after: before }) as AppliedChange);
 }
