@@ -9,18 +9,19 @@ import {
   type NodeId,
   type Secret,
   type Service,
+  type TableView,
   type Task,
 } from '#libs/model';
 
 export function findService(view: ClusterView, reference: string): Readonly<Service> {
   const exact = view.services.get(reference) ?? view.serviceByName(reference);
-  return exact ?? byPrefix(view.services.all(), reference, 'service');
+  return exact ?? byPrefix(view.services, reference, 'service');
 }
 
 /** Undefined where there is none: the node may have one. */
 export function findNetwork(view: ClusterView, reference: string): Readonly<Network> | undefined {
   const exact = view.networks.get(reference) ?? view.networkByName(reference);
-  return exact ?? onlyOne(prefixMatches(view.networks.all(), reference), reference, 'network');
+  return exact ?? onlyOne(prefixMatches(view.networks, reference), reference, 'network');
 }
 
 /** `self` is the manager's own node, as the docker CLI says it. */
@@ -31,13 +32,13 @@ export function findNode(view: ClusterView, reference: string, self: NodeId | un
   const named = [...view.nodes.all()].filter(
     (node) => node.description.hostname === reference || node.spec.Name === reference,
   );
-  return onlyOne(named, reference, 'node') ?? byPrefix(view.nodes.all(), reference, 'node');
+  return onlyOne(named, reference, 'node') ?? byPrefix(view.nodes, reference, 'node');
 }
 
 export function findTask(view: ClusterView, reference: string): Readonly<Task> {
   const named = view.tasks.get(reference.slice(reference.lastIndexOf('.') + 1));
   if (named !== undefined && (named.id === reference || taskName(view, named) === reference)) return named;
-  return byPrefix(view.tasks.all(), reference, 'task');
+  return byPrefix(view.tasks, reference, 'task');
 }
 
 /** `web.1.<task id>`, `agent.<node id>.<task id>`: also the name of the task's container. */
@@ -56,18 +57,14 @@ export function findPayload(
 ): Readonly<Secret | Config> {
   if (noun === 'secret') {
     const exact = view.secrets.get(reference) ?? view.secretByName(reference);
-    return exact ?? byPrefix(view.secrets.all(), reference, noun);
+    return exact ?? byPrefix(view.secrets, reference, noun);
   }
   const exact = view.configs.get(reference) ?? view.configByName(reference);
-  return exact ?? byPrefix(view.configs.all(), reference, noun);
+  return exact ?? byPrefix(view.configs, reference, noun);
 }
 
-function byPrefix<T extends { id: string }>(
-  all: Iterable<Readonly<T>>,
-  reference: string,
-  noun: string,
-): Readonly<T> {
-  const found = onlyOne(prefixMatches(all, reference), reference, noun);
+function byPrefix<T>(table: TableView<T>, reference: string, noun: string): Readonly<T> {
+  const found = onlyOne(prefixMatches(table, reference), reference, noun);
   if (found === undefined) throw new EnxameError('not-found', `${noun} ${reference} not found`);
   return found;
 }
@@ -80,12 +77,8 @@ function onlyOne<T>(found: readonly T[], reference: string, noun: string): T | u
   return found[0];
 }
 
-function prefixMatches<T extends { id: string }>(
-  all: Iterable<Readonly<T>>,
-  reference: string,
-): Readonly<T>[] {
-  if (reference === '') return [];
-  return [...all].filter((object) => object.id.startsWith(reference));
+function prefixMatches<T>(table: TableView<T>, reference: string): readonly Readonly<T>[] {
+  return reference === '' ? [] : table.startingWith(reference);
 }
 
 /** The `version` query of updates: the object's `Version.Index` that the client read. */

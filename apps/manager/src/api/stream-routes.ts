@@ -5,7 +5,6 @@ import {
   managerLoops,
   managerOfNode,
   nodeStates,
-  taskStateOrder,
   type ClusterView,
   type SwarmCounts,
 } from '#libs/model';
@@ -88,23 +87,14 @@ export function presentCounts(
   { leadership, latencies = {} }: Pick<ApiDependencies, 'leadership' | 'latencies'>,
 ): SwarmCounts {
   // A state that nothing is in counts 0, as with Swarm: boards show "no data" for what is not there.
-  const count = (known: readonly string[], states: Iterable<string>): Record<string, number> => {
-    const counts: Record<string, number> = Object.fromEntries(known.map((state) => [state, 0]));
-    for (const state of states) counts[state] = (counts[state] ?? 0) + 1;
-    return counts;
-  };
+  const nodes: Record<string, number> = Object.fromEntries(nodeStates.map((state) => [state, 0]));
+  for (const { status } of view.nodes.all()) nodes[status.state] = (nodes[status.state] ?? 0) + 1;
   return {
     clusterId: view.cluster?.id ?? '',
     isLeader: leadership.leading,
     latencies,
-    nodes: count(
-      nodeStates,
-      Array.from(view.nodes.all(), ({ status }) => status.state),
-    ),
-    tasks: count(
-      Object.keys(taskStateOrder),
-      Array.from(view.tasks.all(), ({ status }) => status.state),
-    ),
+    nodes,
+    tasks: view.taskCounts,
     services: view.services.size,
     networks: view.networks.size,
     secrets: view.secrets.size,

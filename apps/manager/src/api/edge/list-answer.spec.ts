@@ -23,6 +23,16 @@ describe('long lists', () => {
   });
   after(() => api.close());
 
+  it('are whole where a filter leaves nothing of most parts', async () => {
+    for (const id of [['none'], [7_000, 19_000].map((number) => String(number).padStart(25, '0'))]) {
+      const filters = JSON.stringify({ id, name: ['svc'] });
+      const { body } = await api.call('GET', `/tasks?filters=${encodeURIComponent(filters)}`);
+      expect((body as { ID: string }[]).map(({ ID }) => ID)).to.deep.equal(
+        id.filter((each) => each !== 'none'),
+      );
+    }
+  });
+
   it('are whole, and leave others their answers meanwhile', async () => {
     const order: string[] = [];
     const list = api.call('GET', '/tasks').then((answer) => {

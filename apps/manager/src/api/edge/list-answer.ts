@@ -5,38 +5,46 @@ import { setImmediate as turn } from 'node:timers/promises';
 /** How long a list may keep everybody else on this event loop waiting at a time. */
 const partMsMax = 5;
 
+interface Part {
+  shown: unknown[];
+  isLast: boolean;
+}
+
 /**
  * A list that takes longer goes out in parts: other requests are answered in between, and the text is never in memory as a whole. The
  * length alone does not tell: a service's status counts its tasks.
+ * Nor does the answer's: a filter may look at millions of tasks and leave none.
  */
-export function listAnswer<T>(objects: readonly T[], present: (object: T) => unknown): unknown {
-  const untilMs = performance.now() + partMsMax;
-  const first: unknown[] = [];
-  for (const object of objects) {
-    if (performance.now() >= untilMs) {
-      const parts = Readable.from(jsonParts(first, objects, present), { objectMode: false });
-      return new StreamableFile(parts, { type: 'application/json; charset=utf-8' });
+export function listAnswer<T>(
+  objects: Iterable<T>,
+  { matches, present }: { matches(object: T): boolean; present(object: T): unknown },
+): unknown {
+  const left = objects[Symbol.iterator]();
+  const nextPart = (): Part => {
+    const untilMs = performance.now() + partMsMax;
+    const shown: unknown[] = [];
+    for (let next = left.next(); next.done !== true; next = left.next()) {
+      if (matches(next.value)) shown.push(present(next.value));
+      if (performance.now() >= untilMs) return { shown, isLast: false };
     }
-    first.push(present(object));
-  }
-  return first;
+    return { shown, isLast: true };
+  };
+  const first = nextPart();
+  if (first.isLast) return first.shown;
+  const parts = Readable.from(jsonParts(first, nextPart), { objectMode: false });
+  return new StreamableFile(parts, { type: 'application/json; charset=utf-8' });
 }
 
-/** `first`: of the objects, what is presented already. */
-async function* jsonParts<T>(
-  first: readonly unknown[],
-  objects: readonly T[],
-  present: (object: T) => unknown,
-): AsyncGenerator<string, void> {
-  let text = JSON.stringify(first).slice(0, -1);
-  let fromMs = performance.now();
-  for (let at = first.length; at < objects.length; at++) {
-    text += `${at === 0 ? '' : ','}${JSON.stringify(present(objects[at] as T))}`;
-    if (performance.now() - fromMs < partMsMax) continue;
-    yield text;
-    text = '';
+async function* jsonParts(first: Part, nextPart: () => Part): AsyncGenerator<string, void> {
+  yield '[';
+  let comma = '';
+  for (let part = first; ; part = nextPart()) {
+    if (part.shown.length > 0) {
+      yield comma + JSON.stringify(part.shown).slice(1, -1);
+      comma = ',';
+    }
+    if (part.isLast) break;
     await turn();
-    fromMs = performance.now();
   }
-  yield `${text}]`;
+  yield ']';
 }

@@ -2,6 +2,7 @@
  * Engine routes of a container that runs on another node: passed to that node's engine port as they are, taken-over
  * connections included. So `docker exec` and `docker logs` work on any container of the cluster from any manager.
  */
+import { unhurried } from '#libs/concurrency';
 import { proxyTo, readJson, taskName, type Exchange } from '#libs/docker-api';
 import { EnxameError, type ClusterStore, type ClusterView, type NodeId, type Task } from '#libs/model';
 import type { EngineClient } from './engine-client.js';
@@ -36,7 +37,7 @@ export class EngineProxy {
   }
 
   async #passContainer(exchange: Exchange, reference: string, verb: string): Promise<void> {
-    const { nodeId, containerId } = findContainer(this.#store.view(), reference);
+    const { nodeId, containerId } = await findContainer(this.#store.view(), reference);
     const target = this.#client.target(nodeId);
     const path = `/containers/${containerId}${verb}${queryOf(exchange)}`;
     if (verb === '/exec' && exchange.request.method === 'POST') {
@@ -93,16 +94,15 @@ export class EngineProxy {
  * By container id or its beginning, or by the name that task and container share. A task's id is none of a container:
  * `docker inspect` asks for a container first and would never come to the task.
  */
-export function findContainer(view: ClusterView, reference: string): { nodeId: NodeId; containerId: string } {
-  const found: Readonly<Task>[] = [];
-  for (const task of view.tasks.all()) {
-    const id = task.status.container?.id;
-    if (id === undefined || task.nodeId === undefined) continue;
-    if (id === reference || taskName(view, task) === reference) {
-      return { nodeId: task.nodeId, containerId: id };
-    }
-    if (reference.length >= idPrefixLengthMin && id.startsWith(reference)) found.push(task);
-  }
+export async function findContainer(
+  view: ClusterView,
+  reference: string,
+): Promise<{ nodeId: NodeId; containerId: string }> {
+  const named = view.tasks.get(reference.slice(reference.lastIndexOf('.') + 1));
+  const found =
+    named !== undefined && taskName(view, named) === reference
+      ? [named]
+      : await unhurried(tasksOfContainer(view, reference));
   const [first] = found;
   if (first?.nodeId === undefined || first.status.container === undefined) {
     throw new EnxameError('not-found', `No such container: ${reference}`);
@@ -111,6 +111,18 @@ export function findContainer(view: ClusterView, reference: string): { nodeId: N
     throw new EnxameError('invalid-argument', `Multiple IDs found with provided prefix: ${reference}`);
   }
   return { nodeId: first.nodeId, containerId: first.status.container.id };
+}
+
+/** Looks at every task: an index of containers would cost each start more than these rare questions do. */
+function* tasksOfContainer(view: ClusterView, idPrefix: string): Generator<void, Readonly<Task>[]> {
+  const found: Readonly<Task>[] = [];
+  if (idPrefix.length < idPrefixLengthMin) return found;
+  for (const task of view.tasks.all()) {
+    if (task.status.container?.id === idPrefix) return [task];
+    if (task.status.container?.id.startsWith(idPrefix)) found.push(task);
+    yield;
+  }
+  return found;
 }
 
 function queryOf(exchange: Exchange): string {

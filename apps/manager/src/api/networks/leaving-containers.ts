@@ -7,11 +7,7 @@ export async function containersLeft(
   networkId: NetworkId,
   waitMsMax: number,
 ): Promise<void> {
-  const isFree = (): boolean => {
-    for (const attachment of store.view().attachments.all())
-      if (attachment.networkId === networkId) return false;
-    return true;
-  };
+  const isFree = (): boolean => store.view().attachmentsOfNetwork(networkId).length === 0;
   if (isFree()) return;
   await new Promise<void>((resolve) => {
     const finish = (): void => {

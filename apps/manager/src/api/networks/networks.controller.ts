@@ -4,7 +4,6 @@ import {
   EnxameError,
   bridgeNetwork,
   hostNetwork,
-  isTerminal,
   type ClusterStore,
   type ClusterView,
   type IdSource,
@@ -14,6 +13,7 @@ import {
 import { isOnEveryNode, isPublished, networksOfService } from '#libs/network';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { bodyOf } from '../edge/body.js';
+import { listAnswer } from '../edge/list-answer.js';
 import { idSourceToken, storeToken } from '../edge/providers.js';
 import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
@@ -43,7 +43,7 @@ export class NetworksController {
       anyValue(filters, 'type', (value) => value === 'custom') &&
       anyValue(filters, 'dangling', (value) => isTrue(value) === (userOf(view, id) === undefined)) &&
       labelsMatch(filters, 'label', spec.Labels);
-    return [...view.networks.all()].filter(matches).map(presentNetwork);
+    return listAnswer(view.networks.all(), { matches, present: presentNetwork });
   }
 
   @Get(':id')
@@ -103,7 +103,10 @@ function publisherOf(view: ClusterView, ingress: Readonly<Network>): string | un
 
 /** The first service, task or container that a network is attached to, in words. */
 function userOf(view: ClusterView, id: NetworkId): string | undefined {
-  for (const service of view.services.all()) {
+  // Services that name no network are on the ingress network.
+  for (const service of view.networks.get(id)?.spec.Ingress
+    ? view.services.all()
+    : view.servicesOfNetwork(id)) {
     const attachments = networksOfService(view, service);
     const { TaskTemplate: template, Networks: older = [] } = service.spec;
     // The allocator knows nothing of those that each node makes for itself.
@@ -112,16 +115,13 @@ function userOf(view: ClusterView, id: NetworkId): string | undefined {
       return `service ${service.id}`;
     }
   }
-  for (const task of view.tasks.all()) {
+  for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {
+    if (!('desiredState' in holder)) continue;
     // Tasks on their way out hold nothing up: `docker stack rm` removes services and networks in one go.
-    const stays = task.desiredState === 'running' || task.desiredState === 'ready';
-    if (!stays || isTerminal(task.status.state)) continue;
-    if (task.networks.some((network) => network.networkId === id)) return `task ${task.id}`;
+    if (holder.desiredState === 'running' || holder.desiredState === 'ready') return `task ${holder.id}`;
   }
-  for (const { networkId, containerId } of view.attachments.all()) {
-    if (networkId === id) return `container ${containerId}`;
-  }
-  return undefined;
+  const [attachment] = view.attachmentsOfNetwork(id);
+  return attachment && `container ${attachment.containerId}`;
 }
 
 function isTrue(value: string): boolean {

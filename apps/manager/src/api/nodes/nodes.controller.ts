@@ -52,7 +52,7 @@ export class NodesController {
       anyValue(filters, 'membership', (value) => value === 'accepted') &&
       labelsMatch(filters, 'label', node.description.engine.labels) &&
       labelsMatch(filters, 'node.label', node.spec.Labels);
-    return listAnswer([...view.nodes.all()].filter(matches), (node) => presentNode(node, context));
+    return listAnswer(view.nodes.all(), { matches, present: (node) => presentNode(node, context) });
   }
 
   @Get(':id')

@@ -43,9 +43,9 @@ export class ServicesController {
       anyValue(filters, 'mode', (value) => value === modeOf(spec)) &&
       hasRuntime(filters, spec.TaskTemplate) &&
       labelsMatch(filters, 'label', spec.Labels);
-    return listAnswer([...view.services.all()].filter(matches), (service) =>
-      presentService(view, service, { insertDefaults: false, withStatus }),
-    );
+    const present = (service: Readonly<Service>) =>
+      presentService(view, service, { insertDefaults: false, withStatus });
+    return listAnswer(view.services.all(), { matches, present });
   }
 
   @Post('create')

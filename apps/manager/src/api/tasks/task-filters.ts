@@ -7,11 +7,11 @@ import { hasRuntime } from '../services/runtime-filter.js';
 const filterNames = ['desired-state', 'id', 'label', 'name', 'node', 'service', '_up-to-date', 'runtime'];
 const desiredStates = ['running', 'shutdown', 'accepted', 'ready', 'complete', 'remove'];
 
-export function listTasks(
+export function selectTasks(
   view: ClusterView,
   text: string | undefined,
   self: NodeId | undefined,
-): Readonly<Task>[] {
+): { candidates: Iterable<Readonly<Task>>; matches(task: Readonly<Task>): boolean } {
   const filters = parseFilters(text, filterNames);
   for (const state of filters.get('desired-state') ?? []) {
     if (!desiredStates.includes(state))
@@ -27,16 +27,15 @@ export function listTasks(
     anyValue(filters, 'desired-state', (value) => task.desiredState === value) &&
     (nodes?.some(({ id }) => id === task.nodeId) ?? true) &&
     hasRuntime(filters, view.revisions.get(task.revisionId)?.taskTemplate) &&
-    labelsMatch(filters, 'label', labelsOf(view, task)) &&
+    (!filters.has('label') || labelsMatch(filters, 'label', labelsOf(view, task))) &&
     (!upToDate || isUpToDate(view, task, templates));
-  return candidates(view, filters.get('service')).filter(matches);
-}
-
-/** With a service filter its own tasks are enough: the docker CLI asks five times a second. */
-function candidates(view: ClusterView, services: readonly string[] | undefined): Readonly<Task>[] {
-  if (services === undefined) return [...view.tasks.all()];
-  const ids = new Set(services.map((reference) => findService(view, reference).id));
-  return [...ids].flatMap((id) => [...view.tasksOfService(id)]);
+  // With a service's or a node's filter its own tasks are enough: the docker CLI asks five times a second.
+  const services = filters.get('service')?.map((reference) => findService(view, reference));
+  const candidates =
+    (services && [...new Set(services)].flatMap(({ id }) => view.tasksOfService(id))) ??
+    (nodes && [...new Set(nodes)].flatMap(({ id }) => view.tasksOfNode(id))) ??
+    view.tasks.all();
+  return { candidates, matches };
 }
 
 /** Docker lets tasks be found by their service's labels, which is how stacks are told apart. */

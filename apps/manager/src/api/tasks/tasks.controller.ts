@@ -5,7 +5,7 @@ import { Controller, Get, Inject, Param, Query } from '@nestjs/common';
 import { SelfNode } from '../edge/self-node.js';
 import { listAnswer } from '../edge/list-answer.js';
 import { storeToken } from '../edge/providers.js';
-import { listTasks } from './task-filters.js';
+import { selectTasks } from './task-filters.js';
 import { presentTask } from './task.presenter.js';
 
 @Controller('tasks')
@@ -23,7 +23,8 @@ export class TasksController {
   list(@Query('filters') filters: string | undefined): unknown {
     const view = this.store.view();
     const self: NodeId | undefined = this.#self.idIn(view);
-    return listAnswer(listTasks(view, filters, self), (task) => presentTask(view, task));
+    const { candidates, matches } = selectTasks(view, filters, self);
+    return listAnswer(candidates, { matches, present: (task) => presentTask(view, task) });
   }
 
   @Get(':id')
