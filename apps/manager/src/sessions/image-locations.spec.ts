@@ -1,6 +1,6 @@
 import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
-import { comparableReference, ImageLocations } from './image-locations.js';
+import { comparableReference, holdersToldMax, ImageLocations } from './image-locations.js';
 
 const digest = `sha256:${'a'.repeat(64)}`;
 
@@ -32,5 +32,14 @@ describe('image locations', () => {
     expect(locations.holders('demo:2')).to.deep.equal([]);
     locations.delete(b);
     expect(locations.holders('demo:1')).to.deep.equal([a]);
+  });
+});
+
+describe('an image that many nodes hold', () => {
+  it('is fetched from some of them at a time, and from all in turn', () => {
+    const locations = new ImageLocations();
+    const nodes = Array.from({ length: 3 * holdersToldMax }, (_, number) => `n${number}` as NodeId);
+    for (const nodeId of nodes) locations.set(nodeId, [{ id: 'sha256:1', references: ['demo:1'] }]);
+    expect([1, 2, 3].flatMap(() => locations.holders('demo:1'))).to.have.members(nodes);
   });
 });

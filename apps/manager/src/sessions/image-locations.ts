@@ -19,28 +19,42 @@ export function comparableReference(reference: string): string {
   return lastPart.includes(':') ? familiar : `${familiar}:latest`;
 }
 
+/** A node asks them one after the other, and the first one nearly always answers. */
+export const holdersToldMax = 16;
+
 export class ImageLocations {
   readonly #byNode = new Map<NodeId, ReadonlySet<string>>();
+  /** The holder whose turn is next comes first. */
+  readonly #byName = new Map<string, Set<NodeId>>();
 
   set(nodeId: NodeId, images: readonly HeldImage[]): void {
-    const names = new Set<string>();
-    for (const image of images) {
-      names.add(image.id);
-      for (const reference of image.references) names.add(comparableReference(reference));
-    }
+    this.delete(nodeId);
+    const names = new Set(
+      images.flatMap(({ id, references }) => [id, ...references.map(comparableReference)]),
+    );
     this.#byNode.set(nodeId, names);
+    for (const name of names)
+      this.#byName.set(name, (this.#byName.get(name) ?? new Set<NodeId>()).add(nodeId));
   }
 
   delete(nodeId: NodeId): void {
+    for (const name of this.#byNode.get(nodeId) ?? []) {
+      const holders = this.#byName.get(name);
+      holders?.delete(nodeId);
+      if (holders?.size === 0) this.#byName.delete(name);
+    }
     this.#byNode.delete(nodeId);
   }
 
-  /** Nodes that hold the image, in ascending order of id. */
+  /** Nodes that hold the image, in ascending order of id. Where many do they take turns: else one would serve the whole cluster. */
   holders(reference: string): NodeId[] {
-    const name = comparableReference(reference);
-    return [...this.#byNode]
-      .filter(([, names]) => names.has(name))
-      .map(([nodeId]) => nodeId)
-      .sort();
+    const holders = this.#byName.get(comparableReference(reference)) ?? new Set<NodeId>();
+    const told: NodeId[] = [];
+    for (const nodeId of holders) if (told.push(nodeId) === holdersToldMax) break;
+    for (const nodeId of told) {
+      holders.delete(nodeId);
+      holders.add(nodeId);
+    }
+    return told.sort();
   }
 }
