@@ -23,11 +23,17 @@ const retryMs = { first: 500, max: 500 };
 /**
  * A node that is silent keeps what it has until it is down or gone: then its addresses are free. Should it come back
  * with the containers still running, it claims them anew, and they move to others where somebody has theirs by then.
+ * `only`: the nodes to look at; absent: all.
  */
-export function planAttachments(view: ClusterView, claims: Claims): Change[] {
+export function planAttachments(view: ClusterView, claims: Claims, only?: readonly NodeId[]): Change[] {
   const changes: Change[] = [];
-  const claimed = new Map([...claims].map(([nodeId, list]) => [nodeId, new Map(list.map((c) => [c.id, c]))]));
-  for (const { id, nodeId, networkId, names } of view.attachments.all()) {
+  const claimed = new Map<NodeId, Map<string, AttachmentClaim>>();
+  for (const nodeId of only ?? claims.keys()) {
+    const list = claims.get(nodeId);
+    if (list !== undefined) claimed.set(nodeId, new Map(list.map((claim) => [claim.id, claim])));
+  }
+  const held = only?.flatMap((nodeId) => view.attachmentsOfNode(nodeId)) ?? view.attachments.all();
+  for (const { id, nodeId, networkId, names } of held) {
     const claim = claimed.get(nodeId)?.get(id);
     const isLost = (view.nodes.get(nodeId)?.status.state ?? 'down') === 'down';
     const isOver = claimed.has(nodeId) ? claim === undefined : isLost;
@@ -54,6 +60,10 @@ export function planAttachments(view: ClusterView, claims: Claims): Change[] {
 export class AttachmentWriter {
   readonly #store: ClusterStore;
   readonly #claims = new Map<NodeId, readonly AttachmentClaim[]>();
+  /** Nodes to look at next. Undefined: all, as a new leader does, and after a failed write. */
+  #due: Set<NodeId> | undefined;
+  /** Nodes with a claim that the store did not give them: another node may give it up. */
+  readonly #unserved = new Set<NodeId>();
   readonly reconciler: Reconciler;
   #unwatch: (() => void) | undefined;
 
@@ -74,9 +84,10 @@ export class AttachmentWriter {
 
   /** Begins to lead. */
   start(): void {
+    this.#due = undefined;
     this.#unwatch = this.#store.watch(({ changes }) => {
-      if (changes.some((change) => concernsAttachments(change)))
-        this.reconciler.kick('node or network changed');
+      for (const change of changes)
+        for (const nodeId of this.#concernedBy(change)) this.#lookAt(nodeId, 'node or network changed');
     });
     this.reconciler.start();
   }
@@ -84,28 +95,55 @@ export class AttachmentWriter {
   stop(): void {
     this.#unwatch?.();
     this.#claims.clear();
+    this.#unserved.clear();
     void this.reconciler.stop();
   }
 
   /** Takes over all claims of a node. */
   set(nodeId: NodeId, claims: readonly AttachmentClaim[]): void {
     this.#claims.set(nodeId, claims);
-    this.reconciler.kick('node claims');
+    this.#lookAt(nodeId, 'node claims');
   }
 
   /** The node's session is over; its containers may run on. */
   delete(nodeId: NodeId): void {
     this.#claims.delete(nodeId);
+    this.#unserved.delete(nodeId);
+    this.#due?.add(nodeId);
+  }
+
+  #lookAt(nodeId: NodeId, cause: string): void {
+    this.#due?.add(nodeId);
+    this.reconciler.kick(cause);
+  }
+
+  /** Attachments end with their node or network, and one that ends may be claimed by another node. */
+  #concernedBy({ table, id, before, after }: AppliedChange): Iterable<NodeId> {
+    if (table === 'nodes') return before?.status.state === after?.status.state ? [] : [id];
+    if (after !== undefined) return [];
+    if (table === 'networks')
+      return this.#store
+        .view()
+        .attachmentsOfNetwork(id)
+        .map(({ nodeId }) => nodeId);
+    return table === 'attachments' ? this.#unserved : [];
   }
 
   async #write(): Promise<void> {
-    const changes = planAttachments(this.#store.view(), this.#claims);
-    if (changes.length > 0) await this.#store.propose(changes);
+    const view = this.#store.view();
+    const only = this.#due && [...new Set([...this.#due, ...this.#unserved])];
+    this.#due = new Set();
+    this.#unserved.clear();
+    for (const nodeId of only ?? this.#claims.keys()) {
+      const isServed = ({ id }: AttachmentClaim): boolean => view.attachments.get(id)?.nodeId === nodeId;
+      if (this.#claims.get(nodeId)?.every(isServed) === false) this.#unserved.add(nodeId);
+    }
+    const changes = planAttachments(view, this.#claims, only);
+    try {
+      if (changes.length > 0) await this.#store.propose(changes);
+    } catch (error) {
+      this.#due = undefined;
+      throw error;
+    }
   }
-}
-
-/** Changes that may end attachments, with their node or network, or free one that another node claims. */
-function concernsAttachments(change: AppliedChange): boolean {
-  if (change.table === 'networks' || change.table === 'attachments') return change.after === undefined;
-  return change.table === 'nodes' && change.before?.status.state !== change.after?.status.state;
 }
