@@ -195,7 +195,7 @@ describe('sessions', () => {
             revisionId: revision,
             slot: 1,
             nodeId,
-            networks: [],
+            networks: [{ networkId: 'front' as never, address: '10.0.0.5' }],
             desiredState: 'running',
             cause: 'create',
             status: { state: 'assigned', atMs: 1, message: '' },

@@ -21,6 +21,7 @@ const pings: ChannelOptions = {
 const channelOptions: ChannelOptions = {
   'grpc.max_receive_message_length': messageBytesMax,
   'grpc.max_send_message_length': messageBytesMax,
+  'grpc.enable_channelz': 0,
   // A node's own proxy settings are meant for the outside world.
   'grpc.enable_http_proxy': 0,
   // The caller decides when to try again; a channel of its own makes sure that it really does.

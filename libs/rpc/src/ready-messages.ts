@@ -58,16 +58,45 @@ export function unpackedAssignment(assignment: Assignment): Assignment {
   };
 }
 
-/** Tag of `assignment` in a LeaderMessage: field 3, with its length before it. */
-const assignmentTag = (3 << 3) | 2;
+/**
+ * The same bytes as `assignmentFields({ put: [item] })`. Written by hand, as this is done for each task: the generated code takes a buffer of
+ * its own from the system every time.
+ */
+export function putField({ kind, id, json }: { kind: string; id: string; json: string }): Buffer {
+  const texts = [kind, id, json];
+  const lengths = texts.map((text) => Buffer.byteLength(text));
+  const length = lengths.reduce((sum, each) => sum + fieldBytes(each), 0);
+  const bytes = Buffer.allocUnsafe(fieldBytes(length));
+  let at = beginField(bytes, 0, fieldNumbers.put, length);
+  for (const [place, text] of texts.entries()) {
+    at = beginField(bytes, at, place + 1, lengths[place]!);
+    at += bytes.write(text, at);
+  }
+  return bytes;
+}
 
 export function readyAssignment(fields: readonly Buffer[]): ReadyMessage {
-  let length = 0;
-  for (const { length: each } of fields) length += each;
-  const head = [assignmentTag];
-  for (let rest = length; ; rest >>>= 7) {
-    head.push(rest > 127 ? (rest & 127) | 128 : rest);
-    if (rest <= 127) break;
-  }
-  return new ReadyMessage(Buffer.concat([Buffer.from(head), ...fields], head.length + length));
+  const length = fields.reduce((sum, field) => sum + field.length, 0);
+  const bytes = Buffer.allocUnsafe(fieldBytes(length));
+  let at = beginField(bytes, 0, fieldNumbers.assignment, length);
+  for (const field of fields) at += field.copy(bytes, at);
+  return new ReadyMessage(bytes);
+}
+
+/** In a LeaderMessage, and in an Assignment. */
+const fieldNumbers = { assignment: 3, put: 3 };
+
+/** Of a field of protobuf's wire type 2: a byte of tag, the length in groups of seven bits, and the content. */
+function fieldBytes(length: number): number {
+  return 1 + Math.ceil((32 - Math.clz32(length | 1)) / 7) + length;
+}
+
+/** Writes tag and length. Returns where the content goes. */
+function beginField(bytes: Buffer, from: number, fieldNumber: number, length: number): number {
+  let at = from;
+  let rest = length;
+  bytes[at++] = (fieldNumber << 3) | 2;
+  for (; rest > 127; rest >>>= 7) bytes[at++] = (rest & 127) | 128;
+  bytes[at++] = rest;
+  return at;
 }

@@ -76,6 +76,8 @@ export class RpcServer {
       // is busy, and in a cluster of thousands of nodes behind all that the leader tells them.
       'grpc.keepalive_time_ms': 60_000,
       'grpc.keepalive_timeout_ms': 60_000,
+      // Nobody reads its counters, which every message would pay for.
+      'grpc.enable_channelz': 0,
       'grpc.max_receive_message_length': messageBytesMax,
       'grpc.max_send_message_length': messageBytesMax,
     });

@@ -1,8 +1,8 @@
 import type { AssignmentItem, ClusterView, Node, NodeId, TrafficEncryption } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
-import { keyOf, managerLinks, peerItem, sharedItems, type ShownDesiredState } from './assignment-items.js';
-import { exampleObjects, ingress, ownItems, plainTask, web } from './testing/example-cluster.js';
+import { keyOf, managerLinks, peerItem, type ShownDesiredState } from './assignment-items.js';
+import { exampleObjects, ingress, ownItems, plainTask, web, sharedItems } from './testing/example-cluster.js';
 
 const itemsForNode = (view: ClusterView, nodeId: NodeId, shown: ShownDesiredState): AssignmentItem[] => [
   ...sharedItems(view),

@@ -29,6 +29,8 @@ import {
   type Task,
   type TaskItem,
   canLink,
+  extended,
+  hostNetwork,
   isPublicAddress,
   isWhollyEncrypted,
   taskStateOrder,
@@ -51,9 +53,10 @@ export function keyOf(item: { kind: AssignmentKind; id: string }): ItemKey {
 /** Decides what desired state a task's own node is told: see the removal gate. */
 export type ShownDesiredState = (task: Readonly<Task>) => DesiredState;
 
-/** True for a task that may take new connections. */
+/** True for a task that may take new connections. One without an address in the cluster is reached by no balancer and no name. */
 export function isEndpoint(task: Readonly<Task>, node: Readonly<Node> | undefined): boolean {
   return (
+    task.networks.length > 0 &&
     task.status.state === 'running' &&
     (task.desiredState === 'running' || task.desiredState === 'complete') &&
     mayBalanceTo(node)
@@ -65,6 +68,7 @@ export function mayBalanceTo(node: Readonly<Node> | undefined): boolean {
   return node !== undefined && node.status.state !== 'down';
 }
 
+/** Undefined for a service with nothing to balance and nothing to name. */
 export function balanceItem(view: ClusterView, service: Readonly<Service>): BalanceItem | undefined {
   if (!service.endpoint) return undefined;
   const endpoints: EndpointItem[] = [];
@@ -73,13 +77,16 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     const { id, nodeId, slot, networks } = task;
     endpoints.push({ taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks });
   }
-  endpoints.sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
+  const { virtualIps, ports } = service.endpoint;
+  const aliases = aliasesOf(view, service);
+  if (endpoints.length + virtualIps.length + ports.length + Object.keys(aliases).length === 0)
+    return undefined;
   return {
     kind: 'balance',
     id: service.id,
     name: service.spec.Name,
     endpoint: service.endpoint,
-    aliases: aliasesOf(view, service),
+    aliases,
     endpoints,
   };
 }
@@ -167,11 +174,9 @@ function attachmentItem(view: ClusterView, id: string): AttachmentItem | undefin
 export function settingsItem(view: ClusterView): SettingsItem | undefined {
   const { cluster } = view;
   if (!cluster) return undefined;
-  const chosenSubnets = [...view.networks.all()].flatMap(({ spec, subnet }) =>
-    subnet !== undefined && spec.IPAM?.Config?.some(({ Subnet }) => Subnet)
-      ? [subnet, ...askedSubnets(spec).slice(1)]
-      : [],
-  );
+  const chosenSubnets = view
+    .networksOfKind('chosen')
+    .flatMap(({ spec, subnet }) => (subnet === undefined ? [] : [subnet, ...askedSubnets(spec).slice(1)]));
   const encryption = trafficEncryptionOf(cluster);
   const relay = encryption === 'off' ? undefined : relayOf(view);
   return {
@@ -227,15 +232,8 @@ export function managerLinks(view: ClusterView, node: Readonly<Node>): Assignmen
   return [settings, ...[...nodes.values()].flatMap((each) => peerItem(each) ?? [])];
 }
 
-/** Items that are the same for every node that needs them, each made when it is asked for. */
-export function* sharedItems(view: ClusterView): Generator<AssignmentItem, void> {
-  for (const [kind, id] of sharedKeys(view)) {
-    const item = sharedItem(view, kind, id);
-    if (item) yield item;
-  }
-}
-
-function* sharedKeys(view: ClusterView): Generator<[AssignmentKind, string], void> {
+/** Of all items that may be the same for several nodes. */
+export function* sharedKeys(view: ClusterView): Generator<[AssignmentKind, string], void> {
   yield ['settings', 'settings'];
   for (const { id } of view.networks.all()) yield ['network', id];
   for (const { id } of view.nodes.all()) yield ['peer', id];
@@ -250,6 +248,13 @@ export function isTold({ nodeId, status }: Readonly<Task>): boolean {
     taskStateOrder[status.state] >= taskStateOrder.assigned &&
     status.state !== 'orphaned'
   );
+}
+
+/** True for a task on its node's own network, which may ask for any service; and for one without networks whose revision is gone. */
+export function isUnconfined(view: ClusterView, { networks, revisionId }: Readonly<Task>): boolean {
+  if (networks.length > 0) return false;
+  const template = view.revisions.get(revisionId)?.taskTemplate;
+  return template === undefined || template.Networks?.some(({ Target }) => Target === hostNetwork) === true;
 }
 
 /**
@@ -269,16 +274,26 @@ export function itemsOfTask(
     revisionId: task.revisionId,
     slot: task.slot,
     networks: task.networks,
-    ...(task.genericResources ? { genericResources: task.genericResources } : {}),
     desiredState: shown(task),
   };
+  if (task.genericResources) item.genericResources = task.genericResources;
   const revision = view.revisions.get(task.revisionId);
   return revision === undefined
     ? [item]
     : [item, revisionItem(view, revision), ...payloadsOf(view, revision)];
 }
 
+/** One object for all nodes that run the revision: it is in memory once, and encoded once. */
+const revisionItems = new WeakMap<Readonly<Revision>, RevisionItem>();
+
 function revisionItem(view: ClusterView, revision: Readonly<Revision>): RevisionItem {
+  let item = revisionItems.get(revision);
+  if (item === undefined) revisionItems.set(revision, (item = templateItem(revision)));
+  const nodeLocalNetworks = nodeLocalNetworksOf(view, revision);
+  return nodeLocalNetworks.length === 0 ? item : extended(item, { nodeLocalNetworks });
+}
+
+function templateItem(revision: Readonly<Revision>): RevisionItem {
   const { id, serviceId, serviceName, serviceLabels, taskTemplate, registryAuth } = revision;
   return {
     kind: 'revision',
@@ -288,7 +303,6 @@ function revisionItem(view: ClusterView, revision: Readonly<Revision>): Revision
     serviceLabels,
     taskTemplate,
     ...(registryAuth === undefined ? {} : { registryAuth }),
-    ...nodeLocalNetworksOf(view, revision),
   };
 }
 
@@ -298,20 +312,17 @@ export function nodeLocalItem({ id, spec }: Readonly<Network>): NodeLocalNetwork
   return { id, name, driver, configFrom: from?.Network ?? '', spec };
 }
 
-function nodeLocalNetworksOf(
-  view: ClusterView,
-  { taskTemplate }: Readonly<Revision>,
-): Pick<RevisionItem, 'nodeLocalNetworks'> {
-  const networks = (taskTemplate.Networks ?? []).flatMap(({ Target: target = '' }) => {
+function nodeLocalNetworksOf(view: ClusterView, { taskTemplate }: Readonly<Revision>): NodeLocalNetwork[] {
+  return (taskTemplate.Networks ?? []).flatMap(({ Target: target = '' }) => {
     const network = view.networks.get(target) ?? view.networkByName(target);
     return (network && nodeLocalItem(network)) ?? [];
   });
-  return networks.length === 0 ? {} : { nodeLocalNetworks: networks };
 }
 
 /** Leaves out deleted secrets and configs: the node reports a missing one in the task's status. */
 function payloadsOf(view: ClusterView, revision: Readonly<Revision>): PayloadItem[] {
   const { Secrets = [], Configs = [] } = revision.taskTemplate.ContainerSpec ?? {};
+  if (Secrets.length + Configs.length === 0) return [];
   const itemOf = (
     kind: PayloadItem['kind'],
     payload: Readonly<Secret | Config> | undefined,

@@ -10,7 +10,6 @@ import {
   type AssignmentKind,
   type ClusterStore,
   type ClusterView,
-  type DesiredState,
   type NodeId,
   type ServiceId,
   type StoreEvent,
@@ -24,16 +23,15 @@ import {
   isEndpoint,
   isTold,
   itemsOfTask,
-  keyOf,
   mayBalanceTo,
   sharedItem,
-  sharedItems,
+  sharedKeys,
   type ItemKey,
 } from './assignment-items.js';
 import { Neighbours } from './neighbours.js';
 import { NodeFeed, type FeedOptions, type Sources } from './node-feed.js';
 import { NodeNeeds, type NeedsListener, type Topic } from './node-needs.js';
-import { mustLeaveFirst, RemovalGate } from './removal-gate.js';
+import { mustLeaveFirst, RemovalGate, type GateNodes } from './removal-gate.js';
 import { RoundPace } from './round-pace.js';
 import { SharedItems } from './shared-items.js';
 import { Topics } from './topics.js';
@@ -70,6 +68,10 @@ function isShownAlike(before: Readonly<Task> | undefined, after: Readonly<Task> 
     isTold(before) === isTold(after) &&
     mustLeaveFirst(before) === mustLeaveFirst(after)
   );
+}
+
+function isListed(view: ClusterView, task: Readonly<Task> | undefined): boolean {
+  return task?.nodeId !== undefined && isEndpoint(task, view.nodes.get(task.nodeId));
 }
 
 export interface DispatcherOptions {
@@ -140,15 +142,16 @@ export class Dispatcher {
     for (const node of view.nodes.all()) yield needs.node(undefined, node);
     for (const network of view.networks.all()) yield needs.network(undefined, network);
     for (const task of view.tasks.all()) {
-      needs.task(undefined, task);
+      needs.task(undefined, task, view);
       // An earlier leader may have been in the middle of a removal: begin it again.
       if (mustLeaveFirst(task)) this.#leaving.add(task.id);
       yield;
     }
     for (const attachment of view.attachments.all()) yield needs.attachment(undefined, attachment);
-    for (const item of sharedItems(view)) {
-      if (item.kind === 'balance') needs.service(item.id, item);
-      items.set(keyOf(item), item);
+    for (const [kind, id] of sharedKeys(view)) {
+      const item = sharedItem(view, kind, id);
+      if (item?.kind === 'balance') needs.service(item.id, item);
+      items.set(`${kind}:${id}`, item);
       yield;
     }
   }
@@ -207,15 +210,19 @@ export class Dispatcher {
     const view = this.#store.view();
     const nowMs = this.#clock.nowMs();
     const isBehind = (nodeId: NodeId, generation: number): boolean => {
-      const node = view.nodes.get(nodeId);
       const acknowledged = this.#feeds.get(nodeId)?.acknowledged ?? 0;
-      return node !== undefined && node.status.state !== 'down' && acknowledged < generation;
+      return acknowledged < generation && mayBalanceTo(view.nodes.get(nodeId));
     };
+    const ofServices = new Map<ServiceId | undefined, GateNodes>();
     for (const taskId of waiting) {
       const task = view.tasks.get(taskId);
-      const all = (): Iterable<NodeId> =>
-        task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : [];
-      if (this.#gate.check(taskId, { all, isBehind }, nowMs).open) this.#markOwn(task);
+      const nodes = ofServices.get(task?.serviceId) ?? {
+        all: () => (task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : []),
+        isBehind,
+        found: new Map(),
+      };
+      ofServices.set(task?.serviceId, nodes);
+      if (this.#gate.check(taskId, nodes, nowMs).open) this.#markOwn(task);
     }
   }
 
@@ -233,7 +240,7 @@ export class Dispatcher {
         this.#sources.topics.lost(topic);
         this.#markDue(this.#sources.needs.membersOf(topic), (feed) => feed.check(key));
       },
-      joined: (nodeId) => this.#markDue([nodeId]),
+      joined: (nodeId, topic) => this.#markDue([nodeId], (feed) => feed.topic(topic)),
       left: (nodeId, topic) => {
         this.#markDue([nodeId], (feed) => feed.left(topic, this.#sources));
         const [member] = this.#sources.needs.membersOf(topic);
@@ -299,12 +306,10 @@ export class Dispatcher {
   }
 
   #noteTask(before: Readonly<Task> | undefined, after: Readonly<Task> | undefined, view: ClusterView): void {
-    const listed = (task: Readonly<Task> | undefined): boolean =>
-      task?.nodeId !== undefined && isEndpoint(task, view.nodes.get(task.nodeId));
     const task = after ?? before;
     if (!task) return;
-    this.#sources.needs.task(before, after);
-    if (listed(before) || listed(after)) this.#markShared('balance', task.serviceId);
+    this.#sources.needs.task(before, after, view);
+    if (isListed(view, before) || isListed(view, after)) this.#markShared('balance', task.serviceId);
     if (!isShownAlike(before, after)) this.#markOwn(task);
     if (after && mustLeaveFirst(after)) {
       if (!this.#gate.knows(after.id)) this.#leaving.add(after.id);
@@ -340,16 +345,26 @@ export class Dispatcher {
     this.#refreshShared(this.#store.view(), isRoundDue ? undefined : isNeededByTasks);
     this.#generation += 1;
     if (isRoundDue) this.#beginRound();
-    for (const feed of this.#urgent) this.#update(feed, true);
-    this.#urgent.clear();
+    this.#tellTasks();
     this.#generation += 1;
     this.#goOn();
     this.#check(this.#gate.waitingFor(undefined));
   }
 
+  /** Where more nodes are due than a turn has time for, those that wait hear of several tasks in one message. */
+  #tellTasks(): void {
+    const untilMs = performance.now() + sliceMsMax;
+    for (const feed of this.#urgent) {
+      if (performance.now() >= untilMs) return this.#schedule();
+      this.#urgent.delete(feed);
+      this.#update(feed, true);
+    }
+  }
+
   #beginRound(): void {
     this.#exclude();
-    for (const topic of this.#dueTopics) this.#markDue(this.#sources.needs.membersOf(topic));
+    for (const topic of this.#dueTopics)
+      this.#markDue(this.#sources.needs.membersOf(topic), (feed) => feed.topic(topic));
     this.#dueTopics.clear();
     this.#round = [...this.#due];
     this.#due.clear();
@@ -420,11 +435,13 @@ export class Dispatcher {
   }
 
   #itemsOf(taskId: TaskId): AssignmentItem[] {
-    const shown = (task: Readonly<Task>): DesiredState =>
-      mustLeaveFirst(task) && !this.#gate.isOpen(task.id) ? 'running' : task.desiredState;
     const view = this.#store.view();
     const task = view.tasks.get(taskId);
-    return task === undefined ? [] : itemsOfTask(view, task, shown);
+    return task === undefined
+      ? []
+      : itemsOfTask(view, task, ({ id, desiredState }) =>
+          mustLeaveFirst(task) && !this.#gate.isOpen(id) ? 'running' : desiredState,
+        );
   }
 }
 

@@ -6,7 +6,7 @@ import type { NodeNeeds, Topic } from './node-needs.js';
 import { OwnItems } from './own-items.js';
 import type { SharedItems } from './shared-items.js';
 import { removal, type Reading, type Topics } from './topics.js';
-import { encodeItem } from './wire.js';
+import { itemField } from './wire.js';
 
 /** Keeps a message well under the transport's limit. */
 const messageBytesMax = 1024 * 1024;
@@ -41,6 +41,10 @@ export class NodeFeed {
   readonly nodeId: NodeId;
   readonly #options: FeedOptions;
   readonly #places = new Map<Topic, number>();
+  /** Topics that may have something for it: a node with hundreds of them looks at no other. */
+  readonly #dueTopics = new Set<Topic>();
+  /** By network: the node's own blocks, as they were told with a task last. */
+  readonly #toldBlocks = new Map<string, string>();
   /** Items that the node may need for itself alone, or need no more. */
   readonly #singles = new Set<ItemKey>();
   /** Items that the node has and may need no more. */
@@ -65,6 +69,10 @@ export class NodeFeed {
     this.#tasks.add(id);
   }
 
+  topic(topic: Topic): void {
+    this.#dueTopics.add(topic);
+  }
+
   single(key: ItemKey): void {
     this.#singles.add(key);
   }
@@ -75,6 +83,7 @@ export class NodeFeed {
 
   /** The node is a member of the topic no more. What it has not read of it may concern it for another reason. */
   left(topic: Topic, { needs, topics, items }: Sources): void {
+    this.#toldBlocks.delete(topic);
     const place = this.#places.get(topic);
     if (place === undefined) return;
     this.#places.delete(topic);
@@ -91,27 +100,37 @@ export class NodeFeed {
   update(now: Moment, sources: Sources, isForTasks = false): boolean {
     // An acknowledgement that somebody waits for says that the node knows everything.
     const isPart = isForTasks && !this.#isNew && !this.announce && !now.isAnyoneWaiting;
-    const shared = this.#readTopics(sources, isPart);
+    const complete = this.#isNew;
+    if (complete) this.#noteAll(now, sources);
+    const { told, gone } = this.#own.change(this.#tasks, now.itemsOf);
+    this.#tasks.clear();
+    const networks = networksOf(told);
+    const shared = this.#readTopics(
+      isPart ? networks : ['everyone', ...this.#dueTopics, ...networks],
+      sources,
+    );
     if (shared === undefined) {
       this.#beginAgain();
       return this.update(now, sources);
     }
-    const complete = this.#isNew;
-    if (complete) {
-      this.#singles.clear();
-      this.#checks.clear();
-      for (const key of sources.needs.singlesOf(this.nodeId)) this.#singles.add(key);
-      for (const { id } of now.tasksOf(this.nodeId)) this.#tasks.add(id);
-    }
     if (!isPart) this.#readSingles(sources, shared);
-    const told = this.#readOwn(now, shared);
-    if (isPart) this.#readNetworks(told, sources, shared);
+    for (const item of told) shared.puts.push(itemField(item));
+    for (const key of gone) shared.removes.push(removal(key));
+    if (isPart) this.#readNetworks(networks, sources, shared);
     this.#isNew = false;
     if (shared.puts.length === 0 && shared.removes.length === 0 && !this.announce && !complete) return false;
     const silent = !complete && !this.announce && !now.isAnyoneWaiting;
     this.announce = false;
     this.#send({ generation: now.generation, complete, silent }, shared);
     return true;
+  }
+
+  #noteAll({ tasksOf }: Moment, { needs }: Sources): void {
+    this.#singles.clear();
+    this.#checks.clear();
+    for (const topic of needs.topicsOf(this.nodeId)) this.#dueTopics.add(topic);
+    for (const key of needs.singlesOf(this.nodeId)) this.#singles.add(key);
+    for (const { id } of tasksOf(this.nodeId)) this.#tasks.add(id);
   }
 
   #beginAgain(): void {
@@ -121,10 +140,11 @@ export class NodeFeed {
   }
 
   /** Undefined: the node has read too little to go on from there. */
-  #readTopics({ needs, topics }: Sources, isPart: boolean): News | undefined {
+  #readTopics(wanted: Iterable<Topic>, { needs, topics }: Sources): News | undefined {
     const news: News = { puts: [], removes: [] };
-    for (const topic of needs.topicsOf(this.nodeId)) {
-      if (isPart && !topic.startsWith('network:')) continue;
+    for (const topic of wanted) {
+      this.#dueTopics.delete(topic);
+      if (!needs.isMember(this.nodeId, topic)) continue;
       const place = this.#places.get(topic);
       const end = topics.endOf(topic);
       if (place === end) continue;
@@ -138,11 +158,11 @@ export class NodeFeed {
   }
 
   #readSingles({ needs, items }: Sources, news: News): void {
-    const topics = this.#singles.size > 0 ? [...needs.topicsOf(this.nodeId)] : [];
     for (const key of this.#singles) {
       const item = items.get(key);
       if (item === undefined || !needs.needs(this.nodeId, key)) this.#checks.add(key);
-      else if (!topics.some((topic) => needs.isIn(topic, key))) news.puts.push(item.put);
+      else if (!needs.topicsWith(key).some((topic) => needs.isMember(this.nodeId, topic)))
+        news.puts.push(item.put);
     }
     for (const key of this.#checks) {
       if (items.get(key) === undefined || !needs.needs(this.nodeId, key)) news.removes.push(removal(key));
@@ -151,24 +171,14 @@ export class NodeFeed {
     this.#checks.clear();
   }
 
-  /** Returns what the node was not told yet. */
-  #readOwn({ itemsOf }: Moment, news: News): AssignmentItem[] {
-    const { told, gone } = this.#own.change(this.#tasks, itemsOf);
-    this.#tasks.clear();
-    for (const item of told) news.puts.push(assignmentFields({ put: [encodeItem(item)] }));
-    for (const key of gone) news.removes.push(removal(key));
-    return told;
-  }
-
   /** A task's network may have a new part for its node, and be told to everyone in rounds. */
-  #readNetworks(told: readonly AssignmentItem[], { needs, items }: Sources, news: News): void {
-    const networks = new Set<ItemKey>();
-    for (const item of told)
-      if (item.kind === 'task')
-        for (const { networkId } of item.networks) networks.add(`network:${networkId}`);
+  #readNetworks(networks: Iterable<NetworkKey>, { needs, items }: Sources, news: News): void {
     for (const key of networks) {
       const item = items.get(key);
-      if (item !== undefined && needs.isIn('everyone', key)) news.puts.push(item.put);
+      if (item?.source.kind !== 'network' || !needs.isIn('everyone', key)) continue;
+      const blocks = item.source.blocks[this.nodeId]?.join() ?? '';
+      if (this.#toldBlocks.get(key) !== blocks) news.puts.push(item.put);
+      this.#toldBlocks.set(key, blocks);
     }
   }
 
@@ -191,4 +201,14 @@ export class NodeFeed {
       if (!isTaken) this.congested = true;
     });
   }
+}
+
+/** Key of a network's item, and its topic. */
+type NetworkKey = `network:${string}`;
+
+function networksOf(items: readonly AssignmentItem[]): Set<NetworkKey> {
+  const networks = new Set<NetworkKey>();
+  for (const item of items)
+    if (item.kind === 'task') for (const { networkId } of item.networks) networks.add(`network:${networkId}`);
+  return networks;
 }

@@ -2,17 +2,18 @@ import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
 import { applyChanges, StoreState } from '#libs/store';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { keyOf, sharedItem, sharedItems, type ItemKey } from './assignment-items.js';
+import { keyOf, sharedItem, type ItemKey } from './assignment-items.js';
 import { Neighbours } from './neighbours.js';
 import { NodeNeeds } from './node-needs.js';
 import { firstChanges, neededBy, reach, services, step } from './testing/changing-cluster.js';
+import { sharedItems } from './testing/example-cluster.js';
 
 const noListener = { gained() {}, lost() {}, joined() {}, left() {}, single() {} };
 
 function follow(needs: NodeNeeds, view: ClusterView, applied: readonly AppliedChange[]): void {
   for (const change of applied) {
     if (change.table === 'nodes') needs.node(change.before, change.after);
-    if (change.table === 'tasks') needs.task(change.before, change.after);
+    if (change.table === 'tasks') needs.task(change.before, change.after, view);
     if (change.table === 'attachments') needs.attachment(change.before, change.after);
   }
   // The balance item of a service changes with its tasks and nodes, too.

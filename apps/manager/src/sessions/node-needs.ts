@@ -7,14 +7,16 @@ import type {
   AssignmentKind,
   Attachment,
   BalanceItem,
+  ClusterView,
   Network,
   NetworkId,
   Node,
   NodeId,
   ServiceId,
   Task,
+  TaskId,
 } from '#libs/model';
-import { isTold, splitKey, type ItemKey } from './assignment-items.js';
+import { isTold, isUnconfined, splitKey, type ItemKey } from './assignment-items.js';
 import type { Neighbours } from './neighbours.js';
 import { NodeGroups } from './node-groups.js';
 
@@ -64,6 +66,8 @@ export class NodeNeeds {
   readonly #reaches = new Map<ServiceId, Reach>();
   readonly #servicesOn = new Map<NetworkId, Set<ServiceId>>();
   readonly #publishedServices = new Set<ServiceId>();
+  /** Remembered, as a task may go together with the revision that says so. */
+  readonly #unconfinedTasks = new Set<TaskId>();
   readonly #attachments = new Map<string, NetworkId>();
   readonly #attachmentsOn = new Map<NetworkId, Set<string>>();
   /** How many published services each network leads to. */
@@ -97,6 +101,10 @@ export class NodeNeeds {
   *topicsOf(nodeId: NodeId): Iterable<Topic> {
     yield 'everyone';
     for (const group of this.#groups.ofNode(nodeId)) if (isTopic(group)) yield group;
+  }
+
+  isMember(nodeId: NodeId, topic: Topic): boolean {
+    return topic === 'everyone' || this.#groups.has(topic, nodeId);
   }
 
   membersOf(topic: Topic): Iterable<NodeId> {
@@ -211,13 +219,18 @@ export class NodeNeeds {
     if (before?.spec.Ingress === true && after?.spec.Ingress !== true) this.#countEntry(before.id, -1);
   }
 
-  task(before: Readonly<Task> | undefined, after: Readonly<Task> | undefined): void {
+  task(before: Readonly<Task> | undefined, after: Readonly<Task> | undefined, view: ClusterView): void {
     const was = before && isTold(before) ? before : undefined;
     const is = after && isTold(after) ? after : undefined;
     if (was?.nodeId === is?.nodeId && was?.networks === is?.networks) return;
+    const left = was === undefined ? [] : groupsOf(was, this.#unconfinedTasks.delete(was.id));
     // Enter before leaving: a group that the task keeps must not end in between.
-    if (is) for (const group of groupsOf(is)) this.#enter(group, is.nodeId as NodeId);
-    if (was) for (const group of groupsOf(was)) this.#leave(group, was.nodeId as NodeId);
+    if (is !== undefined) {
+      const isOnHost = isUnconfined(view, is);
+      if (isOnHost) this.#unconfinedTasks.add(is.id);
+      for (const group of groupsOf(is, isOnHost)) this.#enter(group, is.nodeId as NodeId);
+    }
+    for (const group of left) this.#leave(group, was?.nodeId as NodeId);
   }
 
   attachment(before: Readonly<Attachment> | undefined, after: Readonly<Attachment> | undefined): void {
@@ -317,10 +330,12 @@ export class NodeNeeds {
     for (const nodeId of this.singlesWith(key)) this.#listener.single(nodeId, key);
   }
 
-  /** True for the group of nodes that run a service published on every node. */
-  #isOfPublished(group: string): boolean {
+  /** Where the group is that of a service's nodes: one has come or gone. Returns where the service is reached. */
+  #noteRunner(group: string, nodeId: NodeId): Reach {
     const { kind, id } = splitKey(group);
-    return kind === 'service' && this.#reachOf(id as ServiceId).isPublished;
+    const reach = kind === 'service' ? this.#reaches.get(id as ServiceId) : undefined;
+    if (reach !== undefined) this.#listener.single(nodeId, `balance:${id}`);
+    return reach ?? nowhere;
   }
 
   #enter(group: string, nodeId: NodeId): void {
@@ -328,8 +343,7 @@ export class NodeNeeds {
     if (isTopic(group)) this.#listener.joined(nodeId, group);
     if (group.startsWith('network:')) this.#listener.gained(group as Topic, `peer:${nodeId}`);
     if (group === published) this.#turned(`peer:${nodeId}`, true);
-    if (group.startsWith('service:')) this.#listener.single(nodeId, `balance:${splitKey(group).id}`);
-    if (this.#isOfPublished(group)) this.#enter(published, nodeId);
+    if (this.#noteRunner(group, nodeId).isPublished) this.#enter(published, nodeId);
   }
 
   #leave(group: string, nodeId: NodeId): void {
@@ -337,14 +351,13 @@ export class NodeNeeds {
     if (isTopic(group)) this.#listener.left(nodeId, group);
     if (group.startsWith('network:')) this.#listener.lost(group as Topic, `peer:${nodeId}`);
     if (group === published) this.#turned(`peer:${nodeId}`, false);
-    if (group.startsWith('service:')) this.#listener.single(nodeId, `balance:${splitKey(group).id}`);
-    if (this.#isOfPublished(group)) this.#leave(published, nodeId);
+    if (this.#noteRunner(group, nodeId).isPublished) this.#leave(published, nodeId);
   }
 }
 
-function groupsOf({ serviceId, networks }: Readonly<Task>): string[] {
+function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): string[] {
   const own = networks.map(({ networkId }) => onNetwork(networkId));
-  return [runsService(serviceId), ...(own.length === 0 ? [unconfined] : own)];
+  return [runsService(serviceId), ...(isOnHost ? [unconfined] : own)];
 }
 
 function reachOf({ endpoint, endpoints }: BalanceItem): Reach {

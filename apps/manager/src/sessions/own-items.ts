@@ -13,7 +13,8 @@ interface OwnItem {
 }
 
 export class OwnItems {
-  readonly #items = new Map<ItemKey, OwnItem>();
+  /** By id, which no two objects of a cluster share. */
+  readonly #items = new Map<string, OwnItem>();
   readonly #tasks = new Map<TaskId, readonly OwnItem[]>();
 
   /**
@@ -33,15 +34,14 @@ export class OwnItems {
       else this.#tasks.set(taskId, items);
     }
     // At the end: what one task needs no more another may need now.
-    const gone = left.filter((item) => --item.users === 0).map(({ source }) => keyOf(source));
-    for (const key of gone) this.#items.delete(key);
-    return { told, gone };
+    const gone = left.filter((item) => --item.users === 0).map(({ source }) => source);
+    for (const { id } of gone) this.#items.delete(id);
+    return { told, gone: gone.map(keyOf) };
   }
 
   #use(source: AssignmentItem, told: AssignmentItem[]): OwnItem {
-    const key = keyOf(source);
-    let item = this.#items.get(key);
-    if (item === undefined) this.#items.set(key, (item = { source, users: 0 }));
+    let item = this.#items.get(source.id);
+    if (item === undefined) this.#items.set(source.id, (item = { source, users: 0 }));
     // Most of it is the store's own objects, which are the same as long as nothing changes.
     if (item.users === 0 || !isDeepStrictEqual(item.source, source)) told.push(source);
     item.source = source;

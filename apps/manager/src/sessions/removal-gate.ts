@@ -13,6 +13,8 @@ export interface GateNodes {
   all(): Iterable<NodeId>;
   /** True: the node still sends connections by an older set than that of this generation. */
   isBehind(nodeId: NodeId, generation: number): boolean;
+  /** What a look at all of them gave, by generation: a hundred tasks of a service leave together, and ask in one go. */
+  found?: Map<number, NodeId | undefined>;
 }
 
 export type GateVerdict = { open: true } | { open: false; waitingFor?: NodeId; untilMs: number };
@@ -118,6 +120,13 @@ export class RemovalGate {
 
 function nodeBehind({ generation, waitingFor }: Exclusion, nodes: GateNodes): NodeId | undefined {
   if (waitingFor !== undefined && nodes.isBehind(waitingFor, generation)) return waitingFor;
+  if (nodes.found?.has(generation)) return nodes.found.get(generation);
+  const behind = firstBehind(nodes, generation);
+  nodes.found?.set(generation, behind);
+  return behind;
+}
+
+function firstBehind(nodes: GateNodes, generation: number): NodeId | undefined {
   for (const nodeId of nodes.all()) if (nodes.isBehind(nodeId, generation)) return nodeId;
   return undefined;
 }

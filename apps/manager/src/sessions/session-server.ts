@@ -318,7 +318,8 @@ export class SessionServer {
         return;
       case 'statuses':
         for (const report of body.statuses.reports) {
-          this.#statuses.add({ ...decodeReport(report), nodeId: live.nodeId });
+          const { taskId, status } = decodeReport(report);
+          this.#statuses.add({ taskId, status, nodeId: live.nodeId });
         }
         return;
       case 'applied':

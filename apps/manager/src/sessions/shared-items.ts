@@ -2,7 +2,7 @@
 import { changeOf, type AssignmentItem } from '#libs/model';
 import { assignmentFields } from '#libs/rpc';
 import type { ItemKey } from './assignment-items.js';
-import { encodeItem } from './wire.js';
+import { itemField } from './wire.js';
 
 export interface SharedItem {
   readonly source: AssignmentItem;
@@ -22,7 +22,7 @@ class EncodedLater implements SharedItem {
   constructor(readonly source: AssignmentItem) {}
 
   get put(): Buffer {
-    return (this.#put ??= assignmentFields({ put: [encodeItem(this.source)] }));
+    return (this.#put ??= itemField(this.source));
   }
 }
 
@@ -45,7 +45,7 @@ export class SharedItems {
       this.#items.set(key, new EncodedLater(item));
       return true;
     }
-    const put = assignmentFields({ put: [encodeItem(item)] });
+    const put = itemField(item);
     if (before.put.equals(put)) return false;
     const change = changeOf(before.source, item);
     const changes =

@@ -94,7 +94,8 @@ export class StatusWriter {
 
   async #write(): Promise<void> {
     while (this.#pending.size > 0 && this.reconciler.isOn) {
-      const batch = [...this.#pending.values()].slice(0, changesPerProposalMax);
+      const batch: ReportedStatus[] = [];
+      for (const report of this.#pending.values()) if (batch.push(report) === changesPerProposalMax) break;
       for (const report of batch) this.#pending.delete(report.taskId);
       const { changes, unknown } = acceptReports(this.#store.view(), batch);
       for (const { nodeId, taskId } of unknown) this.#onUnknown(nodeId, taskId);

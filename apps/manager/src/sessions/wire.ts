@@ -14,13 +14,23 @@ import {
   type StatsSample,
   type TaskStatusReport,
 } from '#libs/model';
-import type { session } from '#libs/rpc';
+import { putField, type session } from '#libs/rpc';
 import { isIP, isIPv4 } from 'node:net';
 import type { NodeRegistration } from './node-states.js';
 import { protocolError } from './session-stream.js';
 
 export function encodeItem(item: AssignmentItem): session.Item {
   return { kind: item.kind, id: item.id, body: Buffer.from(JSON.stringify(item)) };
+}
+
+const revisionFields = new WeakMap<AssignmentItem, Buffer>();
+
+/** The item as a field of an assignment. A revision goes to every node with a task of it, and is encoded for the first. */
+export function itemField(item: AssignmentItem): Buffer {
+  const { kind, id } = item;
+  const field = revisionFields.get(item) ?? putField({ kind, id, json: JSON.stringify(item) });
+  if (kind === 'revision') revisionFields.set(item, field);
+  return field;
 }
 
 function parse(bytes: Buffer, what: string): Record<string, unknown> {

@@ -1,7 +1,7 @@
 /** A small cluster whose nodes, services, tasks and attachments come and go by drawn numbers, and what each node needs of it. */
 import type { BalanceItem, Change, ClusterView, NodeId, ServiceId, TaskId } from '#libs/model';
-import { isTold, keyOf, sharedItems, type ItemKey } from '../assignment-items.js';
-import { plainNode, plainTask } from './example-cluster.js';
+import { isTold, keyOf, type ItemKey } from '../assignment-items.js';
+import { plainNode, plainTask, sharedItems } from './example-cluster.js';
 
 export const nodes = Array.from({ length: 8 }, (_, index) => `n${index}`);
 export const services = ['web', 'db', 'plain'];
@@ -26,7 +26,11 @@ export function step(view: ClusterView, [verb, a, b, c]: readonly number[]): Cha
     case 1: {
       const PublishMode = a! % 2 === 0 ? ('ingress' as const) : ('host' as const);
       const port = { Protocol: 'tcp' as const, TargetPort: 80, PublishedPort: 80, PublishMode };
-      const endpoint = { mode: 'vip' as const, virtualIps: [on(c!)], ports: c! > 5 ? [port] : [] };
+      const endpoint = {
+        mode: 'vip' as const,
+        virtualIps: c! % 4 === 1 ? [] : [on(c!)],
+        ports: c! > 5 ? [port] : [],
+      };
       if (known) return [{ op: 'patch', table: 'services', id: serviceId, fields: { endpoint } }];
       const spec = { Name: serviceId, TaskTemplate: {} };
       return [
@@ -39,7 +43,8 @@ export function step(view: ClusterView, [verb, a, b, c]: readonly number[]): Cha
       if (view.tasks.get(taskId)) return [{ op: 'delete', table: 'tasks', id: taskId }];
       const task = plainTask(taskId, nodeId, c! % 3 === 0 ? 'pending' : 'running', 'running');
       const own = a! % 5 === 0 ? [] : [on(b!), on(c!)].slice(0, 1 + (a! % 2));
-      return [{ op: 'put', table: 'tasks', object: { ...task, serviceId, networks: own } }];
+      const revisionId = (b! % 2 === 0 ? 'on-host' : 'on-bridge') as never;
+      return [{ op: 'put', table: 'tasks', object: { ...task, serviceId, revisionId, networks: own } }];
     }
     case 4: {
       if (!view.tasks.get(taskId)) return [];
@@ -85,7 +90,11 @@ export function neededBy(view: ClusterView, nodeId: NodeId): Set<ItemKey> {
     .sort((one, other) => one.index - other.index)
     .map(({ id }) => id as string);
   const own = networksOf(nodeId);
-  if (tasks.some((task) => task.nodeId === nodeId && task.networks.length === 0))
+  if (
+    tasks.some(
+      (task) => task.nodeId === nodeId && task.networks.length === 0 && task.revisionId === 'on-host',
+    )
+  )
     return new Set(items.map(keyOf));
   const isNeeded = (item: (typeof items)[number]): boolean => {
     switch (item.kind) {
@@ -118,8 +127,7 @@ export function neededBy(view: ClusterView, nodeId: NodeId): Set<ItemKey> {
   return new Set(items.filter(isNeeded).map(keyOf));
 }
 
-/** The networks that `step` reckons with. */
-export const firstChanges: Change[] = networks.map((name) => ({
+const firstNetworks: Change[] = networks.map((name) => ({
   op: 'put',
   table: 'networks',
   object: {
@@ -130,3 +138,18 @@ export const firstChanges: Change[] = networks.map((name) => ({
     blocks: {},
   },
 }));
+
+const firstRevisions: Change[] = ['host', 'bridge'].map((Target) => ({
+  op: 'put',
+  table: 'revisions',
+  object: {
+    id: `on-${Target}` as never,
+    serviceId: 'plain' as ServiceId,
+    serviceName: 'plain',
+    serviceLabels: {},
+    taskTemplate: { Networks: [{ Target }] },
+  },
+}));
+
+/** What `step` reckons with. */
+export const firstChanges = [...firstNetworks, ...firstRevisions];

@@ -15,7 +15,7 @@ import type {
   TaskState,
 } from '#libs/model';
 import type { PlainObjects } from '#libs/store';
-import { itemsOfTask, keyOf, type ShownDesiredState } from '../assignment-items.js';
+import { itemsOfTask, keyOf, sharedItem, sharedKeys, type ShownDesiredState } from '../assignment-items.js';
 
 export const ingress = 'net1' as NetworkId;
 export const web = 'svc1' as ServiceId;
@@ -109,4 +109,8 @@ export function exampleObjects(tasks: PlainObjects['tasks']): PlainObjects {
 export function ownItems(view: ClusterView, nodeId: NodeId, shown: ShownDesiredState): AssignmentItem[] {
   const items = view.tasksOfNode(nodeId).flatMap((task) => itemsOfTask(view, task, shown));
   return [...new Map(items.map((item) => [keyOf(item), item])).values()];
+}
+
+export function sharedItems(view: ClusterView): AssignmentItem[] {
+  return [...sharedKeys(view)].flatMap(([kind, id]) => sharedItem(view, kind, id) ?? []);
 }
