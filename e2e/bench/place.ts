@@ -6,9 +6,11 @@
 import { createRaftNode, systemClock } from '#libs/raft';
 import { createClusterStore, StoreMachine, type ReplicatedStore } from '#libs/store';
 import { type Change, type NetworkId, type RevisionId, type ServiceId, type TaskSpec } from '#libs/model';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { managerHeapFlags } from '../../apps/agent/src/node/manager-heap.js';
 import { LeaderLoops } from '../../apps/manager/src/leader/index.js';
 import { emptyCluster } from '../../apps/manager/src/leader/testing/empty-cluster.js';
 import { idSource } from '../../apps/manager/src/random.js';
@@ -28,6 +30,14 @@ const log = (level: string, message: string, fields: object = {}): void => {
 };
 
 export async function benchPlace(): Promise<void> {
+  const lacking = managerHeapFlags().filter((flag) => !process.execArgv.includes(flag));
+  if (lacking.length > 0) {
+    // A heap's sizes are set when its process starts.
+    execFileSync(process.execPath, [...process.execArgv, ...lacking, process.argv[1]!, 'place'], {
+      stdio: 'inherit',
+    });
+    return;
+  }
   const sizes = (process.env['PLACE'] ?? sizesDefault).split(',').map((size) => size.split('x').map(Number));
   for (const [nodeCount = 0, tasksPerNode = 0, replicas = replicasDefault] of sizes)
     await benchSize({ nodeCount, taskCount: nodeCount * tasksPerNode, replicas });

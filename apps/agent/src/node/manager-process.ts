@@ -7,12 +7,12 @@ import { buildOf, LogLimiter, replaceWhole } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Backoff } from '#libs/concurrency';
 import { isJournal, type Log } from '#libs/log';
 import { isListening } from './manager-socket.js';
+import { managerHeapFlags } from './manager-heap.js';
 
 export interface ManagerProcessOptions {
   config: Pick<NodeConfig, 'stateDir' | 'runDir' | 'managerSocket'>;
@@ -27,8 +27,6 @@ const adoptedCheckMs = 100;
 const steadyAfterMs = 10_000;
 const stopTimeoutMs = 10_000;
 const stopPollMs = 50;
-/** Node's own one on machines of less than 16 GB. */
-const ownHeapLimitMegabytes = 2048;
 
 export class ManagerProcess {
   readonly #options: ManagerProcessOptions;
@@ -130,7 +128,7 @@ export class ManagerProcess {
     const startedAt = performance.now();
     const child = spawn(
       process.execPath,
-      [...heapLimit(), mainFile, '--config', this.#configFile],
+      [...managerHeapFlags(), mainFile, '--config', this.#configFile],
       // A session of its own: it must not end with this process or with the terminal.
       { detached: true, stdio: ['ignore', output, output] },
     );
@@ -176,13 +174,6 @@ export class ManagerProcess {
     const isManager = arguments_.some((argument) => basename(argument) === basename(this.#options.mainFile));
     return isManager && arguments_.includes(this.#configFile) ? pid : undefined;
   }
-}
-
-/** Half of the machine's memory, for a manager of millions of tasks: Node stops at 4 GB by itself. Small machines keep its own limit. */
-function heapLimit(): string[] {
-  const bytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
-  const megabytes = Math.floor(bytes / 2 / 2 ** 20);
-  return megabytes > ownHeapLimitMegabytes ? [`--max-old-space-size=${megabytes}`] : [];
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {
