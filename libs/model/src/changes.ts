@@ -117,6 +117,8 @@ export interface ClusterView {
    * they have ended, containers outside services by their attachments.
    */
   addressHolders(network: NetworkId, first: string, last: string): readonly Readonly<AddressHolder>[];
+  /** How many they are, without a look at each. */
+  addressesHeld(network: NetworkId, first: string, last: string): number;
 }
 
 export type AddressHolder = Service | Task | Attachment;

@@ -54,6 +54,10 @@ export class GroupedMap<V> {
     return this.#groups.get(group)?.between(first, last) ?? [];
   }
 
+  countBetween(group: string, first: string, last: string): number {
+    return this.#groups.get(group)?.countBetween(first, last) ?? 0;
+  }
+
   #writable(group: string): OrderedMap<V> {
     if (this.#owner === undefined) throw new Error('a map without an owner cannot be written');
     const members = this.#groups.get(group);

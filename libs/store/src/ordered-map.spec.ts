@@ -20,6 +20,7 @@ function expectSame(
     array: map.toArray().join(),
     each: [...keys, first, last].map((each) => map.get(each)).join(),
     between: map.between(first, last).join(),
+    count: map.countBetween(first, last),
     starting: map.startingWith(first).join(),
   }).to.deep.equal({
     size: keys.length,
@@ -28,6 +29,7 @@ function expectSame(
     array: valuesOf(keys),
     each: valuesOf([...keys, first, last]),
     between: valuesOf(keys.filter((each) => each >= first && each <= last)),
+    count: keys.filter((each) => each >= first && each <= last).length,
     starting: valuesOf(keys.filter((each) => each.startsWith(first))),
   });
 }

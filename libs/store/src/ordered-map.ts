@@ -118,8 +118,17 @@ export class OrderedMap<V> {
   /** The values whose keys are `first`, `last` or between them, in ascending order of key. */
   between(first: string, last: string): V[] {
     const found: unknown[] = [];
-    collect(this.#root, this.#height, first, last, found);
+    visitRange(this.#root, this.#height, first, last, (items, from, end) => {
+      for (let at = from; at < end; at++) found.push(items[at]);
+    });
     return found as V[];
+  }
+
+  /** How many there are of them, counted page by page. */
+  countBetween(first: string, last: string): number {
+    let count = 0;
+    visitRange(this.#root, this.#height, first, last, (_, from, end) => (count += Math.max(0, end - from)));
+    return count;
   }
 
   startingWith(prefix: string): V[] {
@@ -181,15 +190,20 @@ function* leavesOf(page: AnyPage, height: number): Generator<AnyPage, void> {
   else for (const below of page.items) yield* leavesOf(below as AnyPage, height - 1);
 }
 
-function collect(page: AnyPage, height: number, first: string, last: string, found: unknown[]): void {
+function visitRange(
+  page: AnyPage,
+  height: number,
+  first: string,
+  last: string,
+  visit: (items: readonly unknown[], from: number, end: number) => void,
+): void {
   if (height > 0) {
     const end = page.below(last, abbreviate(last));
     for (let at = page.below(first, abbreviate(first)); at <= end; at++)
-      collect(page.items[at] as AnyPage, height - 1, first, last, found);
+      visitRange(page.items[at] as AnyPage, height - 1, first, last, visit);
     return;
   }
   const from = page.find(first, abbreviate(first));
   const to = page.find(last, abbreviate(last));
-  const end = to < 0 ? ~to : to + 1;
-  for (let at = from < 0 ? ~from : from; at < end; at++) found.push(page.items[at]);
+  visit(page.items, from < 0 ? ~from : from, to < 0 ? ~to : to + 1);
 }

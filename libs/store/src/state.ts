@@ -183,6 +183,14 @@ export class StoreState implements ClusterView {
       .map((id) => this.services.get(id) ?? this.attachments.get(id) ?? this.tasks.get(id)!);
   }
 
+  addressesHeld(network: NetworkId, first: string, last: string): number {
+    return this.#maps.addressHolders.countBetween(
+      network,
+      addressKey(first),
+      addressKey(last) + afterEveryKey,
+    );
+  }
+
   /** The same tables at a later entry that changed nothing. */
   at(index: number): StoreState {
     return new StoreState(index, this.#maps, this.taskCounts);

@@ -98,7 +98,7 @@ export function mayHave({ subnet, reserved }: AddressPool, address: number): boo
   return contains(subnet, address) && !isEnd(subnet, address) && !reserved.has(address);
 }
 
-/** The ranges where virtual addresses live, best first: the first block, then those taken from the far end. */
+/** The ranges where virtual addresses live, best first: the first block, those taken from the far end, then any address. */
 export function* virtualIpRanges(pool: AddressPool, blocks: ReadonlySet<string>): Generator<Prefix> {
   const { range: subnet } = pool;
   const length = blockLength(subnet);
@@ -107,13 +107,14 @@ export function* virtualIpRanges(pool: AddressPool, blocks: ReadonlySet<string>)
     return;
   }
   yield prefixAt(subnet.base, length);
-  // Nodes take blocks from the low end, so both meet only when the subnet is full.
+  // Nodes take blocks from the low end, so both meet only when no block is left: with some 250 nodes on the network.
   const size = 2 ** (32 - length);
   for (let base = subnet.base + subnet.size - size; base > subnet.base; base -= size) {
     const range: Prefix = { base, length, size };
-    if (blocks.has(formatPrefix(range))) return;
+    if (blocks.has(formatPrefix(range))) break;
     yield range;
   }
+  yield singlesOf(pool);
 }
 
 /** The blocks of a range that no node has, the lowest first. */

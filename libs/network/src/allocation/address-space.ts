@@ -7,19 +7,17 @@ import {
   blockLength,
   blocksTaken,
   freeBlocks,
-  mayHave,
   poolsOf,
-  probe,
   singlesOf,
   storedPrefix,
   type AddressPool,
 } from './address-plan.js';
+import { FreeAddresses } from './free-addresses.js';
 
 /** A network's addresses during an allocation pass. */
 export class AddressSpace {
   readonly #pools: readonly AddressPool[];
-  /** Addresses given out in this pass, which the view does not have yet. */
-  readonly #given = new Set<number>();
+  readonly #free: FreeAddresses;
   readonly #view: ClusterView;
   readonly #newBlocks = new Map<NodeId, string[]>();
   /** Each search goes on where the last one of this pass ended. */
@@ -30,19 +28,8 @@ export class AddressSpace {
     readonly network: Readonly<Network>,
   ) {
     this.#view = view;
+    this.#free = new FreeAddresses(view, network.id);
     this.#pools = poolsOf({ ...network, subnet: network.subnet ?? '' });
-  }
-
-  #isFree(pool: AddressPool, address: number): boolean {
-    if (!mayHave(pool, address) || this.#given.has(address)) return false;
-    const text = formatIpv4(address);
-    return this.#view.addressHolders(this.network.id, text, text).length === 0;
-  }
-
-  #take(pool: AddressPool, range: Prefix, hash: number): number | undefined {
-    const address = probe(range, hash, (candidate) => this.#isFree(pool, candidate));
-    if (address !== undefined) this.#given.add(address);
-    return address;
   }
 
   #blocksOf(nodeId: NodeId): readonly string[] {
@@ -61,7 +48,7 @@ export class AddressSpace {
   allocate(ownerId: string, nodeId: NodeId): number | string {
     const hash = hash32(ownerId);
     for (const pool of this.#pools) {
-      const address = this.#fromBlocks(pool, hash, nodeId) ?? this.#take(pool, singlesOf(pool), hash);
+      const address = this.#fromBlocks(pool, hash, nodeId) ?? this.#free.take(pool, singlesOf(pool), hash);
       if (address !== undefined) return address;
     }
     return `network ${this.network.spec.Name} has no free address`;
@@ -71,14 +58,14 @@ export class AddressSpace {
     if (blockLength(pool.range) === undefined) return undefined;
     for (const text of this.#blocksOf(nodeId)) {
       const block = storedPrefix(text);
-      const address = contains(pool.range, block.base) ? this.#take(pool, block, hash) : undefined;
+      const address = contains(pool.range, block.base) ? this.#free.take(pool, block, hash) : undefined;
       if (address !== undefined) return address;
     }
     const block = this.#nextBlock(pool);
     if (!block) return undefined;
     const text = formatPrefix(block);
     this.#newBlocks.set(nodeId, [...(this.#newBlocks.get(nodeId) ?? []), text]);
-    return this.#take(pool, block, hash);
+    return this.#free.take(pool, block, hash);
   }
 
   #nextBlock(pool: AddressPool): Prefix | undefined {
@@ -92,9 +79,7 @@ export class AddressSpace {
   /** Takes a given address if it is free. */
   claim(address: number): boolean {
     const pool = this.#poolWith(address);
-    if (pool === undefined || !this.#isFree(pool, address)) return false;
-    this.#given.add(address);
-    return true;
+    return pool !== undefined && this.#free.claim(pool, address);
   }
 
   #poolWith(address: number): AddressPool | undefined {
@@ -113,7 +98,7 @@ export class AddressSpace {
   }
 
   release(address: number): void {
-    this.#given.delete(address);
+    this.#free.release(address);
   }
 
   /** The new blocks, if there are any. */

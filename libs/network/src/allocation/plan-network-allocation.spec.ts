@@ -231,6 +231,33 @@ describe('planNetworkAllocation', () => {
     expect(given.has('10.255.0.1'), 'the gateway').to.equal(false);
   });
 
+  it('gives more virtual IPs than the first block has where nodes have all other blocks', () => {
+    const nodes = Array.from({ length: 255 }, (_, index) => node(`n${index}`));
+    const blocks = Object.fromEntries(nodes.map(({ id }, index) => [id, [`10.0.${index + 1}.0/24`]]));
+    const networks = [network('front', { subnet: '10.0.0.0/16', vni: 4096, blocks })];
+    const services = Array.from({ length: 300 }, (_, index) => service(`s${index}`, { networks: ['front'] }));
+    const next = allocated({ ...emptyCluster(), nodes, networks, services });
+    expect(
+      new Set(next.services.flatMap(({ endpoint }) => endpoint?.virtualIps[0]?.address ?? [])).size,
+    ).to.equal(300);
+  });
+
+  it('finds a virtual IP among 2,100 others without asking for each of them', () => {
+    const services = Array.from({ length: 2_100 }, (_, index) =>
+      service(`s${index}`, { networks: ['front'] }),
+    );
+    const full = allocated({ ...emptyCluster(), networks: [network('front')], services });
+    const view = viewOf({ ...full, services: [...full.services, service('last', { networks: ['front'] })] });
+    const held = view.addressesHeld.bind(view);
+    let questions = 0;
+    view.addressesHeld = (...range) => {
+      questions++;
+      return held(...range);
+    };
+    expect(planNetworkAllocation(view).changes).to.have.length(1);
+    expect(questions).to.be.within(1, 50);
+  });
+
   it('takes back the blocks of nodes that left, unless a task of theirs may still run', () => {
     const web = service('web');
     const gone = 'gone' as NodeId;

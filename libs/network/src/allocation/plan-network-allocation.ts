@@ -13,8 +13,9 @@ import type {
 } from '#libs/model';
 import { hash32 } from '../hash.js';
 import { formatIpv4 } from '../ipv4.js';
-import { blocksTaken, mayHave, poolsOf, probe, virtualIpRanges } from './address-plan.js';
+import { blocksTaken, poolsOf, virtualIpRanges } from './address-plan.js';
 import { isOnEveryNode, networksOfService, networksOfTasks, type Attachments } from './attachments.js';
+import { FreeAddresses } from './free-addresses.js';
 import { PortRegistry } from './ports.js';
 import { planSubnets, type NetworkPlan } from './subnets.js';
 
@@ -46,8 +47,8 @@ export interface AllocationPlan {
 interface Pass {
   view: ClusterView;
   subnets: NetworkPlan;
-  /** Virtual IPs given out here, and so not in the view yet. */
-  given: Set<string>;
+  /** By network. */
+  free: Map<string, FreeAddresses>;
   ports: PortRegistry;
   networksOf(task: Readonly<Task>): Attachments;
 }
@@ -66,18 +67,13 @@ function allocateVirtualIp(
   service: Readonly<Service>,
   network: Readonly<Network>,
 ): string | undefined {
-  const { view, given } = pass;
-  const isGiven = (address: number): boolean => {
-    const text = formatIpv4(address);
-    return given.has(`${network.id} ${text}`) || view.addressHolders(network.id, text, text).length > 0;
-  };
+  const free = pass.free.get(network.id) ?? new FreeAddresses(pass.view, network.id);
+  pass.free.set(network.id, free);
+  const hash = hash32(service.id);
   for (const pool of poolsOf({ ...network, subnet: subnetOf(pass, network) ?? '' })) {
-    const isFree = (address: number): boolean => mayHave(pool, address) && !isGiven(address);
     for (const range of virtualIpRanges(pool, blocksTaken(network.blocks))) {
-      const address = probe(range, hash32(service.id), isFree);
-      if (address === undefined) continue;
-      given.add(`${network.id} ${formatIpv4(address)}`);
-      return formatIpv4(address);
+      const address = free.take(pool, range, hash);
+      if (address !== undefined) return formatIpv4(address);
     }
   }
   return undefined;
@@ -161,7 +157,7 @@ export function planNetworkAllocation(
   const pass: Pass = {
     view,
     subnets,
-    given: new Set(),
+    free: new Map(),
     ports: new PortRegistry(view),
     networksOf: networksOfTasks(view),
   };
