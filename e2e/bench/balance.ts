@@ -1,25 +1,29 @@
 /**
  * `npm run bench -- balance`: what a client outside gets through a published port, of what it gets from the same program on the
- * node itself; beside HAProxy and dockerd's published port. `BALANCE=10,10000` names how many services the cluster has.
+ * node itself; beside HAProxy and dockerd's published port. `BALANCE=10,10000` names how many services the cluster has; the others
+ * have a published port, too, and their tasks on simulated nodes.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { demoImages, TestCluster } from '../harness/cluster.js';
+import { demoImages, eventually, TestCluster } from '../harness/cluster.js';
 import { OutsideClient } from '../harness/outside-client.js';
 import { call } from './api-call.js';
+import { bareAddresses, BareWays } from './bare-ways.js';
 import { DockerdPeer } from './dockerd.js';
 import { machineLoad, summarize } from './figures.js';
 import { machineIsIdle } from './idle-machine.js';
+import { placeOf, SimulatedNodes } from './scale/simulated-nodes.js';
+import { forEachOf } from './scale/workloads.js';
 
 const serviceCountsDefault = '10,10000';
-const rounds = 3;
+const rounds = 7;
 const connections = 32;
-const seconds = 4;
+const seconds = 2;
 const [publishedPort, haproxyPort, ownPort] = [18_080, 18_081, 8_080];
 const archive = join(demoImages, 'enxame-demo-1.tar');
-const creationsAtOnce = 8;
+const others = { nodes: 10, replicas: 3, waitMs: 10 * 60_000 };
 /** The machines' wire is a bridge in the first one, whose firewall would see what the others send each other, and its own packets twice. */
 const wireFirewall = '/proc/sys/net/bridge/bridge-nf-call-iptables';
 
@@ -27,13 +31,15 @@ export async function benchBalance(): Promise<void> {
   const counts = (process.env['BALANCE'] ?? serviceCountsDefault).split(',').map(Number);
   const cluster = new TestCluster('bench-balance', 1, 1);
   const dockerd = new DockerdPeer();
+  const bare = new BareWays();
+  const nodes = new SimulatedNodes();
   const folder = mkdtempSync(join(tmpdir(), 'enxame-bench-'));
   let haproxy: ChildProcess | undefined;
   let client: OutsideClient | undefined;
   const wireFirewallBefore = existsSync(wireFirewall) ? readFileSync(wireFirewall) : undefined;
   try {
     if (wireFirewallBefore !== undefined) writeFileSync(wireFirewall, '0');
-    await Promise.all([cluster.up(), dockerd.start()]);
+    await Promise.all([cluster.up(['--heartbeat-ms', '5000']), dockerd.start()]);
     await cluster.loadDemo();
     const [first, second] = [cluster.addressOf(1), cluster.addressOf(2)];
     client = new OutsideClient(first);
@@ -49,11 +55,16 @@ export async function benchBalance(): Promise<void> {
     const dockerdAddress = await dockerd.joinBridge(first);
     await dockerd.docker(['load', '-q', '-i', archive]);
     await dockerd.docker(['run', '-d', '-p', `${publishedPort}:${ownPort}`, 'enxame/demo:1']);
+    await cluster.docker(['cp', `${container}:/demo`, folder]);
+    await bare.start(client, join(folder, 'demo'));
+    await nodes.join(await placeOf(cluster), others.nodes, others.waitMs);
 
     const ways = {
       'the node itself': `${first}:${ownPort}`,
       'published port': `${first}:${publishedPort}`,
+      'bare routing': `${bareAddresses.routed}:${ownPort}`,
       'published port of another node': `${second}:${publishedPort}`,
+      'bare routing and VXLAN': `${bareAddresses.passedOn}:${ownPort}`,
       HAProxy: `${first}:${haproxyPort}`,
       "dockerd's published port": `${dockerdAddress}:${publishedPort}`,
     };
@@ -61,16 +72,27 @@ export async function benchBalance(): Promise<void> {
     for (const count of counts) {
       await createServices(cluster.socket, services, count);
       services = Math.max(services, count);
+      await nodes.until(
+        'the other services',
+        others.waitMs,
+        ({ running }) => running >= (services - 1) * others.replicas,
+      );
+      await machineIsIdle();
+      const { median } = summarize(await publishingTimes(cluster, client));
+      console.log(
+        `${services} services: a new one answers through another node after ${median.toFixed(0)} ms`,
+      );
       await machineIsIdle();
       for (const isKept of [true, false]) await compare(client, ways, `${services} services`, isKept);
     }
     console.log(`load ${machineLoad()}`);
   } finally {
     haproxy?.kill();
+    bare.stop();
     client?.close();
     if (wireFirewallBefore !== undefined) writeFileSync(wireFirewall, wireFirewallBefore);
     rmSync(folder, { recursive: true, force: true });
-    await Promise.all([cluster.end(), dockerd.stop()]);
+    await Promise.all([cluster.end(), dockerd.stop(), nodes.stop()]);
   }
 }
 
@@ -96,15 +118,19 @@ async function compare(
     for (const [way, target] of Object.entries(ways))
       rates.get(way)?.push(await rateOf(client, target, isKept));
   }
-  const medians = [...rates].map(([way, samples]) => ({ way, rate: summarize(samples).median }));
-  const direct = medians[0]?.rate ?? Number.NaN;
+  const [direct = []] = rates.values();
   console.log(
     `${when}, ${connections} connections, ${isKept ? 'kept alive' : 'a new one for each request'}:`,
   );
-  for (const { way, rate } of medians)
-    console.log(
-      `  ${way.padEnd(32)} ${rate.toFixed(0).padStart(7)} requests/s ${((100 * rate) / direct).toFixed(0).padStart(4)} %`,
+  for (const [way, samples] of rates) {
+    const rate = summarize(samples).median.toFixed(0);
+    const { median, min, max } = summarize(
+      samples.map((each, round) => Math.round((100 * each) / direct[round]!)),
     );
+    console.log(
+      `  ${way.padEnd(32)} ${rate.padStart(7)} requests/s ${String(median).padStart(4)} % (${min} to ${max})`,
+    );
+  }
 }
 
 async function rateOf(client: OutsideClient, target: string, isKept: boolean): Promise<number> {
@@ -116,20 +142,43 @@ async function rateOf(client: OutsideClient, target: string, isKept: boolean): P
   return Number(rate);
 }
 
-/** Services without tasks, with a published port each: what a node's table holds beside the one that is measured. */
+/** What a node's table holds beside the service that is measured. */
 async function createServices(socket: string, from: number, to: number): Promise<void> {
-  const numbers = Array.from({ length: Math.max(0, to - from) }, (_, i) => from + i).values();
-  const next = async (): Promise<void> => {
-    for (const number of numbers) {
-      await call(socket, 'POST', '/services/create', {
-        Name: `other-${number}`,
-        TaskTemplate: { ContainerSpec: { Image: 'enxame/demo:1' } },
-        Mode: { Replicated: { Replicas: 0 } },
-        EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 20_000 + number }] },
-      });
-    }
-  };
-  await Promise.all(Array.from({ length: creationsAtOnce }, next));
+  const Constraints = ['node.hostname!=node-1', 'node.hostname!=node-2'];
+  await forEachOf(Math.max(0, to - from), (number) =>
+    createPublished(socket, { port: 20_000 + from + number, Replicas: others.replicas, Constraints }),
+  );
+}
+
+function createPublished(
+  socket: string,
+  { port, Replicas, Constraints }: { port: number; Replicas: number; Constraints: string[] },
+): Promise<{ ID: string }> {
+  return call(socket, 'POST', '/services/create', {
+    Name: `at-${port}`,
+    TaskTemplate: { ContainerSpec: { Image: 'enxame/demo:1' }, Placement: { Constraints } },
+    Mode: { Replicated: { Replicas } },
+    EndpointSpec: { Ports: [{ TargetPort: ownPort, PublishedPort: port }] },
+  });
+}
+
+/** Milliseconds from the request for a service until its port answers on the other node. */
+async function publishingTimes(cluster: TestCluster, client: OutsideClient): Promise<number[]> {
+  const times: number[] = [];
+  for (let port = 19_000; times.length < rounds; port++) {
+    const startedAt = performance.now();
+    const { ID } = await createPublished(cluster.socket, {
+      port,
+      Replicas: 1,
+      Constraints: ['node.hostname==node-1'],
+    });
+    const question = ['-fs', '--noproxy', '*', '--max-time', '1', `http://${cluster.addressOf(2)}:${port}/`];
+    await eventually('an answer', 60_000, async () => (await client.run('curl', question)).code === 0);
+    times.push(performance.now() - startedAt);
+    await call(cluster.socket, 'DELETE', `/services/${ID}`);
+    await machineIsIdle();
+  }
+  return times;
 }
 
 function startHaproxy(folder: string, target: string): ChildProcess {

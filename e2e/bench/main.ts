@@ -11,6 +11,7 @@ import { benchPull } from './pull.js';
 import { benchRaft } from './raft/bench.js';
 import { benchRaftRestart } from './raft/restart.js';
 import { benchRestart } from './restart.js';
+import { benchRollout } from './rollout.js';
 import { benchScale } from './scale/scale.js';
 import { benchStart } from './start.js';
 
@@ -24,6 +25,7 @@ const benches: Record<string, () => Promise<void>> = {
   pull: benchPull,
   build: benchBuild,
   balance: benchBalance,
+  rollout: benchRollout,
   plan: async () => benchPlan(),
   place: benchPlace,
   scale: benchScale,

@@ -1,6 +1,7 @@
 /** What the leader's process takes, and how soon its API answers meanwhile. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { eventually } from '../../harness/cluster.js';
 import { call } from '../api-call.js';
 
 const ticksPerSecond = 100;
@@ -50,4 +51,24 @@ export function askMeanwhile(
       return answers;
     },
   };
+}
+
+/** Managers that `start` brings up tell their event loop's delay in this file. */
+export async function withDelayProbe(file: string, start: () => Promise<void>): Promise<void> {
+  const probe = new URL('./delay-probe.js', import.meta.url);
+  probe.searchParams.set('file', file);
+  const options = process.env['NODE_OPTIONS'] ?? '';
+  process.env['NODE_OPTIONS'] = `${options} --import ${probe.href}`;
+  try {
+    await start();
+  } finally {
+    process.env['NODE_OPTIONS'] = options;
+  }
+}
+
+/** Median, p99 and longest since the last call, in milliseconds. */
+export function loopDelays(pid: number, file: string): Promise<number[]> {
+  rmSync(file, { force: true });
+  process.kill(pid, 'SIGUSR2');
+  return eventually('the delays', 60_000, async () => JSON.parse(readFileSync(file, 'utf8')) as number[]);
 }

@@ -16,7 +16,6 @@ export type Notice =
       placed: number;
       running: number;
       messages: number;
-      items: number;
       bytes: number;
       atMs: number;
     }
@@ -99,12 +98,11 @@ process.on('message', (order: Order) => {
 });
 process.on('disconnect', () => process.exit());
 setInterval(() => {
-  const counts = { registered: 0, running: 0, messages: 0, items: 0, bytes: 0 };
+  const counts = { registered: 0, running: 0, messages: 0, bytes: 0 };
   for (const { isRegistered, running, told } of nodes) {
     if (isRegistered) counts.registered++;
     counts.running += running;
     counts.messages += told.messages;
-    counts.items += told.items;
     counts.bytes += told.bytes;
   }
   tell({ kind: 'counts', placed, ...counts, atMs: Date.now() });

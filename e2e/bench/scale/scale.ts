@@ -1,46 +1,49 @@
 /**
  * `npm run bench -- scale`: the real manager (Raft on disk, gRPC, TLS) with simulated nodes in other processes.
  * `SCALE=100x10,1000x100,5000` names the sizes: nodes, and tasks on each. Without tasks it ends once the nodes have rested.
+ * `6100x328:batch` names another workload than `stacks`.
  */
-import { readFileSync } from 'node:fs';
+import type { SwarmCounts } from '#libs/model';
 import { eventually, TestCluster } from '../../harness/cluster.js';
 import { call } from '../api-call.js';
 import { machineLoad, summarize } from '../figures.js';
-import { askMeanwhile, usageOf } from './leader-process.js';
-import { SimulatedNodes } from './simulated-nodes.js';
+import { askMeanwhile, loopDelays, usageOf, withDelayProbe } from './leader-process.js';
+import { placeOf, SimulatedNodes } from './simulated-nodes.js';
+import { createService, firstService, serviceSpec, subnetLengthFor, workloads } from './workloads.js';
 
-const sizesDefault = '100x10,100x100,1000x10';
-const replicas = 20;
-const servicesPerStack = 5;
-const creationsAtOnce = 8;
+const sizesDefault = '100x10,100x200,1000x10,1000x200:batch,10000x10:batch';
 const replacements = 100;
 const updatedTasks = 1000;
 const quietMs = 10_000;
-const heartbeatPeriodMs = 5_000;
-const manyNodes = 10_000;
-/** The leader asks so many for heartbeats this rarely. */
-const manyNodesPeriodMs = 10_000;
-/** A node that is late by a few periods counts as lost. */
-const periodMsMin = 250;
 /** Beyond it a size counts as out of reach. */
-const waitMsMax = 20 * 60_000;
+const waitMsMax = 22 * 60_000;
 
 export async function benchScale(): Promise<void> {
-  const sizes = (process.env['SCALE'] ?? sizesDefault).split(',').map((size) => size.split('x').map(Number));
-  for (const [nodes = 0, tasksPerNode = 0] of sizes) await benchSize(nodes, tasksPerNode);
+  for (const each of (process.env['SCALE'] ?? sizesDefault).split(',')) {
+    const [, nodes, tasksPerNode = 0, workload = 'stacks'] =
+      /^(\d+)(?:x(\d+))?(?::(stacks|batch))?$/.exec(each.trim()) ?? [];
+    if (nodes === undefined) throw new Error(`SCALE: ${each} is not like 1000, 1000x10 or 1000x10:batch`);
+    await benchSize(Number(nodes), Number(tasksPerNode), workload as keyof typeof workloads);
+  }
 }
 
-async function benchSize(nodeCount: number, tasksPerNode: number): Promise<void> {
+async function benchSize(
+  nodeCount: number,
+  tasksPerNode: number,
+  workload: keyof typeof workloads,
+): Promise<void> {
   const cluster = new TestCluster('bench-scale', 0, 1);
   const nodes = new SimulatedNodes();
+  const taskCount = nodeCount * tasksPerNode;
+  const delaysFile = `${cluster.stateDir}/delays.json`;
   let pausedAgent: number | undefined;
   try {
-    await cluster.up();
-    const { socket, place, agent } = await leaderAlone(cluster);
+    await withDelayProbe(delaysFile, () => cluster.up(['--bare']));
+    const { socket, place, agent } = await leaderAlone(cluster, subnetLengthFor(taskCount));
     pausedAgent = agent;
     const pid = cluster.managerPid(1);
     const say = (what: string, value: string): void =>
-      console.log(`${nodeCount} nodes x ${tasksPerNode} tasks: ${what}: ${value}`);
+      console.log(`${workload}, ${nodeCount} nodes x ${tasksPerNode} tasks: ${what}: ${value}`);
 
     const alone = usageOf(pid).processorSeconds;
     const joining = await timed(() => nodes.join(place, nodeCount, waitMsMax));
@@ -50,28 +53,33 @@ async function benchSize(nodeCount: number, tasksPerNode: number): Promise<void>
       `${seconds(joining)}, ${rate(nodeCount, joining)}/s, ${joinMs.toFixed(1)} ms of the leader's processor time each`,
     );
     await sayRest(say, pid, 'heartbeats alone');
-    await sayHeartbeatsOfMany(say, { pid, socket, nodeCount });
     if (tasksPerNode === 0) return;
 
-    const taskCount = nodeCount * tasksPerNode;
-    const asked = askMeanwhile(socket, servicesNamed('stack-0-0'));
+    await loopDelays(pid, delaysFile);
+    const nodesFrom = nodes.processorSeconds;
+    const asked = askMeanwhile(socket, servicesNamed(firstService));
     const from = usageOf(pid);
     const before = nodes.counts;
     const placing = await timed(async () => {
-      await createStacks(socket, taskCount);
+      await workloads[workload](socket, taskCount);
       await nodes.until('all tasks run', waitMsMax, ({ running }) => running >= taskCount);
+      const counts = () => call<SwarmCounts>(socket, 'GET', '/_enxame/counts');
+      await eventually(
+        'their statuses',
+        waitMsMax,
+        async () => ((await counts()).tasks['running'] ?? 0) >= taskCount,
+      );
     });
     const { processorSeconds, residentMegabytes } = usageOf(pid);
     say('all tasks run', `${seconds(placing)}, ${rate(taskCount, placing)}/s`);
     say('placements/s, first and last tenth', placementRates(nodes, taskCount).join(' and '));
     const spent = processorSeconds - from.processorSeconds;
     say('leader', `${spent.toFixed(1)} s of processor time, ${residentMegabytes.toFixed(0)} MB`);
-    const { messages, items, bytes } = nodes.counts;
+    say('simulated nodes', `${(nodes.processorSeconds - nodesFrom).toFixed(1)} s of processor time`);
+    say('event loop delay, median, p99 and longest', `${(await loopDelays(pid, delaysFile)).join(', ')} ms`);
+    const { messages, bytes } = nodes.counts;
     const megabytes = ((bytes - before.bytes) / 1e6).toFixed(0);
-    say(
-      'told to nodes',
-      `${messages - before.messages} messages with ${items - before.items} items, ${megabytes} MB`,
-    );
+    say('told to nodes', `${messages - before.messages} messages, ${megabytes} MB`);
     const answers = summarize(await asked.end());
     say('API meanwhile, median and p99', `${answers.median.toFixed(1)} and ${answers.p99.toFixed(1)} ms`);
 
@@ -99,26 +107,6 @@ async function benchSize(nodeCount: number, tasksPerNode: number): Promise<void>
   }
 }
 
-/** Fewer nodes send as many heartbeats as ten thousand do, more often. */
-async function sayHeartbeatsOfMany(
-  say: (what: string, value: string) => void,
-  { pid, socket, nodeCount }: { pid: number; socket: string; nodeCount: number },
-): Promise<void> {
-  const periodMs = manyNodesPeriodMs * (nodeCount / manyNodes);
-  if (periodMs < periodMsMin || periodMs >= heartbeatPeriodMs) return;
-  await beatEvery(socket, periodMs);
-  await sayRest(say, pid, `as many heartbeats as of ${manyNodes} nodes`);
-  await beatEvery(socket, heartbeatPeriodMs);
-}
-
-/** Nodes hear of it with the answer to their next heartbeat. */
-async function beatEvery(socket: string, periodMs: number): Promise<void> {
-  const { Version, Spec } = await call<{ Version: { Index: number }; Spec: object }>(socket, 'GET', '/swarm');
-  const spec = { ...Spec, Dispatcher: { HeartbeatPeriod: periodMs * 1e6 } };
-  await call(socket, 'POST', `/swarm/update?version=${Version.Index}`, spec);
-  await new Promise((resolve) => setTimeout(resolve, heartbeatPeriodMs));
-}
-
 async function sayRest(say: (what: string, value: string) => void, pid: number, when: string): Promise<void> {
   const before = usageOf(pid);
   await new Promise((resolve) => setTimeout(resolve, quietMs));
@@ -128,55 +116,14 @@ async function sayRest(say: (what: string, value: string) => void, pid: number, 
 }
 
 /** The manager without the node beside it, whose agent would build ways to nodes that are none. One that was killed would come back. */
-async function leaderAlone(cluster: TestCluster) {
-  const config = JSON.parse(readFileSync(`${cluster.stateDir}/node-1/config.json`, 'utf8')) as {
-    address: string;
-    clusterPort: number;
-    managerSocket: string;
-  };
-  const { JoinTokens } = await call<{ JoinTokens: { Worker: string } }>(cluster.socket, 'GET', '/swarm');
+async function leaderAlone(cluster: TestCluster, subnetLength: number) {
+  const pool = ['--default-addr-pool', '10.0.0.0/8', '--default-addr-pool-mask-length', String(subnetLength)];
+  await cluster.docker(['swarm', 'init', ...pool]);
+  const place = await placeOf(cluster);
   await cluster.docker(['node', 'update', '--availability', 'drain', 'node-1']);
   const agent = cluster.agentPid(1);
   process.kill(agent, 'SIGSTOP');
-  const target = `${config.address}:${config.clusterPort}`;
-  return { socket: config.managerSocket, place: { target, joinToken: JoinTokens.Worker }, agent };
-}
-
-/** Each stack has a network of its own, and one of its services a published port. */
-async function createStacks(socket: string, taskCount: number): Promise<void> {
-  const services = Math.ceil(taskCount / replicas);
-  const stacks = Array.from({ length: Math.ceil(services / servicesPerStack) }, (_, index) => index).values();
-  const next = async (): Promise<void> => {
-    for (const stack of stacks) {
-      const network = `stack-${stack}`;
-      await call(socket, 'POST', '/networks/create', { Name: network, Driver: 'overlay' });
-      for (let service = 0; service < servicesPerStack; service++) {
-        const left = taskCount - (stack * servicesPerStack + service) * replicas;
-        if (left <= 0) return;
-        await createService(socket, `${network}-${service}`, Math.min(left, replicas), network);
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: creationsAtOnce }, next));
-}
-
-function serviceSpec(Name: string, count: number, network: string, ForceUpdate = 0) {
-  return {
-    Name,
-    TaskTemplate: {
-      ContainerSpec: { Image: 'enxame/demo:1' },
-      RestartPolicy: { Condition: 'any', Delay: 0 },
-      Networks: [{ Target: network }],
-      ForceUpdate,
-    },
-    Mode: { Replicated: { Replicas: count } },
-    UpdateConfig: { Parallelism: 100, Monitor: 1_000_000 },
-    EndpointSpec: { Ports: Name.endsWith('-0') ? [{ TargetPort: 80, Protocol: 'tcp' }] : [] },
-  };
-}
-
-async function createService(socket: string, name: string, count: number, network: string): Promise<void> {
-  await call(socket, 'POST', '/services/create', serviceSpec(name, count, network));
+  return { socket: `/run/enxame/${cluster.name}/node-1/manager.sock`, place, agent };
 }
 
 async function update(socket: string): Promise<number> {
@@ -196,10 +143,11 @@ async function update(socket: string): Promise<number> {
     Driver: 'overlay',
     IPAM: { Config: [{ Subnet: '172.20.0.0/16' }] },
   });
-  await createService(socket, 'updated', updatedTasks, 'updated');
+  const service = { name: 'updated', replicas: updatedTasks, network: 'updated' };
+  await createService(socket, service);
   await eventually('1,000 tasks', 120_000, running);
   const { Version } = await read();
-  const spec = serviceSpec('updated', updatedTasks, 'updated', 1);
+  const spec = serviceSpec(service, 1);
   return timed(async () => {
     await call(socket, 'POST', `${path}/update?version=${Version.Index}`, spec);
     await eventually('the update', 300_000, async () => (await read()).UpdateStatus?.State === 'completed');

@@ -1,7 +1,7 @@
 /** A node as the leader sees it: it joins by token, keeps its session and says of each task what was asked of it. It runs nothing. */
 import { type TaskId, type TaskItem, type TaskState } from '#libs/model';
 import { createCertificateRequest, heldTls, managerServerName } from '#libs/pki';
-import { createRpcClient, session, unpackedAssignment } from '#libs/rpc';
+import { createRpcClient, session } from '#libs/rpc';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { issuedBy, rootShownBy } from '../../../apps/agent/src/node/certificate-calls.js';
 
@@ -46,8 +46,8 @@ export class SimulatedNode {
   isRegistered = false;
   /** How many tasks run. */
   running = 0;
-  /** Messages about what the node needs, and what they told of. */
-  readonly told = { messages: 0, items: 0, bytes: 0 };
+  /** Messages about what the node needs, and their size. */
+  readonly told = { messages: 0, bytes: 0 };
 
   constructor(
     readonly hostname: string,
@@ -160,10 +160,10 @@ export class SimulatedNode {
       this.#tellSoon();
     }
     if (body?.$case !== 'assignment') return;
-    const { generation, complete, put, changes, remove, more, silent } = unpackedAssignment(body.assignment);
+    // Tasks are never packed. What is stays so: a real node unpacks it with a processor of its own.
+    const { generation, complete, put, remove, more, silent } = body.assignment;
     this.told.messages++;
     this.told.bytes += bytesOf(body.assignment);
-    this.told.items += put.length + changes.length + remove.length;
     const tasks = put.filter(({ kind }) => kind === 'task');
     for (const { body: text } of tasks) this.#take(JSON.parse(text.toString()));
     for (const { kind, id } of remove) if (kind === 'task') this.#forget(id);
@@ -216,10 +216,10 @@ export class SimulatedNode {
     if (state === 'running') this.running++;
     task.state = state;
     this.#reports.set(task.item.id, state);
-    this.#tellSoon();
+    this.#tellSoon(state === 'failed' ? 0 : startWaitMs);
   }
 
-  #tellSoon(): void {
+  #tellSoon(waitMs = startWaitMs): void {
     this.#flush ??= setTimeout(() => {
       this.#flush = undefined;
       if (!this.isRegistered || this.#reports.size === 0) return;
@@ -228,7 +228,7 @@ export class SimulatedNode {
       );
       this.#reports.clear();
       this.#send({ $case: 'statuses', statuses: { reports } });
-    }, startWaitMs);
+    }, waitMs);
   }
 }
 

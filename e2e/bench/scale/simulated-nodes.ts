@@ -1,8 +1,10 @@
 /** The processes that hold the simulated nodes, and what they have told. */
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { eventually } from '../../harness/cluster.js';
+import { eventually, type TestCluster } from '../../harness/cluster.js';
+import { call } from '../api-call.js';
 import { stopAll } from '../raft/processes.js';
+import { usageOf } from './leader-process.js';
 import type { Notice, Order } from './nodes.js';
 import type { Place } from './simulated-node.js';
 
@@ -14,11 +16,17 @@ export interface Counts {
   placed: number;
   running: number;
   messages: number;
-  items: number;
   bytes: number;
 }
 
 type Placement = Extract<Notice, { kind: 'placed' | 'failed' }>;
+
+/** Where nodes join a local cluster. */
+export async function placeOf(cluster: TestCluster): Promise<Place> {
+  const { JoinTokens } = await call<{ JoinTokens: { Worker: string } }>(cluster.socket, 'GET', '/swarm');
+  const target = await cluster.docker(['node', 'inspect', '--format', '{{.ManagerStatus.Addr}}', 'self']);
+  return { target: target.trim(), joinToken: JoinTokens.Worker };
+}
 
 export class SimulatedNodes {
   readonly #children: ChildProcess[] = [];
@@ -43,16 +51,19 @@ export class SimulatedNodes {
   }
 
   get counts(): Counts {
-    const sum = { registered: 0, placed: 0, running: 0, messages: 0, items: 0, bytes: 0 };
-    for (const { registered, placed, running, messages, items, bytes } of this.#counts.values()) {
+    const sum = { registered: 0, placed: 0, running: 0, messages: 0, bytes: 0 };
+    for (const { registered, placed, running, messages, bytes } of this.#counts.values()) {
       sum.registered += registered;
       sum.placed += placed;
       sum.running += running;
       sum.messages += messages;
-      sum.items += items;
       sum.bytes += bytes;
     }
     return sum;
+  }
+
+  get processorSeconds(): number {
+    return this.#children.reduce((sum, { pid = 0 }) => sum + usageOf(pid).processorSeconds, 0);
   }
 
   async join(place: Place, count: number, waitMs: number): Promise<void> {
