@@ -19,6 +19,8 @@ export class Admissions {
   readonly #log: Log;
   #waiting: Arrival[] = [];
   #isWriting = false;
+  /** Free indexes, as long as the store has the number of nodes that the last admissions were to leave it with. */
+  #free: { indexes: Iterator<Node['index'], void>; nodeCount: number } | undefined;
 
   constructor(options: { store: ClusterStore; log: Log }) {
     this.#store = options.store;
@@ -39,7 +41,8 @@ export class Admissions {
       const arrivals = this.#waiting;
       this.#waiting = [];
       const view = this.#store.view();
-      const indexes = freeNodeIndexes(view);
+      const indexes = this.#free?.nodeCount === view.nodes.size ? this.#free.indexes : freeNodeIndexes(view);
+      this.#free = { indexes, nodeCount: view.nodes.size + arrivals.length };
       await Promise.all(arrivals.map((arrival) => this.#admit(view, arrival, indexes)));
     }
     this.#isWriting = false;
@@ -59,6 +62,7 @@ export class Admissions {
       this.#log('info', 'node joined', { node: facts.id, hostname: facts.hostname, role: facts.role });
       resolve();
     } catch (error) {
+      this.#free = undefined;
       // Two managers may admit nodes at the same moment: the loser takes the next free index.
       const isTaken = isEnxameError(error) && error.code === 'conflict';
       if (isTaken && ++arrival.attempts < attemptsMax) this.#waiting.push(arrival);
