@@ -1,8 +1,9 @@
 /**
  * JSON with the keys of every object in ascending order, written straight into bytes: a large cluster's snapshots are much of what its
- * changes cost, and joining strings takes twice as long.
+ * changes cost, and joined strings would be garbage of several times their size.
  */
 const quote = 0x22;
+const zero = 0x30;
 const backslash = 0x5c;
 
 export class CanonicalWriter {
@@ -27,7 +28,7 @@ export class CanonicalWriter {
 
   #value(value: unknown): void {
     if (typeof value === 'string') this.#string(value);
-    else if (typeof value === 'number') this.#ascii(Number.isFinite(value) ? String(value) : 'null');
+    else if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) this.#digits(value);
     else if (typeof value !== 'object' || value === null) this.#ascii(JSON.stringify(value ?? null));
     else if (Array.isArray(value)) this.#array(value);
     else this.#object(value as Record<string, unknown>);
@@ -67,6 +68,19 @@ export class CanonicalWriter {
     }
     bytes[end++] = quote;
     this.#length = end;
+  }
+
+  /** Times in milliseconds are beyond V8's small integers, and `String` takes them for fractions. */
+  #digits(whole: number): void {
+    let count = 1;
+    for (let bound = 10; bound <= whole; bound *= 10) count++;
+    const bytes = this.#roomFor(count);
+    for (let rest = whole, at = this.#length + count - 1; at >= this.#length; at--) {
+      const tens = Math.floor(rest / 10);
+      bytes[at] = zero + (rest - 10 * tens);
+      rest = tens;
+    }
+    this.#length += count;
   }
 
   #ascii(text: string): void {

@@ -74,6 +74,11 @@ describe('store: canonical JSON', () => {
       { a: undefined, b: [undefined, 1] },
       '{"b":[null,1]}',
     ],
+    [
+      'numbers',
+      [0, -0, 9, 10, -1, 0.5, 1e12, 2 ** 53 - 3, 1e21],
+      '[0,0,9,10,-1,0.5,1000000000000,9007199254740989,1e+21]',
+    ],
     ['empty things', { a: [], b: {}, c: '' }, '{"a":[],"b":{},"c":""}'],
   ];
   for (const [what, value, text] of cases) {

@@ -1,6 +1,7 @@
 /** A task as Docker's API shows it, with the template of its own revision. */
 import { rfc3339Nano } from '#libs/docker-api';
 import {
+  extended,
   shownGenericResources,
   shownTaskSpec,
   type ClusterView,
@@ -15,8 +16,7 @@ import { shownAddresses } from '../services/service.presenter.js';
 
 export function presentTask(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
   const revision = view.revisions.get(task.revisionId);
-  return {
-    ...presentMeta(task),
+  return extended(presentMeta(task), {
     Labels: {},
     Spec: revision === undefined ? {} : shownTemplate(revision),
     ServiceID: task.serviceId,
@@ -28,7 +28,7 @@ export function presentTask(view: ClusterView, task: Readonly<Task>): Record<str
     ...(revision?.jobIteration === undefined ? {} : { JobIteration: { Index: revision.jobIteration } }),
     GenericResources: task.genericResources ? shownGenericResources(task.genericResources) : null,
     Volumes: null,
-  };
+  });
 }
 
 function presentStatus(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
