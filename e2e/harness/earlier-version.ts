@@ -31,6 +31,7 @@ export function earlierVersion(commit: string): string {
   mkdirSync(source, { recursive: true });
   // A clone without its history has no such commit: `git fetch --unshallow` brings it.
   run('bash', ['-o', 'pipefail', '-c', `git archive ${commit} | tar -x -C '${source}'`], ownTree);
+  // Packages that earlier versions alone import, as sorted-btree, stay among the devDependencies for this.
   symlinkSync(join(ownTree, 'node_modules'), join(source, 'node_modules'));
   // Packages may have other types by now.
   const compile = ['node_modules/@typescript/native/bin/tsc', '-p', 'tsconfig.json', '--noCheck'];
