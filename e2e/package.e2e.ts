@@ -30,6 +30,12 @@ describe('package on a machine', function () {
     );
 
   it('runs, upgrades and goes', async () => {
+    // The machine's link-local address gets its route when duplicate address detection is over, a second or two after the boot.
+    await eventually(
+      'its own routes',
+      20_000,
+      async () => !(await machine.sh('ip addr')).includes('tentative'),
+    );
     const before = await traces();
     const words = await machine.sh('dpkg -i /root/enxame.deb', 120_000);
     expect(words).to.match(
@@ -62,7 +68,7 @@ describe('package on a machine', function () {
     await machine.sh('dpkg --purge enxame', 120_000);
     await eventually('no trace', 20_000, async () => {
       const left = await traces();
-      return left === before || Promise.reject(new Error(left));
+      return left === before || Promise.reject(new Error(`${left}\nand before:\n${before}`));
     });
   });
 });

@@ -118,8 +118,8 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     });
     expect(failures).to.deep.equal([]);
     await cluster.docker(['exec', 'alone', '/demo', 'healthcheck'], { node: 2 });
-    const usage = ['stats', '--no-stream', '--format', '{{.Name}} {{.MemPerc}}', 'alone'];
-    expect(await cluster.docker(usage, { node: 2 })).to.match(/^alone 0\.0?[1-9]/);
+    const usage = ['stats', '--no-stream', '--format', '{{.Name}} {{.MemUsage}}', 'alone'];
+    expect(await cluster.docker(usage, { node: 2 })).to.match(/^alone [1-9][\d.]*[KM]iB \/ [1-9][\d.]*GiB/);
     expect(new Set((await engineVersions()).values())).to.have.lengthOf(1);
     await cluster.scale('web', 7);
     await cluster.scale('web', 6);
