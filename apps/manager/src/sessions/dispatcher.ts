@@ -10,6 +10,7 @@ import {
   type AssignmentKind,
   type ClusterStore,
   type ClusterView,
+  compareTaskStates,
   type NodeId,
   type ServiceId,
   type StoreEvent,
@@ -27,6 +28,7 @@ import {
   sharedItem,
   sharedKeys,
   type ItemKey,
+  type ShownDesiredState,
 } from './assignment-items.js';
 import { Neighbours } from './neighbours.js';
 import { NodeFeed, type FeedOptions, type Sources } from './node-feed.js';
@@ -34,6 +36,7 @@ import { NodeNeeds, type NeedsListener, type Topic } from './node-needs.js';
 import { mustLeaveFirst, RemovalGate, type GateNodes } from './removal-gate.js';
 import { RoundPace } from './round-pace.js';
 import { SharedItems } from './shared-items.js';
+import { TaskNews } from './task-news.js';
 import { Topics } from './topics.js';
 
 /** A round takes the event loop for so long at a time. */
@@ -57,17 +60,25 @@ export function firstGeneration(term: number): number {
 export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged'>;
 
 /** True when the node would be told the same as before: most changes of a task are its own reports. */
-function isShownAlike(before: Readonly<Task> | undefined, after: Readonly<Task> | undefined): boolean {
+function isShownAlike(
+  before: Readonly<Task> | undefined,
+  after: Readonly<Task> | undefined,
+  shown: ShownDesiredState,
+): boolean {
   return (
     before !== undefined &&
     after !== undefined &&
     before.nodeId === after.nodeId &&
-    before.desiredState === after.desiredState &&
+    shown(before) === shown(after) &&
     before.networks === after.networks &&
     before.genericResources === after.genericResources &&
-    isTold(before) === isTold(after) &&
-    mustLeaveFirst(before) === mustLeaveFirst(after)
+    isTold(before) === isTold(after)
   );
+}
+
+/** Its service is short of a task until it runs. */
+function isAwaitedReplacement({ cause, status }: Readonly<Task>): boolean {
+  return (cause === 'restart' || cause === 'drain') && compareTaskStates(status.state, 'running') < 0;
 }
 
 function isListed(view: ClusterView, task: Readonly<Task> | undefined): boolean {
@@ -97,7 +108,8 @@ export class Dispatcher {
   /** Feeds that the next round is for. */
   readonly #due = new Set<NodeFeed>();
   /** Those with news of the node's own tasks, which wait for no round. */
-  readonly #urgent = new Set<NodeFeed>();
+  readonly #taskNews = new TaskNews<NodeFeed>();
+  #taskTimer: NodeJS.Timeout | undefined;
   /** What is left of the round that is under way. */
   #round: NodeFeed[] = [];
   /** Topics with something new. */
@@ -110,6 +122,9 @@ export class Dispatcher {
   readonly #pace = new RoundPace();
   #restTimer: NodeJS.Timeout | undefined;
   #unwatch: (() => void) | undefined;
+
+  readonly #shown: ShownDesiredState = (task) =>
+    mustLeaveFirst(task) && !this.#gate.isOpen(task.id) ? 'running' : task.desiredState;
 
   constructor(options: DispatcherOptions) {
     this.#store = options.store;
@@ -160,10 +175,10 @@ export class Dispatcher {
     this.#unwatch?.();
     this.#unwatch = undefined;
     clearTimeout(this.#restTimer);
-    this.#restTimer = undefined;
+    clearTimeout(this.#taskTimer);
     this.#feeds.clear();
     this.#due.clear();
-    this.#urgent.clear();
+    this.#taskNews.clear();
     this.#dueTopics.clear();
     this.#dirtyShared.clear();
     this.#round = [];
@@ -310,7 +325,7 @@ export class Dispatcher {
     if (!task) return;
     this.#sources.needs.task(before, after, view);
     if (isListed(view, before) || isListed(view, after)) this.#markShared('balance', task.serviceId);
-    if (!isShownAlike(before, after)) this.#markOwn(task);
+    if (!isShownAlike(before, after, this.#shown)) this.#markOwn(task);
     if (after && mustLeaveFirst(after)) {
       if (!this.#gate.knows(after.id)) this.#leaving.add(after.id);
     } else {
@@ -327,7 +342,7 @@ export class Dispatcher {
     const feed = task?.nodeId === undefined ? undefined : this.#feeds.get(task.nodeId);
     if (!task || !feed) return;
     feed.task(task.id);
-    this.#urgent.add(feed);
+    this.#taskNews.add(feed, { isUrgent: isAwaitedReplacement(task), nowMs: performance.now() });
     this.#schedule();
   }
 
@@ -351,14 +366,16 @@ export class Dispatcher {
     this.#check(this.#gate.waitingFor(undefined));
   }
 
-  /** Where more nodes are due than a turn has time for, those that wait hear of several tasks in one message. */
   #tellTasks(): void {
-    const untilMs = performance.now() + sliceMsMax;
-    for (const feed of this.#urgent) {
-      if (performance.now() >= untilMs) return this.#schedule();
-      this.#urgent.delete(feed);
+    const fromMs = performance.now();
+    for (const feed of this.#taskNews.due(fromMs)) {
       this.#update(feed, true);
+      if (performance.now() >= fromMs + sliceMsMax) break;
     }
+    clearTimeout(this.#taskTimer);
+    const waitMs = this.#taskNews.waitMs(fromMs);
+    if (waitMs === 0) this.#schedule();
+    else if (waitMs !== undefined) this.#taskTimer = setTimeout(() => this.#schedule(), waitMs);
   }
 
   #beginRound(): void {
@@ -424,6 +441,7 @@ export class Dispatcher {
 
   #update(feed: NodeFeed, isForTasks = false): void {
     if (this.#feeds.get(feed.nodeId) !== feed || feed.congested) return;
+    this.#taskNews.told(feed);
     const now = {
       generation: this.#generation,
       isAnyoneWaiting: this.#gate.isAnyoneWaiting,
@@ -437,11 +455,7 @@ export class Dispatcher {
   #itemsOf(taskId: TaskId): AssignmentItem[] {
     const view = this.#store.view();
     const task = view.tasks.get(taskId);
-    return task === undefined
-      ? []
-      : itemsOfTask(view, task, ({ id, desiredState }) =>
-          mustLeaveFirst(task) && !this.#gate.isOpen(id) ? 'running' : desiredState,
-        );
+    return task === undefined ? [] : itemsOfTask(view, task, this.#shown);
   }
 }
 
