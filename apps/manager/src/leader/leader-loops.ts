@@ -15,6 +15,7 @@ import type { Clock } from '../clock.js';
 import { deriveInParts, type Derivation } from '../derive-in-parts.js';
 import { Agenda, type Scope } from './agenda.js';
 import { leaderLoops, type LeaderLoop } from './loops.js';
+import { neighbouringIds } from './neighbouring-ids.js';
 import { planPass, type PassPlan } from './pass.js';
 import { concernsLoops } from './uneventful.js';
 
@@ -123,7 +124,7 @@ export class LeaderLoops {
   }
 
   #plan(view: ClusterView, nowMs: number, scope: Scope): PassPlan {
-    const { newId } = this.#options;
+    const newId = neighbouringIds(this.#options.newId);
     try {
       return planPass(this.#loops, { view, nowMs, newId, scope }, (loop, error) => {
         this.#logOnce(`the ${loop.name} could not make a plan`, error);
