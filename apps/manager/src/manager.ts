@@ -40,6 +40,7 @@ import {
   GroupReconciler,
   GroupPeers,
   groupService,
+  keepElectionTimeout,
   Leaders,
   LeaderStore,
 } from './group/index.js';
@@ -233,6 +234,7 @@ export class Manager {
       await this.#openClusterPort();
     }
     await this.#raft.start();
+    keepElectionTimeout(this.#raft, this.#store);
     await this.#keys.start();
     if (begun && !reachedEarly) {
       this.#log('warn', 'nothing on disk certifies this manager any more; it makes another certificate');

@@ -294,6 +294,8 @@ export interface RaftNode {
   status(): RaftStatus;
   /** From now on. A new first key encrypts from the next write on; earlier ones go along while files need them. */
   adjust(settings: RaftSettings): Promise<void>;
+  /** How long this member waits for silent others from now on. Fewer than those of its limits count as these. */
+  setElectionTicks(ticks: number): void;
   /** Ids of the keys that files on the disk are encrypted with. */
   keyIdsInUse(): Promise<readonly string[]>;
   /** Calls back with every change. Returns the way to stop. */

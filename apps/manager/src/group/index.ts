@@ -1,3 +1,4 @@
+export * from './election-timeout.js';
 export * from './group-entry.js';
 export * from './group-reconciler.js';
 export * from './group-peers.js';

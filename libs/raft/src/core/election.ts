@@ -33,10 +33,10 @@ export function onCampaign(state: CoreState): void {
  */
 export function suspectLeader(state: CoreState, peer: MemberId): void {
   if (state.role !== 'follower' || state.leader !== peer || state.config.readLease !== undefined) return;
-  const { heartbeatTicks, electionTicks, random } = state.config;
+  const { heartbeatTicks, random } = state.config;
   const graceTicks = heartbeatTicks * (2 + Math.floor(random() * 3));
   state.ticksSinceContact = Math.max(state.ticksSinceContact, state.electionTimeout - graceTicks);
-  state.ticksSinceLeader = Math.max(state.ticksSinceLeader, electionTicks);
+  state.ticksSinceLeader = Math.max(state.ticksSinceLeader, state.electionTicks);
 }
 
 /** The leader asks this member to take over: nobody need be protected from the election. */

@@ -158,6 +158,8 @@ export class RaftCore {
         return onCampaign(state);
       case 'forget-leader':
         return this.#forgetLeader();
+      case 'election-ticks':
+        return state.setElectionTicks(input.ticks);
       default:
         assertNever(input, 'raft input');
     }
@@ -182,7 +184,7 @@ export class RaftCore {
   #tickAsLeader(leadership: Leadership): void {
     const state = this.#state;
     tickTransfer(state, leadership);
-    if (state.ticksSinceContact >= state.config.electionTicks) {
+    if (state.ticksSinceContact >= state.electionTicks) {
       state.ticksSinceContact = 0;
       if (!hearsQuorum(state, leadership)) {
         state.becomeFollower(state.term, undefined);

@@ -97,6 +97,9 @@ export class CoreState {
   /** Set while the role is leader, and only then. */
   leadership: Leadership | undefined;
 
+  /** The configuration's, or more. */
+  electionTicks: number;
+
   nextReadContext: number;
   /** Reads that the leader was asked about, by context. */
   forwardedReads = new Map<number, readonly number[]>();
@@ -124,6 +127,7 @@ export class CoreState {
     const mayHavePromised = config.readLease !== undefined && this.term > 0 && rules.remembersPromise();
     this.ticksSinceLeader = mayHavePromised ? 0 : Number.POSITIVE_INFINITY;
     this.nextReadContext = rules.firstReadContext(config.random);
+    this.electionTicks = config.electionTicks;
     this.resetElectionTimeout();
   }
 
@@ -146,7 +150,7 @@ export class CoreState {
     if (this.role === 'leader') return true;
     // Without leases of reads a member that knows of no leader may help at once; with them a promise is a promise.
     if (this.leader === undefined && this.config.readLease === undefined) return false;
-    return this.rules.protectsLeader(this.ticksSinceLeader, this.config.electionTicks);
+    return this.rules.protectsLeader(this.ticksSinceLeader, this.electionTicks);
   }
 
   emit(command: Command): void {
@@ -246,7 +250,17 @@ export class CoreState {
   resetElectionTimeout(): void {
     this.ticksSinceContact = 0;
     this.ticksSinceHeartbeat = 0;
-    const { electionTicks, random } = this.config;
-    this.electionTimeout = electionTicks + Math.floor(random() * electionTicks);
+    this.#drawElectionTimeout();
+  }
+
+  setElectionTicks(ticks: number): void {
+    const wanted = Math.max(ticks, this.config.electionTicks);
+    if (wanted === this.electionTicks) return;
+    this.electionTicks = wanted;
+    this.#drawElectionTimeout();
+  }
+
+  #drawElectionTimeout(): void {
+    this.electionTimeout = this.electionTicks + Math.floor(this.config.random() * this.electionTicks);
   }
 }

@@ -171,7 +171,9 @@ export type Input =
   /** Starts an election now instead of after a timeout. Does nothing on a leader or where it would be unsafe. */
   | { kind: 'campaign' }
   /** The leader is known to be dead: votes need not wait for its lease. Not with `readLease`. */
-  | { kind: 'forget-leader' };
+  | { kind: 'forget-leader' }
+  /** In place of the configuration's, but never fewer: a lease counts on those. */
+  | { kind: 'election-ticks'; ticks: number };
 
 export type Refusal =
   /** This member does not lead; `leader` does, if known. */

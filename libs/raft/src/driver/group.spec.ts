@@ -272,6 +272,21 @@ describe('raft: nodes of a group', function () {
       expect(error.code).to.equal('failed-precondition');
     });
 
+    it('outlasts a silence for as long as the members were told to wait, and no longer', async () => {
+      await group.bootstrap('a', 'b', 'c');
+      const leader = await group.leader();
+      await propose(leader, 'x');
+      await same('everywhere');
+      const terms = (): number[] => [...group.members.values()].map(({ node }) => node.status().term);
+      const before = terms();
+      for (const { node } of group.members.values()) node.setElectionTicks(100);
+      group.network.isolate(leader.id);
+      await group.pass(60);
+      expect(terms()).to.deep.equal(before);
+      expect(leader.node.status().role).to.equal('leader');
+      await group.until(() => terms().some((term) => term > before[0]!), 'an election', 400);
+    });
+
     it('moves once though it was asked for twice', async () => {
       await group.bootstrap('a', 'b', 'c');
       const leader = await group.leader();

@@ -309,6 +309,10 @@ class Driver implements RaftNode {
     await this.#storage?.adjust({ keptSnapshots, ...(keys === undefined ? {} : { keys }) });
   }
 
+  setElectionTicks(ticks: number): void {
+    this.#step({ kind: 'election-ticks', ticks });
+  }
+
   async keyIdsInUse(): Promise<readonly string[]> {
     return (await this.#storage?.keyIdsInUse()) ?? [];
   }

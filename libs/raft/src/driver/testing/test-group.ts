@@ -132,6 +132,11 @@ export class TestGroup {
     }
   }
 
+  async pass(ticks: number): Promise<void> {
+    const end = this.#turns + ticks * turnsPerTick;
+    await this.until(() => this.#turns >= end, `${ticks} ticks pass`, ticks + 1);
+  }
+
   async stop(): Promise<void> {
     await Promise.all([...this.members.values()].map(({ node }) => node.stop()));
     this.#isRunning = false;
