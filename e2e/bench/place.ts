@@ -22,6 +22,8 @@ import { processorMs } from './scale/leader-process.js';
 const sizesDefault = '1000x10,1000x100,1000x10x1';
 const replicasDefault = 100;
 const servicesPerNetwork = 5;
+/** More would wait for addresses of their network's /22 without end. */
+const replicasMax = 150;
 const creationsAtOnce = 8;
 const clock = { nowMs: Date.now };
 const newId = idSource({ bytes: (length) => randomBytes(length) });
@@ -50,6 +52,7 @@ interface Size {
 }
 
 async function benchSize(size: Size): Promise<void> {
+  if (size.replicas > replicasMax) throw new Error(`PLACE: a service has ${replicasMax} replicas at most`);
   // On a disk: the temporary folder may be in memory.
   const dir = mkdtempSync('/var/tmp/enxame-place-');
   const machine = new StoreMachine();

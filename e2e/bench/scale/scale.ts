@@ -1,13 +1,15 @@
 /**
  * `npm run bench -- scale`: the real manager (Raft on disk, gRPC, TLS) with simulated nodes in other processes.
  * `SCALE=100x10,1000x100,5000` names the sizes: nodes, and tasks on each. Without tasks it ends once the nodes have rested.
- * `6100x328:batch` names another workload than `stacks`.
+ * `6100x328:batch` names another workload than `stacks`. With `MANAGERS=3` the leader has followers, which share its cores.
  */
 import type { SwarmCounts } from '#libs/model';
+import { setTimeout as delay } from 'node:timers/promises';
 import { eventually, TestCluster } from '../../harness/cluster.js';
 import { call } from '../api-call.js';
 import { machineLoad, summarize } from '../figures.js';
 import { askMeanwhile, loopDelays, usageOf, withDelayProbe } from './leader-process.js';
+import type { Place } from './simulated-node.js';
 import { placeOf, SimulatedNodes } from './simulated-nodes.js';
 import { createService, firstService, serviceSpec, subnetLengthFor, workloads } from './workloads.js';
 
@@ -15,6 +17,7 @@ const sizesDefault = '100x10,100x200,1000x10,1000x200:batch,10000x10:batch';
 const replacements = 100;
 const updatedTasks = 1000;
 const quietMs = 10_000;
+const countsLateMsMax = 2_000;
 /** Beyond it a size counts as out of reach. */
 const waitMsMax = 22 * 60_000;
 
@@ -32,15 +35,18 @@ async function benchSize(
   tasksPerNode: number,
   workload: keyof typeof workloads,
 ): Promise<void> {
-  const cluster = new TestCluster('bench-scale', 0, 1);
+  const cluster = new TestCluster('bench-scale', 0, Number(process.env['MANAGERS'] ?? 1));
   const nodes = new SimulatedNodes();
   const taskCount = nodeCount * tasksPerNode;
   const delaysFile = `${cluster.stateDir}/delays.json`;
-  let pausedAgent: number | undefined;
+  const pausedAgents: number[] = [];
   try {
     await withDelayProbe(delaysFile, () => cluster.up(['--bare']));
-    const { socket, place, agent } = await leaderAlone(cluster, subnetLengthFor(taskCount));
-    pausedAgent = agent;
+    const place = await formCluster(cluster, subnetLengthFor(taskCount));
+    // Agents would build ways to nodes that are none. One that was killed would come back.
+    for (let node = 1; node <= cluster.managers; node++) pausedAgents.push(cluster.agentPid(node));
+    for (const agent of pausedAgents) process.kill(agent, 'SIGSTOP');
+    const socket = `/run/enxame/${cluster.name}/node-1/manager.sock`;
     const pid = cluster.managerPid(1);
     const say = (what: string, value: string): void =>
       console.log(`${workload}, ${nodeCount} nodes x ${tasksPerNode} tasks: ${what}: ${value}`);
@@ -90,8 +96,10 @@ async function benchSize(
     const replacing = summarize(times);
     say('one task replaced, median and p99', `${replacing.median} and ${replacing.p99} ms`);
 
-    const tasksLost = await nodes.killNode();
+    // Counts come late: replacements that they lack would pass for the lost tasks.
+    await delay(countsLateMsMax);
     const placedBefore = nodes.counts.placed;
+    const tasksLost = await nodes.killNode();
     const moving = await timed(() =>
       nodes.until('the lost tasks elsewhere', 120_000, ({ placed }) => placed >= placedBefore + tasksLost),
     );
@@ -102,28 +110,30 @@ async function benchSize(
     console.log(`load ${machineLoad()}\n`);
   } finally {
     await nodes.stop();
-    if (pausedAgent !== undefined) process.kill(pausedAgent, 'SIGCONT');
+    for (const agent of pausedAgents) process.kill(agent, 'SIGCONT');
     await cluster.end();
   }
 }
 
 async function sayRest(say: (what: string, value: string) => void, pid: number, when: string): Promise<void> {
   const before = usageOf(pid);
-  await new Promise((resolve) => setTimeout(resolve, quietMs));
+  await delay(quietMs);
   const after = usageOf(pid);
   const share = (after.processorSeconds - before.processorSeconds) / (quietMs / 1000);
   say(`leader, ${when}`, `${(share * 100).toFixed(0)} % of a core, ${after.residentMegabytes.toFixed(0)} MB`);
 }
 
-/** The manager without the node beside it, whose agent would build ways to nodes that are none. One that was killed would come back. */
-async function leaderAlone(cluster: TestCluster, subnetLength: number) {
+/** The first manager leads, and no manager's node takes tasks. */
+async function formCluster(cluster: TestCluster, subnetLength: number): Promise<Place> {
   const pool = ['--default-addr-pool', '10.0.0.0/8', '--default-addr-pool-mask-length', String(subnetLength)];
-  await cluster.docker(['swarm', 'init', ...pool]);
+  await cluster.docker(['swarm', 'init', '--availability', 'drain', ...pool]);
   const place = await placeOf(cluster);
-  await cluster.docker(['node', 'update', '--availability', 'drain', 'node-1']);
-  const agent = cluster.agentPid(1);
-  process.kill(agent, 'SIGSTOP');
-  return { socket: `/run/enxame/${cluster.name}/node-1/manager.sock`, place, agent };
+  const token = (await cluster.docker(['swarm', 'join-token', '-q', 'manager'])).trim();
+  for (let node = 2; node <= cluster.managers; node++)
+    await cluster.docker(['swarm', 'join', '--availability', 'drain', '--token', token, place.target], {
+      node,
+    });
+  return place;
 }
 
 async function update(socket: string): Promise<number> {
