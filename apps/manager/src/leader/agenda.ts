@@ -2,7 +2,15 @@
  * Services that the leader's next pass must plan: those that changed, those whose time has come, and those that wait for
  * something which any change may bring. Planning them alone and planning everything give the same result.
  */
-import type { AppliedChange, ClusterView, Network, Service, ServiceId, Task } from '#libs/model';
+import {
+  isTerminal,
+  type AppliedChange,
+  type ClusterView,
+  type Network,
+  type Service,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
 import { isUneventful } from './uneventful.js';
@@ -20,6 +28,8 @@ export class Agenda {
   readonly #loads = new NodeLoads();
   /** Those due now, the longest first. */
   readonly #changed = new Set<ServiceId>();
+  /** Of them, those that go first: what is mended or updated does not wait for all that is still to be made. */
+  readonly #pressing = new Set<ServiceId>();
   readonly #wakes = new Map<ServiceId, number>();
   readonly #globals = new Set<ServiceId>();
   #refused: readonly ServiceId[] = [];
@@ -55,7 +65,7 @@ export class Agenda {
     for (const [id, atMs] of this.#wakes) {
       if (atMs > nowMs) continue;
       this.#wakes.delete(id);
-      this.#changed.add(id);
+      this.#press(id);
     }
     const services = new Set(this.#refused);
     for (const { serviceId } of view.waitingTasks()) services.add(serviceId);
@@ -67,12 +77,17 @@ export class Agenda {
     for (const id of services) waiting += sizeOf(id);
     // As much again as what comes with every pass: else that would be most of the work.
     let room = Math.max(tasksMax, waiting);
-    for (const id of this.#changed) {
-      if (services.has(id)) continue;
-      if (room <= 0) break;
-      services.add(id);
-      room -= sizeOf(id);
+    // The one that has waited longest comes in any case, so that tasks which keep failing starve nobody.
+    const [longest] = this.#changed;
+    for (const line of [this.#pressing, this.#changed]) {
+      for (const id of line) {
+        if (services.has(id)) continue;
+        if (room <= 0) break;
+        services.add(id);
+        room -= sizeOf(id);
+      }
     }
+    if (longest !== undefined) services.add(longest);
     return { services: [...services].sort(), nodesHaveLeft: this.#nodesHaveLeft, loads: this.#loads };
   }
 
@@ -85,6 +100,7 @@ export class Agenda {
   planned({ services }: Scope, { wakes, refused }: Pick<PassPlan, 'wakes' | 'refused'>): void {
     for (const id of services) {
       this.#changed.delete(id);
+      this.#pressing.delete(id);
       this.#wakes.delete(id);
     }
     for (const [id, atMs] of wakes) this.#wakes.set(id, atMs);
@@ -94,7 +110,7 @@ export class Agenda {
 
   /** The proposal did not reach the store, or not all of it did. */
   failed({ services, nodesHaveLeft }: Scope): void {
-    for (const id of services) this.#changed.add(id);
+    for (const id of services) this.#press(id);
     this.#nodesHaveLeft ||= nodesHaveLeft;
   }
 
@@ -103,6 +119,11 @@ export class Agenda {
     let first: number | undefined;
     for (const atMs of this.#wakes.values()) if (first === undefined || atMs < first) first = atMs;
     return first;
+  }
+
+  #press(id: ServiceId): void {
+    this.#changed.add(id);
+    this.#pressing.add(id);
   }
 
   #note(view: ClusterView, change: AppliedChange): void {
@@ -121,12 +142,13 @@ export class Agenda {
       case 'tasks': {
         const task = change.after ?? change.before;
         if (task === undefined || isUneventful(change)) return;
-        this.#changed.add(task.serviceId);
+        if (isPressing(task)) this.#press(task.serviceId);
+        else this.#changed.add(task.serviceId);
         if (isOfMissingNode(view, task)) this.#nodesHaveLeft = true;
         return;
       }
       case 'nodes':
-        for (const { serviceId } of view.tasksOfNode(change.id)) this.#changed.add(serviceId);
+        for (const { serviceId } of view.tasksOfNode(change.id)) this.#press(serviceId);
         for (const id of this.#globals) this.#changed.add(id);
         if (change.after === undefined) this.#nodesHaveLeft = true;
         return;
@@ -155,6 +177,11 @@ export class Agenda {
 
 function isGlobal({ spec }: Readonly<Service>): boolean {
   return spec.Mode?.Global !== undefined || spec.Mode?.GlobalJob !== undefined;
+}
+
+/** It has ended, or takes the place of another one. */
+function isPressing({ status, cause }: Readonly<Task>): boolean {
+  return isTerminal(status.state) || (cause !== 'create' && cause !== 'scale');
 }
 
 function isOfMissingNode(view: ClusterView, task: Readonly<Task>): boolean {

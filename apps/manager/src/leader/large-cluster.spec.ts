@@ -1,8 +1,9 @@
 /** A new leader of a large cluster lets others have their turn: counted in the tasks that it reads between two of them. */
 import type { ClusterStore, ClusterView, NodeId, RevisionId, ServiceId, Task, TaskId } from '#libs/model';
-import { viewOf, type PlainObjects } from '#libs/store';
+import { applyChanges, viewOf, type PlainObjects } from '#libs/store';
 import { expect } from 'chai';
 import { Dispatcher } from '../sessions/dispatcher.js';
+import { Agenda } from './agenda.js';
 import { LeaderLoops, tasksPerPassMax } from './leader-loops.js';
 
 const size = { services: 100, tasksPerService: 100, nodes: 50 };
@@ -167,5 +168,33 @@ describe('a new leader of a large cluster', () => {
     expect(new Set(passes.flat()).size, 'each service once').to.equal(size.services);
     const largest = Math.max(...passes.map(({ length }) => length * size.tasksPerService));
     expect(largest).to.be.within(1, tasksPerPassMax + size.tasksPerService);
+  });
+});
+
+describe('a leader with much still to plan', () => {
+  const view = largeCluster();
+
+  function firstPassAfter(state: 'running' | 'failed', serviceIds: readonly string[]): readonly ServiceId[] {
+    const agenda = Agenda.of(view);
+    const fields = { status: { state, atMs: 1, message: state }, runningAtMs: 1 };
+    const changes = serviceIds.map(
+      (id) => ({ op: 'patch', table: 'tasks', id: `${id}-task0` as TaskId, fields }) as const,
+    );
+    const { state: after, applied } = applyChanges(view, changes, { index: 2, atMs: 1 });
+    agenda.follow(after, applied);
+    return agenda.due(after, 1, 2 * size.tasksPerService).services;
+  }
+
+  it('keeps to the order in which services became due', () => {
+    expect(firstPassAfter('running', ['service99'])).to.deep.equal(['service0', 'service1']);
+  });
+
+  it('turns to a failed task first', () => {
+    expect(firstPassAfter('failed', ['service99'])).to.deep.equal(['service0', 'service99']);
+  });
+
+  it('goes on with the others however many fail', () => {
+    const failing = ['service97', 'service98', 'service99'];
+    expect(firstPassAfter('failed', failing)).to.deep.equal(['service0', 'service97', 'service98']);
   });
 });
