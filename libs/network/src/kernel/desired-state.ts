@@ -7,7 +7,6 @@ import { innerAddress, isReachable } from '../underlay.js';
 import type { AddressPlan, LocalNetworkItem, MadeDevice, NetworkProgram } from '../contract.js';
 import { ipv6Gateway } from './local-ipv6.js';
 import {
-  commonMark,
   containerMacAddress,
   encryptedDevice,
   encryptedTable,
@@ -18,6 +17,14 @@ import {
   peerMark,
   rulePriorities,
 } from './names.js';
+import {
+  encryptedReplyRule,
+  lastRule,
+  markRule,
+  ownPacketsRule,
+  passingRules,
+  peerPlace,
+} from './routing-rules.js';
 
 export interface OverlayDevice {
   vni: number;
@@ -78,43 +85,6 @@ export interface DesiredStateOptions {
   overlapping?: ReadonlySet<string>;
 }
 
-/**
- * There is a rule for every other node, and the kernel tries them in turn: packets without a mark that the machine passes on, which are
- * most, go past all of them in one step. The node's own do not, because some rules are for them alone. Each step is harmless without
- * the next, and all are to an earlier version that finds them: it leaves them where they are.
- */
-export function passingRules(markBase: number): string[] {
-  // Priorities and marks of such bases may be a neighbour's.
-  if (markBase % 0x10000 !== 0) return [];
-  const { own, unmarked, overlay, passed } = rulePriorities(markBase);
-  const { mark, mask } = commonMark(markBase);
-  return [
-    `${overlay} nop`,
-    `${passed} nop`,
-    `${own} iif lo goto ${overlay}`,
-    `${unmarked} not fwmark 0x${mark.toString(16)}/0x${mask.toString(16)} goto ${passed}`,
-  ];
-}
-
-export function markRule(priority: number, mark: number): string {
-  return `${priority} fwmark 0x${mark.toString(16)} lookup ${mark}`;
-}
-
-/** Rule for what the containers of an encrypted network answer to a connection that came in through another node. */
-export function encryptedReplyRule(priority: number, subnet: string, mark: number, table: number): string {
-  return `${priority} from ${subnet} fwmark 0x${mark.toString(16)} lookup ${table}`;
-}
-
-/** Rule for packets of the node's own programs to containers, where nobody else has these addresses. */
-export function ownPacketsRule(priority: number, subnet: string, table: number): string {
-  return `${priority} to ${subnet} iif lo lookup ${table}`;
-}
-
-/** Where the machine knows no way at all: the first packet of an answer needs a route before it can get its mark. */
-export function lastRule(priority: number, table: number): string {
-  return `${priority} iif lo lookup ${table}`;
-}
-
 export function unreachableKey(block: string, table: number | string = 'main'): string {
   return `${table} unreachable ${block}`;
 }
@@ -131,15 +101,24 @@ export function ownAddressRoute(markBase: number): string {
   return `dev lo metric ${unreachableMetric(markBase)}`;
 }
 
+/** Those with addresses of the network. */
+function peersOn(
+  network: NetworkItem,
+  peersById: ReadonlyMap<string, PeerItem>,
+  { singleRoutes }: DesiredStateOptions,
+): PeerItem[] {
+  const ids = new Set([...Object.keys(network.blocks), ...(singleRoutes.get(network.id)?.values() ?? [])]);
+  return [...ids].flatMap((id) => peersById.get(id) ?? []);
+}
+
 function addNetwork(
   state: KernelState,
   network: NetworkItem,
   peers: readonly PeerItem[],
-  program: NetworkProgram,
+  { program, own }: { program: NetworkProgram; own: PeerItem | undefined },
   options: DesiredStateOptions,
 ): void {
   const device = overlayDevice(options.tag, network.vni);
-  const own = program.peers.find((peer) => peer.id === program.self);
   const source = innerAddress({ address: options.address, index: own?.index ?? 0 });
   state.devices.set(device, {
     vni: network.vni,
@@ -268,12 +247,17 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
     (peer) => peer.id !== program.self && isReachable(peer.address, options.address),
   );
   const networks = [...program.networks].sort((a, b) => a.vni - b.vni).flatMap(partsOf);
-  for (const network of networks) {
-    addNetwork(state, network, peers, program, options);
-    addIpv6(state, network, peers, options);
-  }
   const encrypted = networks.filter((network) => network.encrypted);
   const widest = widestNetwork(networks, options.mtu);
+  const [secret] = encrypted;
+  const peersById = new Map(peers.map((peer) => [peer.id as string, peer]));
+  for (const network of networks) {
+    // Answers go to every node by these two. By the others packets go to containers alone.
+    const isForAnswers = network.vni === widest?.vni || network.vni === secret?.vni;
+    const reached = isForAnswers ? peers : peersOn(network, peersById, options);
+    addNetwork(state, network, reached, { program, own: self }, options);
+    addIpv6(state, network, reached, options);
+  }
   const priorities = rulePriorities(options.markBase);
   const table = containerTable(markBase);
   state.rules.add(markRule(priorities.marks, table));
@@ -296,8 +280,8 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
     // Any overlay device leads to the peer, so it is one that takes the largest packets; the connection is known there by its addresses, not by the device.
     const device = overlayDevice(options.tag, widest.vni);
     state.routes.set(`${mark} default`, `via ${innerAddress(peer)} dev ${device} onlink`);
-    state.rules.add(markRule(priorities.marks, mark));
-    const [secret] = encrypted;
+    const place = peerPlace(markBase, peer.index);
+    for (const rule of [markRule(place.marks, mark), ...place.way]) state.rules.add(rule);
     if (secret === undefined) continue;
     const own = encryptedTable(mark);
     state.routes.set(
@@ -305,7 +289,7 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
       `via ${innerAddress(peer)} dev ${overlayDevice(options.tag, secret.vni)} onlink`,
     );
     for (const { subnet } of encrypted)
-      state.rules.add(encryptedReplyRule(priorities.overlay, subnet, mark, own));
+      state.rules.add(encryptedReplyRule(place.encryptedReplies, subnet, mark, own));
   }
   return state;
 }

@@ -53,7 +53,7 @@ for (const { family, prefix, plainBytes, encryptedBytes } of underlays)
           kind: 'peer',
           id: `n${place + 1}` as NodeId,
           hostname: `n${place + 1}`,
-          index: place + 1,
+          index: 100 * place + 1,
           address: `${prefix}${place + 1}`,
           linkKey: key as string,
           linkPort: port,

@@ -116,10 +116,11 @@ function programFor(self: NodeId, generation: number, live: readonly string[]): 
     self,
     settings: { kind: 'settings', id: 'settings', dataPathPort: 4789, addressPools: ['10.0.0.0/8'] },
     networks,
+    // As in a large cluster, where jumps lead to the rules of most nodes.
     peers: [
       { kind: 'peer', id: nodeA, hostname: 'a', index: 1, address: addresses.a },
-      { kind: 'peer', id: nodeB, hostname: 'b', index: 2, address: addresses.b },
-      { kind: 'peer', id: nodeC, hostname: 'c', index: 3, address: addresses.c },
+      { kind: 'peer', id: nodeB, hostname: 'b', index: 70, address: addresses.b },
+      { kind: 'peer', id: nodeC, hostname: 'c', index: 9_001, address: addresses.c },
     ],
     balance: [
       balance('web', live, {

@@ -4,18 +4,22 @@ import { EnxameError } from '#libs/model';
 import { mustRun, runCommand } from './command.js';
 import {
   emptyKernelState,
-  encryptedReplyRule,
-  lastRule,
-  markRule,
   unreachableKey,
   unreachableRoute,
   ownAddressKey,
   ownAddressRoute,
-  ownPacketsRule,
-  passingRules,
 } from './desired-state.js';
 import type { KernelState } from './desired-state.js';
 import { containerPrefix, deviceAlias, unreachableMetric, overlayPrefix, rulePriorities } from './names.js';
+import {
+  encryptedReplyRule,
+  isAmongRows,
+  jumpRule,
+  lastRule,
+  markRule,
+  ownPacketsRule,
+  passingRules,
+} from './routing-rules.js';
 
 interface LinkJson {
   ifname?: string;
@@ -52,6 +56,7 @@ interface RuleJson {
   ipproto?: string;
   dport?: number;
   fwmark?: string;
+  fwmask?: string;
   goto?: number;
   nop?: null;
   iif?: string;
@@ -148,8 +153,9 @@ function readBounds(
 
 /** Undefined for a rule of somebody else. */
 function ruleText(rule: RuleJson, markBase: number): string | undefined {
-  const { priority, dport, fwmark, iif, dst, dstlen = 32, src, srclen = 32, table } = rule;
+  const { priority = 0, dport, fwmark, iif, dst, dstlen = 32, src, srclen = 32, table } = rule;
   const priorities = rulePriorities(markBase);
+  if (isAmongRows(markBase, rule.goto ?? priority)) return rowRuleText(priority, rule);
   if (rule.goto !== undefined || rule.nop !== undefined)
     return passingRules(markBase).find((passing) => passing.startsWith(`${priority} `));
   // Of earlier versions. For its sake the kernel took every packet apart before it looked for a route.
@@ -161,6 +167,14 @@ function ruleText(rule: RuleJson, markBase: number): string | undefined {
   if (priority !== priorities.marks) return undefined;
   if (fwmark !== undefined) return markRule(priority, Number(fwmark));
   return dst === undefined ? undefined : ownPacketsRule(priority, `${dst}/${dstlen}`, Number(table));
+}
+
+function rowRuleText(priority: number, { fwmark, fwmask, goto, src, srclen = 32, table }: RuleJson): string {
+  if (fwmark === undefined) return `${priority} nop`;
+  const mark = Number(fwmark);
+  if (goto !== undefined) return jumpRule(priority, { mark, mask: Number(fwmask) }, goto);
+  if (src === 'all') return markRule(priority, mark);
+  return encryptedReplyRule(priority, `${src}/${srclen}`, mark, Number(table));
 }
 
 /** Whether every rule is there; other programs of the machine take foreign ones away. */
