@@ -5,3 +5,4 @@ export type { Ruleset } from './ruleset.js';
 export { buildIpv6Ruleset } from './ipv6-ruleset.js';
 export { buildUnderlayRuleset, underlayTable } from './underlay-ruleset.js';
 export { diffPrograms, diffRulesets, readGeneration, removalScript } from './script.js';
+export { portKey } from './translations.js';

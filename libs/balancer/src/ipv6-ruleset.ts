@@ -2,9 +2,9 @@
  * The IPv6 side of networks, as a table of its own: what a node without such networks has no need of, and its kernel may
  * lack. Services have virtual addresses here, and no published ports: `enxame-ports` answers there.
  */
-import { keys, mapOf, networkSets, setOf } from './element-set.js';
+import { keys, networkSets, setOf } from './element-set.js';
 import type { Ipv6Program } from './program.js';
-import { publish, toBackends } from './published-ports.js';
+import { translations } from './translations.js';
 import { tableName, withoutRedirects, type Ruleset } from './ruleset.js';
 
 function fixedChains(container: string, bridges: readonly string[]): string {
@@ -65,15 +65,8 @@ function fixedChains(container: string, bridges: readonly string[]): string {
 /** Undefined when no network has IPv6: then there is to be no table. */
 export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
   if (program.networks.length === 0) return undefined;
-  const { chains, sets } = publish('ipv6_addr', program.publishedPorts);
-  const virtualAddresses = new Map<string, string>();
-  for (const { serviceId, networkId, address, backends } of program.virtualAddresses) {
-    // The subnet's own route refuses what nobody answers.
-    if (backends.length === 0) continue;
-    const chain = `vip_${serviceId}_${networkId}`;
-    chains.push([chain, toBackends(backends, '')]);
-    virtualAddresses.set(address, `goto ${chain}`);
-  }
+  // The subnet's own route refuses virtual addresses that nobody answers at.
+  const { chains, virtual, published } = translations('ipv6_addr', program);
   const backends = new Set([
     ...program.publishedPorts.flatMap((port) => port.backends),
     ...program.localBackends,
@@ -82,11 +75,11 @@ export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
   return {
     table: `ip6 ${tableName(program.tag)}`,
     fixed: fixedChains(`"${program.containerPrefix}*"`, program.bridges),
-    chains: new Map(chains),
+    chains,
     sets: new Map([
       ...networkSets('ipv6_addr', program.networks),
-      ...sets,
-      ['virtual_addresses', mapOf('type ipv6_addr : verdict', virtualAddresses)],
+      ...published,
+      ['virtual_addresses', virtual],
       ['hairpin', setOf('ipv6_addr . ipv6_addr', keys(hairpin))],
     ]),
   };

@@ -2,7 +2,7 @@
 import { markMask, translatedIndex } from '#libs/model';
 import { keys, mapOf, networkSets, setOf, type ElementSet } from './element-set.js';
 import type { BalancedPeer, BalancerProgram } from './program.js';
-import { publish, toBackends } from './published-ports.js';
+import { portKey, translations } from './translations.js';
 
 /** Everything in one table. Two rulesets with the same `fixed` text differ only in elements and service chains. */
 export interface Ruleset {
@@ -304,16 +304,11 @@ function nodesByLinks({ encrypted }: BalancerProgram): string {
 
 /** Renders a program. Equal programs make equal rulesets, whatever order their lists came in. */
 export function buildRuleset(program: BalancerProgram): Ruleset {
-  const chains = new Map<string, readonly string[]>();
-  const virtualAddresses = new Map<string, string>();
-  for (const vip of program.virtualAddresses) {
-    if (vip.backends.length === 0) continue;
-    const chain = `vip_${vip.serviceId}_${vip.networkId}`;
-    chains.set(chain, toBackends(vip.backends, ''));
-    virtualAddresses.set(vip.address, `goto ${chain}`);
-  }
-  const published = publish('ipv4_addr', program.publishedPorts);
-  for (const [name, rules] of published.chains) chains.set(name, rules);
+  const { chains, virtual, published } = translations('ipv4_addr', program);
+  const portsTaken = (isEverywhere: boolean): Map<string, string> =>
+    keys(
+      program.publishedPorts.filter(({ address }) => (address === undefined) === isEverywhere).map(portKey),
+    );
   const localSubnets = program.localNetworks.map((network) => network.subnet);
   const sets = new Map<string, ElementSet>([
     ['generation', setOf('mark . mark', keys([generationElement(program.generation)]))],
@@ -361,37 +356,17 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
       ),
     ],
     ['vips', setOf('ipv4_addr', keys(program.virtualAddresses.map((vip) => vip.address)))],
-    [
-      'ports_taken',
-      setOf(
-        'inet_proto . inet_service',
-        keys(
-          program.publishedPorts
-            .filter((port) => port.address === undefined)
-            .map((port) => `${port.protocol} . ${port.publishedPort}`),
-        ),
-      ),
-    ],
-    [
-      'addresses_taken',
-      setOf(
-        'ipv4_addr . inet_proto . inet_service',
-        keys(
-          program.publishedPorts.flatMap(({ address, protocol, publishedPort }) =>
-            address === undefined ? [] : [`${address} . ${protocol} . ${publishedPort}`],
-          ),
-        ),
-      ),
-    ],
+    ['ports_taken', setOf('inet_proto . inet_service', portsTaken(true))],
+    ['addresses_taken', setOf('ipv4_addr . inet_proto . inet_service', portsTaken(false))],
     [
       'hairpin',
       setOf('ipv4_addr . ipv4_addr', keys(program.localBackends.map((address) => `${address} . ${address}`))),
     ],
-    ['virtual_addresses', mapOf('type ipv4_addr : verdict', virtualAddresses)],
+    ['virtual_addresses', virtual],
     ...(program.flowTable === undefined
       ? []
       : [['offloaded', setOf('inet_proto', keys(program.flowTable === 'open' ? ['tcp'] : []))] as const]),
-    ...published.sets,
+    ...published,
   ]);
   return { table: `ip ${tableName(program.tag)}`, fixed: fixedChains(program), sets, chains };
 }

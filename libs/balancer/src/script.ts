@@ -38,14 +38,8 @@ function wholeScript(next: Ruleset): string {
   return `${lines.join('\n')}\n`;
 }
 
-function sameElements(a: ElementSet, b: ElementSet): boolean {
-  if (a.elements.size !== b.elements.size) return false;
-  for (const [key, value] of a.elements) if (b.elements.get(key) !== value) return false;
-  return true;
-}
-
 function sameRules(a: readonly string[] | undefined, b: readonly string[]): boolean {
-  return a !== undefined && a.length === b.length && a.every((rule, index) => rule === b[index]);
+  return a === b || (a?.length === b.length && a.every((rule, index) => rule === b[index]));
 }
 
 interface SetChange {
@@ -53,12 +47,21 @@ interface SetChange {
   additions: string[];
 }
 
+/** Elements of one set that the other lacks, or has with another value. */
+function besides(one: ElementSet, other: ElementSet): string[] {
+  const found: [string, string][] = [];
+  one.elements.forEach((value, key) => {
+    if (other.elements.get(key) !== value) found.push([key, value]);
+  });
+  return elementTexts(found);
+}
+
 function changeSet(path: string, before: ElementSet, after: ElementSet): SetChange {
-  const gone = [...before.elements].filter(([key, value]) => after.elements.get(key) !== value);
-  const come = [...after.elements].filter(([key, value]) => before.elements.get(key) !== value);
+  const come = besides(after, before);
+  const keepsAll = after.elements.size - come.length === before.elements.size;
   return {
-    removals: elementCommands('delete', path, elementTexts(gone)),
-    additions: elementCommands('add', path, elementTexts(come)),
+    removals: keepsAll ? [] : elementCommands('delete', path, besides(before, after)),
+    additions: elementCommands('add', path, come),
   };
 }
 
@@ -73,21 +76,21 @@ function deltaScript(previous: Ruleset, next: Ruleset): string {
     lines.push(...rules.map((rule) => `add rule ${table} ${name} ${rule}`));
   }
   const changes: SetChange[] = [];
-  let isNews = lines.length > 0 || [...previous.chains.keys()].some((name) => !next.chains.has(name));
+  const goneChains = [...previous.chains.keys()].filter((name) => !next.chains.has(name));
+  let isNews = lines.length + goneChains.length > 0;
   for (const [name, set] of next.sets) {
     const before = previous.sets.get(name);
-    if (!before || sameElements(before, set)) continue;
-    isNews ||= name !== 'generation';
-    changes.push(changeSet(`${table} ${name}`, before, set));
+    if (!before) continue;
+    const change = changeSet(`${table} ${name}`, before, set);
+    isNews ||= name !== 'generation' && change.removals.length + change.additions.length > 0;
+    changes.push(change);
   }
   // Most generations change nothing here, and every transaction waits for the kernel: they are not worth one.
   if (!isNews) return '';
   // All removals first: a chain is only deleted when no element leads to it any more.
   for (const change of changes) lines.push(...change.removals);
   for (const change of changes) lines.push(...change.additions);
-  for (const name of previous.chains.keys()) {
-    if (!next.chains.has(name)) lines.push(`flush chain ${table} ${name}`, `delete chain ${table} ${name}`);
-  }
+  for (const name of goneChains) lines.push(`flush chain ${table} ${name}`, `delete chain ${table} ${name}`);
   return `${lines.join('\n')}\n`;
 }
 

@@ -21,6 +21,7 @@ export * from './node-address.js';
 export * from './node-config.js';
 export * from './objects.js';
 export * from './shown-spec.js';
+export * from './remembered.js';
 export * from './resolver-config.js';
 export * from './swarm-counts.js';
 export * from './task-name.js';

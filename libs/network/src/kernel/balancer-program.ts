@@ -1,13 +1,21 @@
 /** A network program as the balancer's: addresses and ports with their backends. Pure. */
-import type {
-  BalancedNetwork,
-  BalancedPeer,
-  BalancerProgram,
-  Ipv6Program,
-  PublishedPort,
-  VirtualAddress,
+import {
+  portKey,
+  type BalancedNetwork,
+  type BalancedPeer,
+  type BalancerProgram,
+  type Ipv6Program,
+  type PublishedPort,
+  type VirtualAddress,
 } from '#libs/balancer';
-import type { BalanceItem, EndpointItem, NetworkId, OwnNetworkDefaults, PeerItem } from '#libs/model';
+import {
+  remembered,
+  type BalanceItem,
+  type EndpointItem,
+  type NetworkId,
+  type OwnNetworkDefaults,
+  type PeerItem,
+} from '#libs/model';
 import { isIpv6 } from '../ipv6.js';
 import { partsOf, twinOn } from '../subnet-parts.js';
 import { innerAddress } from '../underlay.js';
@@ -28,6 +36,7 @@ import {
   overlayPrefix,
   peerMark,
 } from './names.js';
+import { withoutEndpoints } from './withdrawals.js';
 
 function addressOn(endpoint: EndpointItem, networkId: NetworkId): string | undefined {
   return endpoint.networks.find((network) => network.networkId === networkId)?.address;
@@ -38,20 +47,38 @@ function present(addresses: readonly (string | undefined)[]): string[] {
 }
 
 /** Published connections go straight to a task's first address; which of its networks that is makes no difference. */
-function publishedPorts(item: BalanceItem, live: readonly EndpointItem[], self: string): PublishedPort[] {
-  const ports: PublishedPort[] = [];
-  for (const port of item.endpoint.ports) {
-    const hostMode = port.PublishMode === 'host';
-    const endpoints = hostMode ? live.filter((endpoint) => endpoint.nodeId === self) : live;
-    const backends = present(endpoints.map((endpoint) => endpoint.networks[0]?.address));
-    // A host port exists only where the task is; elsewhere the port is the node's own.
-    if (hostMode && backends.length === 0) continue;
-    const { Protocol: protocol, PublishedPort: publishedPort, TargetPort: targetPort } = port;
-    if (publishedPort === 0) continue;
-    ports.push({ protocol, publishedPort, targetPort, backends });
-  }
-  return ports;
+function publishedPorts(
+  { endpoint }: BalanceItem,
+  to: readonly EndpointItem[],
+  isHostMode: boolean,
+): PublishedPort[] {
+  const backends = present(to.map(({ networks }) => networks[0]?.address));
+  // A host port exists only where the task is; elsewhere the port is the node's own.
+  if (isHostMode && backends.length === 0) return [];
+  return endpoint.ports
+    .filter(
+      ({ PublishMode, PublishedPort }) => (PublishMode === 'host') === isHostMode && PublishedPort !== 0,
+    )
+    .map(({ Protocol: protocol, PublishedPort: publishedPort, TargetPort: targetPort }) => ({
+      protocol,
+      publishedPort,
+      targetPort,
+      backends,
+    }));
 }
+
+/** What every node balances of a service. The same objects as long as that stays as it is: their rules are rendered once. */
+const balancedEverywhere = remembered((item: BalanceItem) => ({
+  virtualAddresses: item.endpoint.virtualIps.map(
+    ({ networkId, address }): VirtualAddress => ({
+      serviceId: item.id,
+      networkId,
+      address,
+      backends: present(item.endpoints.map((endpoint) => addressOn(endpoint, networkId))),
+    }),
+  ),
+  ports: publishedPorts(item, item.endpoints, false),
+}));
 
 /**
  * Ports of services that this node answers at; those in host mode only where it has a task of theirs with an address of its
@@ -187,32 +214,27 @@ export function balancerProgramOf(
   const virtualAddresses: VirtualAddress[] = [];
   const ports = new Map<string, PublishedPort>();
   const localBackends = new Set<string>();
+  // Two services with one port are refused when they are made; should it happen, the older id keeps it.
+  const publish = (port: PublishedPort): void => {
+    if (!ports.has(portKey(port))) ports.set(portKey(port), port);
+  };
   const known = new Set<string>(program.networks.map((network) => network.id));
-  const balance = [...program.balance].sort((a, b) => (a.id < b.id ? -1 : 1));
-  for (const item of balance) {
-    const live = item.endpoints.filter((endpoint) => !withdrawn.has(endpoint.taskId));
-    for (const { networkId, address } of item.endpoint.virtualIps) {
-      if (!known.has(networkId)) continue;
-      const backends = present(live.map((endpoint) => addressOn(endpoint, networkId)));
-      virtualAddresses.push({ serviceId: item.id, networkId, address, backends });
-    }
-    for (const port of publishedPorts(item, live, program.self)) {
-      const key = `${port.protocol}/${port.publishedPort}`;
-      // Two services with one port are refused when they are made; should it happen, the older id keeps it.
-      if (!ports.has(key)) ports.set(key, port);
-    }
+  const balance = program.balance.map((item) => withoutEndpoints(item, withdrawn));
+  for (const item of balance.sort((a, b) => (a.id < b.id ? -1 : 1))) {
+    const everywhere = balancedEverywhere(item);
+    for (const virtual of everywhere.virtualAddresses)
+      if (known.has(virtual.networkId)) virtualAddresses.push(virtual);
+    everywhere.ports.forEach(publish);
+    const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
     // A task can meet itself only behind an address of the service or a port.
-    if (item.endpoint.virtualIps.length + item.endpoint.ports.length === 0) continue;
-    for (const endpoint of live) {
-      if (endpoint.nodeId !== program.self) continue;
-      for (const { address } of endpoint.networks) localBackends.add(address);
-    }
+    if (here.length === 0 || item.endpoint.virtualIps.length + item.endpoint.ports.length === 0) continue;
+    publishedPorts(item, here, true).forEach(publish);
+    for (const { networks } of here) for (const { address } of networks) localBackends.add(address);
   }
   for (const own of local.endpoints.flatMap((endpoint) => endpoint.ports)) {
     const port = localPort('ipv4', own);
     if (port === undefined) continue;
-    const key = `${port.address === undefined ? '' : `${port.address}/`}${port.protocol}/${port.publishedPort}`;
-    if (!ports.has(key)) ports.set(key, port);
+    publish(port);
     localBackends.add(own.address);
   }
   return {
@@ -289,9 +311,11 @@ function secondAddressOf({
 
 /** Every address that was a backend before and is none now. */
 export function vanishedBackends(previous: BalancerProgram | undefined, next: BalancerProgram): Set<string> {
-  const backends = (program: BalancerProgram): Set<string> =>
-    new Set([...program.virtualAddresses, ...program.publishedPorts].flatMap((entry) => [...entry.backends]));
-  const gone = previous ? backends(previous) : new Set<string>();
-  for (const address of backends(next)) gone.delete(address);
+  const gone = new Set<string>();
+  if (previous === undefined) return gone;
+  const entries = new Set([...next.virtualAddresses, ...next.publishedPorts]);
+  for (const entry of [...previous.virtualAddresses, ...previous.publishedPorts])
+    if (!entries.has(entry)) for (const address of entry.backends) gone.add(address);
+  if (gone.size > 0) for (const { backends } of entries) for (const address of backends) gone.delete(address);
   return gone;
 }

@@ -7,6 +7,8 @@ import type { NetworkProgram } from '../contract.js';
 
 /** Coalesces programs that come in a row: only the last is worth writing. */
 const saveDelayMs = 300;
+/** Times as long as the last copy took, where that is longer: one of 10,000 services holds the agent up for a tenth of a second. */
+const restPerWrite = 20;
 /** An earlier program will do after a power cut: whatever starts then hears the leader before long. */
 const syncDelayMs = 5_000;
 
@@ -16,6 +18,7 @@ export class SavedProgram {
   readonly #copies = new WriteBehind({ delayMs: syncDelayMs, failed: () => undefined });
   #newest: NetworkProgram | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #delayMs = saveDelayMs;
 
   constructor(stateDir: string) {
     this.#file = join(stateDir, 'program.json');
@@ -23,7 +26,7 @@ export class SavedProgram {
 
   save(program: NetworkProgram): void {
     this.#newest = program;
-    this.#timer ??= setTimeout(() => this.#write(), saveDelayMs).unref();
+    this.#timer ??= setTimeout(() => this.#write(), this.#delayMs).unref();
   }
 
   /** Resolves when all that was saved is on the disk. */
@@ -46,10 +49,12 @@ export class SavedProgram {
   #write(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    const fromMs = performance.now();
     try {
       this.#copies.write(this.#file, JSON.stringify(this.#newest));
     } catch {
       // On a full disk an older copy is the best there is; the leader's next program makes up for it.
     }
+    this.#delayMs = Math.max(saveDelayMs, (performance.now() - fromMs) * restPerWrite);
   }
 }

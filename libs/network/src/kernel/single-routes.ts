@@ -3,7 +3,7 @@
  * their node's. They come from endpoints and attachments; one that leaves keeps its route a while, since its open
  * connections still need it.
  */
-import type { NetworkItem } from '#libs/model';
+import { remembered, type BalanceItem, type NetworkItem } from '#libs/model';
 import { contains, parseIpv4, parsePrefix, type Prefix } from '../ipv4.js';
 import type { NetworkProgram } from '../contract.js';
 import { partsOf } from '../subnet-parts.js';
@@ -16,6 +16,13 @@ interface Entry {
   nodeId: string;
   /** Absent while an endpoint has the address. */
   goneAtMs?: number;
+}
+
+interface HeldAddress {
+  nodeId: string;
+  networkId: string;
+  address: string;
+  value: number | undefined;
 }
 
 export class SingleRouteTable {
@@ -31,20 +38,15 @@ export class SingleRouteTable {
       const subnets = partsOf(network).flatMap(({ subnet }) => parsePrefix(subnet) ?? []);
       places.set(network.id, { subnets, blocks: blocksOf(network) });
     }
-    const add = (nodeId: string, networkId: string, address: string): void => {
+    const add = ({ nodeId, networkId, address, value }: HeldAddress): void => {
       const place = places.get(networkId);
-      const value = parseIpv4(address);
       if (!place || value === undefined || !place.subnets.some((subnet) => contains(subnet, value))) return;
       if (place.blocks.get(nodeId)?.some((block) => contains(block, value))) return;
       single.get(networkId)?.set(address, { nodeId });
     };
-    for (const item of program.balance) {
-      for (const { nodeId, networks } of item.endpoints) {
-        for (const { networkId, address } of networks) add(nodeId, networkId, address);
-      }
-    }
+    for (const item of program.balance) addressesOf(item).forEach(add);
     for (const { nodeId, networkId, address = '' } of program.attachments ?? [])
-      add(nodeId, networkId, address);
+      add({ nodeId, networkId, address, value: parseIpv4(address) });
     const routes = new Map<string, SingleRoutes>();
     this.#networks.clear();
     for (const [networkId, entries] of single) {
@@ -58,9 +60,15 @@ export class SingleRouteTable {
   }
 }
 
-function blocksOf({ blocks }: NetworkItem): Map<string, Prefix[]> {
+const addressesOf = remembered(({ endpoints }: BalanceItem): HeldAddress[] =>
+  endpoints.flatMap(({ nodeId, networks }) =>
+    networks.map(({ networkId, address }) => ({ nodeId, networkId, address, value: parseIpv4(address) })),
+  ),
+);
+
+const blocksOf = remembered(({ blocks }: NetworkItem): Map<string, Prefix[]> => {
   const entries = Object.entries(blocks) as [string, string[]][];
   return new Map(
     entries.map(([nodeId, texts]) => [nodeId, texts.flatMap((text) => parsePrefix(text) ?? [])]),
   );
-}
+});

@@ -1,4 +1,5 @@
 /** Tasks whose endpoint is dead although the leader does not know it yet. */
+import type { BalanceItem } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 
 export class Withdrawals {
@@ -33,10 +34,12 @@ export class Withdrawals {
   /** The program without the endpoints of withdrawn tasks. */
   without(program: NetworkProgram): NetworkProgram {
     if (this.#withdrawn.size === 0) return program;
-    const balance = program.balance.map((item) => ({
-      ...item,
-      endpoints: item.endpoints.filter((endpoint) => !this.#withdrawn.has(endpoint.taskId)),
-    }));
-    return { ...program, balance };
+    return { ...program, balance: program.balance.map((item) => withoutEndpoints(item, this.#withdrawn)) };
   }
+}
+
+/** The same object where it has none of these tasks. */
+export function withoutEndpoints(item: BalanceItem, tasks: ReadonlySet<string>): BalanceItem {
+  if (tasks.size === 0 || !item.endpoints.some(({ taskId }) => tasks.has(taskId))) return item;
+  return { ...item, endpoints: item.endpoints.filter(({ taskId }) => !tasks.has(taskId)) };
 }

@@ -1,6 +1,7 @@
-/** Ports of a node's addresses as chains that translate, and as the maps that lead to them. */
+/** Virtual addresses and ports of a node's addresses as chains that translate, and as the maps that lead to them. */
+import { remembered } from '#libs/model';
 import { mapOf, type ElementSet } from './element-set.js';
-import type { PublishedPort } from './program.js';
+import type { PublishedPort, VirtualAddress } from './program.js';
 
 /**
  * Up to so many backends have a rule each, more share a map. The kernel names and finds a table's maps by walking all of them: with one for
@@ -15,7 +16,7 @@ const backendRulesMax = 32;
  * The rule behind a map is for a packet that is inside the chain at the very moment a transaction takes effect: it still
  * walks the old rules, whose map is already empty to it, and without a rule that needs no map it would be refused.
  */
-export function toBackends(backends: readonly string[], match: string, port?: number): string[] {
+function toBackends(backends: readonly string[], match: string, port?: number): string[] {
   if (backends.length <= backendRulesMax) {
     return backends.map((address, index) => {
       const left = backends.length - index;
@@ -50,31 +51,58 @@ function chainOf(port: PublishedPort): string {
   return `port_${port.protocol}_${port.publishedPort}${place}`;
 }
 
-/** `address`: the type of addresses in this table. */
-export function publish(
+interface Chain {
+  name: string;
+  rules: readonly string[];
+  verdict: string;
+}
+
+function chain(name: string, rules: readonly string[]): Chain {
+  return { name, rules, verdict: `goto ${name}` };
+}
+
+const virtualChain = remembered(({ serviceId, networkId, backends }: VirtualAddress) =>
+  chain(`vip_${serviceId}_${networkId}`, toBackends(backends, '')),
+);
+
+const renderedPort = remembered((port: PublishedPort) => {
+  const { address, protocol, publishedPort, targetPort, backends } = port;
+  const rules = isShared(port)
+    ? toBackends(backends, '')
+    : toBackends(backends, `meta l4proto ${protocol} `, targetPort);
+  const key = `${address === undefined ? '' : `${address} . `}${protocol} . ${publishedPort}`;
+  return { key, chain: chain(chainOf(port), rules) };
+});
+
+/** The port as an element of sets and maps. No two ports of a node have the same. */
+export function portKey(port: PublishedPort): string {
+  return renderedPort(port).key;
+}
+
+/** Without what has no backends. `address`: the type of addresses in this table. */
+export function translations(
   address: 'ipv4_addr' | 'ipv6_addr',
-  ports: readonly PublishedPort[],
-): { chains: [string, readonly string[]][]; sets: [string, ElementSet][] } {
-  const chains: [string, readonly string[]][] = [];
-  const shared = new Set<string>();
+  program: { virtualAddresses: readonly VirtualAddress[]; publishedPorts: readonly PublishedPort[] },
+): { chains: Map<string, readonly string[]>; virtual: ElementSet; published: [string, ElementSet][] } {
+  const chains = new Map<string, readonly string[]>();
+  const verdictOf = ({ name, rules, verdict }: Chain): string => {
+    chains.set(name, rules);
+    return verdict;
+  };
+  const virtual = new Map<string, string>();
+  for (const each of program.virtualAddresses)
+    if (each.backends.length > 0) virtual.set(each.address, verdictOf(virtualChain(each)));
   const everywhere = new Map<string, string>();
   const addresses = new Map<string, string>();
-  for (const port of ports) {
+  for (const port of program.publishedPorts) {
     if (port.backends.length === 0) continue;
-    const chain = chainOf(port);
-    if (!isShared(port))
-      chains.push([chain, toBackends(port.backends, `meta l4proto ${port.protocol} `, port.targetPort)]);
-    else if (!shared.has(chain)) {
-      shared.add(chain);
-      chains.push([chain, toBackends(port.backends, '')]);
-    }
-    const key = `${port.protocol} . ${port.publishedPort}`;
-    if (port.address === undefined) everywhere.set(key, `goto ${chain}`);
-    else addresses.set(`${port.address} . ${key}`, `goto ${chain}`);
+    const rendered = renderedPort(port);
+    (port.address === undefined ? everywhere : addresses).set(rendered.key, verdictOf(rendered.chain));
   }
   return {
     chains,
-    sets: [
+    virtual: mapOf(`type ${address} : verdict`, virtual),
+    published: [
       ['published_ports', mapOf('type inet_proto . inet_service : verdict', everywhere)],
       ['published_addresses', mapOf(`type ${address} . inet_proto . inet_service : verdict`, addresses)],
     ],
