@@ -1,9 +1,9 @@
 /**
  * `npm run bench -- balance`: what a client outside gets through a published port, of what it gets from the same program on the
  * node itself; beside HAProxy and dockerd's published port. `BALANCE=10,10000` names how many services the cluster has; the others
- * have a published port, too, and their tasks on simulated nodes.
+ * have a published port, too, and their tasks on simulated nodes. `NODES=2000` says how many of those there are.
  */
-import { spawn, type ChildProcess } from 'node:child_process';
+import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,12 @@ const connections = 32;
 const seconds = 2;
 const [publishedPort, haproxyPort, ownPort] = [18_080, 18_081, 8_080];
 const archive = join(demoImages, 'enxame-demo-1.tar');
-const others = { nodes: 10, replicas: 3, waitMs: 10 * 60_000 };
+const others = { nodes: Number(process.env['NODES'] ?? 10), replicas: 3, waitMs: 10 * 60_000 };
+/** Of the block for benchmarks (RFC 2544): real nodes build their ways there, and nothing is sent. */
+const simulatedSubnet = '198.19';
+const nowhere = ['unreachable', `${simulatedSubnet}.0.0/16`];
+/** Heartbeats go on. */
+const busyShareMax = 0.05 + Math.min(0.2, others.nodes / 10_000);
 /** The machines' wire is a bridge in the first one, whose firewall would see what the others send each other, and its own packets twice. */
 const wireFirewall = '/proc/sys/net/bridge/bridge-nf-call-iptables';
 
@@ -57,7 +62,9 @@ export async function benchBalance(): Promise<void> {
     await dockerd.docker(['run', '-d', '-p', `${publishedPort}:${ownPort}`, 'enxame/demo:1']);
     await cluster.docker(['cp', `${container}:/demo`, folder]);
     await bare.start(client, join(folder, 'demo'));
-    await nodes.join(await placeOf(cluster), others.nodes, others.waitMs);
+    execFileSync('ip', ['route', 'replace', ...nowhere]);
+    await nodes.join({ ...(await placeOf(cluster)), subnet: simulatedSubnet }, others.nodes, others.waitMs);
+    await joinAgain(cluster, 2);
 
     const ways = {
       'the node itself': `${first}:${ownPort}`,
@@ -77,16 +84,17 @@ export async function benchBalance(): Promise<void> {
         others.waitMs,
         ({ running }) => running >= (services - 1) * others.replicas,
       );
-      await machineIsIdle();
+      await machineIsIdle(busyShareMax);
       const { median } = summarize(await publishingTimes(cluster, client));
       console.log(
         `${services} services: a new one answers through another node after ${median.toFixed(0)} ms`,
       );
-      await machineIsIdle();
+      await machineIsIdle(busyShareMax);
       for (const isKept of [true, false]) await compare(client, ways, `${services} services`, isKept);
     }
     console.log(`load ${machineLoad()}`);
   } finally {
+    spawnSync('ip', ['route', 'del', ...nowhere]);
     haproxy?.kill();
     bare.stop();
     client?.close();
@@ -94,6 +102,13 @@ export async function benchBalance(): Promise<void> {
     rmSync(folder, { recursive: true, force: true });
     await Promise.all([cluster.end(), dockerd.stop(), nodes.stop()]);
   }
+}
+
+/** The node that joined last is the hardest to find among all. */
+async function joinAgain(cluster: TestCluster, node: number): Promise<void> {
+  const { joinToken, target } = await placeOf(cluster);
+  await cluster.docker(['swarm', 'leave'], { node });
+  await cluster.docker(['swarm', 'join', '--token', joinToken, target], { node });
 }
 
 /**
@@ -176,7 +191,7 @@ async function publishingTimes(cluster: TestCluster, client: OutsideClient): Pro
     await eventually('an answer', 60_000, async () => (await client.run('curl', question)).code === 0);
     times.push(performance.now() - startedAt);
     await call(cluster.socket, 'DELETE', `/services/${ID}`);
-    await machineIsIdle();
+    await machineIsIdle(busyShareMax);
   }
   return times;
 }

@@ -3,11 +3,10 @@ import { cpus } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const lookMs = 500;
-const busyShareMax = 0.05;
 const waitMsMax = 60_000;
 
 /** Resolves once the processors have had next to nothing to do for a moment; says so when they do not come to rest. */
-export async function machineIsIdle(): Promise<void> {
+export async function machineIsIdle(busyShareMax = 0.05): Promise<void> {
   const deadline = performance.now() + waitMsMax;
   let before = processorTimes();
   for (;;) {

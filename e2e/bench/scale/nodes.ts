@@ -43,7 +43,7 @@ async function join({ place, from, count }: Extract<Order, { kind: 'join' }>): P
   const next = async (): Promise<void> => {
     for (const number of numbers) {
       const hostname = `simulated-${number}`;
-      const address = `127.${100 + (number >>> 16)}.${(number >>> 8) & 255}.${number & 255}`;
+      const address = `${place.subnet ?? '127.100'}.${number >>> 8}.${number & 255}`;
       const node = new SimulatedNode(hostname, address, {
         placed: (task) => {
           placed++;

@@ -9,6 +9,8 @@ export interface Place {
   /** host:port of the leader. */
   target: string;
   joinToken: string;
+  /** The first half of the nodes' addresses. Absent: one of the loopback's, to which real nodes build no ways. */
+  subnet?: string;
 }
 
 export interface NodeWatcher {
