@@ -221,6 +221,31 @@ describe('the dispatcher', () => {
       leader.stop();
     }
   });
+
+  it('gets to every node in line, though nothing more happens', async () => {
+    const { store, lead } = await newCluster(1_000);
+    const ids = Array.from({ length: 800 }, (_, index) => `many${index}`);
+    const tasks = ids.map((id) => plainTask(`of-${id}`, id, 'assigned', 'ready'));
+    await store.propose(tasks.map((object) => ({ op: 'put', table: 'tasks', object })));
+    const leader = await lead();
+    const followers = ids.map((id) => new Follower(leader, id as NodeId, true));
+    const untold = (): Follower[] =>
+      followers.filter(
+        ({ items }) => !items.some((item) => item.kind === 'task' && item.desiredState === 'running'),
+      );
+    try {
+      for (const follower of followers) follower.connect();
+      expect(untold()).to.have.length(ids.length);
+      await store.propose(
+        tasks.map(({ id }) => ({ op: 'patch', table: 'tasks', id, fields: { desiredState: 'running' } })),
+      );
+      const deadline = performance.now() + 5 * settleMsMax;
+      while (untold().length > 0 && performance.now() < deadline) await delay(20);
+      expect(untold()).to.have.length(0);
+    } finally {
+      leader.stop();
+    }
+  });
 });
 
 function stopped(store: MemoryStore, id: string): Change[] {

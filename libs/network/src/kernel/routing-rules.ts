@@ -10,9 +10,9 @@ function hasRoomForJumps(markBase: number): boolean {
 }
 
 /**
- * Packets without a mark that the machine passes on, which are most, go past all of the node's rules in one
- * step. The node's own do not, because some rules are for them alone. Each step is harmless without
- * the next, and all are to an earlier version that finds them: it leaves them where they are.
+ * Packets without a mark that the machine passes on, which are most, go past all of the node's rules in one step. The node's own do not,
+ * because some rules are for them alone. Each step is harmless without the next, and all are to an earlier version that finds them: it
+ * leaves them where they are.
  */
 export function passingRules(markBase: number): string[] {
   if (!hasRoomForJumps(markBase)) return [];
