@@ -1,5 +1,5 @@
 /** The cluster's CA: during a rotation two roots count, the old one for trust and the new one for signing. */
-import { EnxameError, nanosecondsPerMillisecond, type Cluster, type HeldTls } from '#libs/model';
+import { EnxameError, nanosecondsPerMillisecond, remembered, type Cluster, type HeldTls } from '#libs/model';
 import { issuerFacts } from './certificate-chain.js';
 import { acceptNodeCertificate, nodeSigningRequest } from './cfssl.js';
 import { externalCasOf, type ExternalSigner } from './external-ca.js';
@@ -46,19 +46,13 @@ export async function certifyNode(options: {
   return issueNodeCertificate({ ca, request, identity, nowMs, ...life });
 }
 
-/** By object: those of the store never change, and every node is compared with it. */
-const wanted = new WeakMap<ClusterCa, HeldTls>();
-
-/** Trusted root and issuer that every node of the cluster should have. */
-export function wantedTls(cluster: Readonly<ClusterCa>): HeldTls {
-  let found = wanted.get(cluster);
-  if (found === undefined) {
-    const issuer = issuerFacts(signingCa(cluster).certificatePem);
-    found = { trustRootPem: cluster.rootCa.certificatePem, ...issuer };
-    wanted.set(cluster, found);
-  }
-  return found;
-}
+/** Trusted root and issuer that every node of the cluster should have. Remembered: every node is compared with it. */
+export const wantedTls = remembered(
+  (cluster: Readonly<ClusterCa>): HeldTls => ({
+    trustRootPem: cluster.rootCa.certificatePem,
+    ...issuerFacts(signingCa(cluster).certificatePem),
+  }),
+);
 
 export function hasIssuer(held: HeldTls | undefined, wanted: HeldTls): boolean {
   return held?.issuerPublicKey === wanted.issuerPublicKey && held.issuerSubject === wanted.issuerSubject;

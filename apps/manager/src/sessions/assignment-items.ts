@@ -33,6 +33,7 @@ import {
   hostNetwork,
   isPublicAddress,
   isWhollyEncrypted,
+  remembered,
   taskStateOrder,
   trafficEncryptionOf,
 } from '#libs/model';
@@ -284,11 +285,10 @@ export function itemsOfTask(
 }
 
 /** One object for all nodes that run the revision: it is in memory once, and encoded once. */
-const revisionItems = new WeakMap<Readonly<Revision>, RevisionItem>();
+const sharedTemplateItem = remembered(templateItem);
 
 function revisionItem(view: ClusterView, revision: Readonly<Revision>): RevisionItem {
-  let item = revisionItems.get(revision);
-  if (item === undefined) revisionItems.set(revision, (item = templateItem(revision)));
+  const item = sharedTemplateItem(revision);
   const nodeLocalNetworks = nodeLocalNetworksOf(view, revision);
   return nodeLocalNetworks.length === 0 ? item : extended(item, { nodeLocalNetworks });
 }
