@@ -13,7 +13,7 @@
 #include <string.h>
 #include <sys/vfs.h>
 
-enum { V1 = 1, V2 = 2, OOM_FILE_BYTES_MAX = 1023 };
+enum { V1 = 1, V2 = 2, OOM_FILE_BYTES_MAX = 1023, HIERARCHY_TRIES_MAX = 100 };
 
 static int write_limit(const struct operation *operation, struct error *err) {
   const char *path = operation->cgroup_write.path, *value = operation->cgroup_write.value;
@@ -74,9 +74,17 @@ int mount_favordynmods(void) {
   static char *settings[] = {"none", "name=enxame", "favordynmods", NULL};
   struct strings options = {settings, sizeof settings / sizeof *settings - 1};
   struct statfs status;
-  struct error ignored = {0};
   if (statfs("/sys/fs/cgroup", &status) < 0 || status.f_type == CGROUP2_SUPER_MAGIC) return -1;
-  return make_filesystem("cgroup", "cgroup", &options, 0, &ignored);
+  /*
+   * While the hierarchy of the last launcher is going away, the kernel sleeps for 10 ms and restarts the call
+   * (cgroup1_get_tree). A restarted fsconfig finds its context used up and says EBUSY: each try needs a new one.
+   */
+  for (int tries = 0; tries < HIERARCHY_TRIES_MAX; tries++) {
+    struct error err = {0};
+    int mount = make_filesystem("cgroup", "cgroup", &options, 0, &err);
+    if (mount >= 0 || err.code != EBUSY) return mount;
+  }
+  return -1;
 }
 
 uint64_t read_oom_kills(const char *path) {

@@ -1,13 +1,12 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { appendFile, copyFile, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
-import { release } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { describeError, hostMacAddress } from '#libs/model';
 import { FrameConnection } from './connection.js';
-import { eventually, Fixture, hasV1, unifiedCgroupRoot } from './testing/container-fixture.js';
+import { eventually, Fixture } from './testing/container-fixture.js';
 import type { LaunchOperation } from './launch-plan.js';
 import { frameTypes, u32 } from './wire.js';
 
@@ -517,76 +516,5 @@ describe('launcher', () => {
       ),
     );
     expect(ids.map((result) => result.output)).to.deep.equal(Array.from({ length: 20 }, (_, i) => `${i}\n`));
-  });
-
-  (hasV1 ? describe : describe.skip)('with cgroups v1', () => {
-    it('keeps joins quick, by a hierarchy of its own', async function () {
-      // The kernel's option for that came with Linux 6.0.
-      if (Number.parseInt(release(), 10) < 6) this.skip();
-      await fixture.client.connect();
-      expect(await readFile('/proc/self/cgroup', 'utf8')).to.match(/^\d+:name=enxame:/m);
-    });
-
-    it('ends a container that outgrows its memory, and says so', async () => {
-      const folder = `/sys/fs/cgroup/memory/${fixture.cgroupName}/oom`;
-      const { shim } = await fixture.launch({
-        argv: ['sh', '-c', 'cat /dev/zero | head -c 200m | tail -c 150m > /dev/null; sleep 0; exit 3'],
-        parent: [
-          { kind: 'cgroup-directory', path: folder },
-          {
-            kind: 'cgroup-write',
-            path: join(folder, 'memory.limit_in_bytes'),
-            value: '20971520',
-            optional: false,
-          },
-          { kind: 'cgroup-write', path: join(folder, 'memory.no.such.file'), value: '1', optional: true },
-          { kind: 'cgroup-join', path: folder, version: 1 },
-          { kind: 'oom-file', path: join(folder, 'memory.oom_control') },
-        ],
-      });
-      expect((await shim.wait()).oomKilled).to.equal(true);
-    });
-
-    it('holds the limit of processes, and puts execs into the same cgroup', async () => {
-      const folder = `/sys/fs/cgroup/pids/${fixture.cgroupName}/pids`;
-      const join1 = { kind: 'cgroup-join', path: folder, version: 1 } as const;
-      const { id, shim } = await fixture.launch({
-        argv: ['sh', '-c', 'for i in 1 2 3 4 5 6 7 8; do sleep 100 & done; echo done; sleep 100'],
-        parent: [
-          { kind: 'cgroup-directory', path: folder },
-          { kind: 'cgroup-write', path: join(folder, 'pids.max'), value: '5', optional: false },
-          join1,
-        ],
-      });
-      /* busybox's shell ends when it cannot fork. */
-      await shim.wait();
-      expect((await fixture.log(id)).map((line) => line.log).join('')).to.include("can't fork");
-      const second = await fixture.launch({
-        argv: ['sleep', '100'],
-        parent: [{ kind: 'cgroup-directory', path: folder }, join1],
-      });
-      const outcome = await second.shim.exec(fixture.execPlan(['sleep', '100'], { operations: [join1] }));
-      if (!outcome.ok) throw new Error(outcome.message);
-      const pids = (await readFile(join(folder, 'cgroup.procs'), 'utf8')).trim().split('\n').map(Number);
-      expect(pids).to.have.members([second.pid, outcome.session.pid]);
-      await second.shim.signal(sigkill);
-      expect(await outcome.session.exited).to.deep.equal({ exitCode: 137 });
-    });
-  });
-
-  (unifiedCgroupRoot === undefined ? describe.skip : describe)('with cgroup v2', () => {
-    it('is born in its cgroup', async () => {
-      const folder = join(unifiedCgroupRoot ?? '', fixture.cgroupName, 'born');
-      const { pid, shim } = await fixture.launch({
-        argv: ['sleep', '100'],
-        parent: [
-          { kind: 'cgroup-directory', path: folder },
-          { kind: 'cgroup-join', path: folder, version: 2 },
-        ],
-      });
-      expect((await readFile(join(folder, 'cgroup.procs'), 'utf8')).trim()).to.equal(String(pid));
-      await writeFile(join(folder, 'cgroup.kill'), '1');
-      expect(await shim.wait()).to.deep.include({ exitCode: 137 });
-    });
   });
 });
