@@ -145,6 +145,8 @@ describe('the OCI validation programs', function () {
     const failed = [...(verdicts.get(own) ?? [])].filter(([, { passed }]) => !passed);
     for (const [program] of failed) console.log(`        ${program}: ${known[program] ?? 'NOT KNOWN'}`);
     const unexpected = failed.filter(([program]) => known[program] === undefined);
-    expect(unexpected.map(([program, { words }]) => `${program}: ${words}`)).to.deep.equal([]);
+    const complaints = unexpected.map(([program, { words }]) => `${program}: ${words}`);
+    // The summary of a run keeps a failure's first line alone, in which chai abridges lists.
+    expect(complaints, complaints.join('; ').replaceAll('\n', ' ')).to.deep.equal([]);
   });
 });
