@@ -25,7 +25,6 @@ const specs = [
   'container-runtime.spec.js',
   'container/lifecycle.spec.js',
   'launcher/launcher.spec.js',
-  'launcher/launcher-cgroups.spec.js',
   'launcher/shim.spec.js',
 ];
 const commandSpecs = ['oci/cgroups.spec.js', 'oci/app-armor.spec.js'];

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { describeError, hostMacAddress } from '#libs/model';
 import { FrameConnection } from './connection.js';
-import { eventually, Fixture } from './testing/container-fixture.js';
+import { eventually, Fixture, unifiedCgroupRoot } from './testing/container-fixture.js';
 import type { LaunchOperation } from './launch-plan.js';
 import { frameTypes, u32 } from './wire.js';
 
@@ -516,5 +516,21 @@ describe('launcher', () => {
       ),
     );
     expect(ids.map((result) => result.output)).to.deep.equal(Array.from({ length: 20 }, (_, i) => `${i}\n`));
+  });
+
+  (unifiedCgroupRoot === undefined ? describe.skip : describe)('with cgroup v2', () => {
+    it('is born in its cgroup', async () => {
+      const folder = join(unifiedCgroupRoot ?? '', fixture.cgroupName, 'born');
+      const { pid, shim } = await fixture.launch({
+        argv: ['sleep', '100'],
+        parent: [
+          { kind: 'cgroup-directory', path: folder },
+          { kind: 'cgroup-join', path: folder, version: 2 },
+        ],
+      });
+      expect((await readFile(join(folder, 'cgroup.procs'), 'utf8')).trim()).to.equal(String(pid));
+      await writeFile(join(folder, 'cgroup.kill'), '1');
+      expect(await shim.wait()).to.deep.include({ exitCode: 137 });
+    });
   });
 });
