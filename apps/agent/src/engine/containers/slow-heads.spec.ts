@@ -1,7 +1,18 @@
 import { expect } from 'chai';
-import { waitMsAt } from './slow-heads.js';
+import { losesEarlyOutput, waitMsAt } from './slow-heads.js';
 
 describe('the head start of an answer', () => {
+  it('is for clients in Python, and holds up no others', () => {
+    const inPython = [
+      'docker-sdk-python/7.1.0',
+      'docker-py/1.10.6',
+      'docker-compose/1.29.2 docker-py/5.0.3 Linux/6.1.0',
+      'ansible-community.docker',
+    ];
+    const others = ['Docker-Client/28.2.2 (linux)', 'compose/v2.26.1', 'Go-http-client/1.1', ''];
+    expect([...inPython, ...others].filter(losesEarlyOutput)).to.deep.equal(inPython);
+  });
+
   it('is as much longer as the machine is busy, within bounds', () => {
     expect([0, 1, 4, 100].map((load) => waitMsAt(20, load))).to.deep.equal([20, 20, 80, 300]);
   });

@@ -6,7 +6,6 @@ import type { ApiRequest } from '#libs/docker-api';
 import { setTimeout as delay } from 'node:timers/promises';
 import { availableParallelism, loadavg } from 'node:os';
 
-const buffered = /python|docker-py|docker-compose\/1\./i;
 const usualWaitMs = 20;
 const waitMsMax = 300;
 
@@ -14,8 +13,13 @@ export async function delayFirstOutput(
   request: Pick<ApiRequest, 'headers'>,
   waitMs = usualWaitMs,
 ): Promise<void> {
-  if (!buffered.test(request.headers['user-agent'] ?? '')) return;
+  if (!losesEarlyOutput(request.headers['user-agent'] ?? '')) return;
   await delay(waitMsAt(waitMs, (loadavg()[0] ?? 0) / availableParallelism()));
+}
+
+/** Ansible's modules have a copy of the SDK for Python, under a name of their own. */
+export function losesEarlyOutput(userAgent: string): boolean {
+  return /python|docker-py|docker-compose\/1\.|ansible/i.test(userAgent);
 }
 
 /** Where several programs want each processor, a client waits for its turn as well. */
