@@ -65,17 +65,26 @@ describe('requests for thousands of things', function () {
     return (Number(columns[11]) + Number(columns[12])) / ticksPerSecond;
   };
 
+  async function expectStatus(status: number, method: string, path: string, body?: object): Promise<void> {
+    const answer = await cluster.ask<{ message?: string } | undefined>(1, method, path, {
+      body,
+      waitMs: 120_000,
+    });
+    expect(answer.status, `${method} ${path}: ${answer.body?.message ?? 'no message'}`).to.equal(status);
+  }
+
   for (const [what, { body, starts }] of Object.entries(requests)) {
     it(`take seconds of a processor: ${what}`, async () => {
       const before = cpuSeconds();
-      const call = async (method: string, path: string, content?: object): Promise<number> =>
-        (await cluster.ask(1, method, path, { body: content, waitMs: 120_000 })).status;
       const program = { Image: busyboxImage, Cmd: ['sleep', '999'] };
-      expect(await call('POST', '/containers/create?name=large', { ...program, ...body })).to.equal(201);
-      if (starts) expect(await call('POST', '/containers/large/start')).to.equal(204);
-      expect(await call('GET', '/containers/large/json')).to.equal(200);
-      expect(await call('GET', '/containers/json?all=1')).to.equal(200);
-      expect(await call('DELETE', '/containers/large?force=1')).to.equal(204);
+      await expectStatus(201, 'POST', '/containers/create?name=large', { ...program, ...body });
+      try {
+        if (starts) await expectStatus(204, 'POST', '/containers/large/start');
+        await expectStatus(200, 'GET', '/containers/large/json');
+        await expectStatus(200, 'GET', '/containers/json?all=1');
+      } finally {
+        await expectStatus(204, 'DELETE', '/containers/large?force=1');
+      }
       expect(cpuSeconds() - before).to.be.lessThan(cpuSecondsMax);
     });
   }
