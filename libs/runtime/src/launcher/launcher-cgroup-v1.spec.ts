@@ -18,24 +18,33 @@ async function holdsV1Hierarchy(pid: number): Promise<boolean> {
   return false;
 }
 
-(hasV1 ? describe : describe.skip)('launcher with cgroups v1', () => {
+function skipWithoutFavordynmods(test: Mocha.Context): void {
+  if (Number.parseInt(release(), 10) >= 6) return;
+  console.log('      skipped: favordynmods came with Linux 6.0');
+  test.skip();
+}
+
+describe('launcher with cgroups v1', () => {
   let fixture: Fixture;
 
-  before(async () => {
+  before(async function () {
+    if (!hasV1) {
+      console.log('      skipped: this machine has no cgroups v1');
+      this.skip();
+    }
     fixture = await Fixture.make();
   });
 
-  after(() => fixture.remove());
+  after(() => fixture?.remove());
 
-  // The kernel's option for that came with Linux 6.0.
-  const itWithFavordynmods = Number.parseInt(release(), 10) >= 6 ? it : it.skip;
-
-  itWithFavordynmods('keeps joins quick, by a hierarchy of its own', async () => {
+  it('keeps joins quick, by a hierarchy of its own', async function () {
+    skipWithoutFavordynmods(this);
     expect(await holdsV1Hierarchy((await fixture.client.connect()).pid)).to.equal(true);
     expect(await readFile('/proc/self/cgroup', 'utf8')).to.match(/^\d+:name=enxame:/m);
   });
 
-  itWithFavordynmods('has that hierarchy also right after the end of the last launcher', async () => {
+  it('has that hierarchy also right after the end of the last launcher', async function () {
+    skipWithoutFavordynmods(this);
     // The kernel takes some tens of milliseconds to remove the old one, and tells nobody when it begins.
     for (const pauseMs of [0, 2, 5, 10, 15, 20, 30, 40]) {
       const { pid } = await fixture.client.connect();
