@@ -34,7 +34,7 @@ import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
 import { backupRoute } from './backup/backup-route.js';
 import { DailyBackup } from './backup/daily-backup.js';
-import { EventPublisher } from './api/events/event-publisher.js';
+import { EventPublisher } from './events/event-publisher.js';
 import {
   enterGroup,
   GroupReconciler,

@@ -9,7 +9,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { NestFactory } from '@nestjs/core';
 import type { FastifyReply } from 'fastify';
 import { createServer } from 'node:http';
-import { ApiModule } from './api.module.js';
+import { AppModule } from '../app.module.js';
 import { ErrorFilter } from './edge/error.filter.js';
 import type { ApiDependencies } from './edge/providers.js';
 import { EngineClient } from './engine/engine-client.js';
@@ -70,7 +70,7 @@ export async function createApiListener(deps: ApiDependencies, routes: Route[] =
 
 async function createApplication(deps: ApiDependencies): Promise<NestFastifyApplication> {
   const adapter = new FastifyAdapter({ routerOptions: { maxParamLength: pathParameterLengthMax } });
-  const app = await NestFactory.create<NestFastifyApplication>(ApiModule.with(deps), adapter, {
+  const app = await NestFactory.create<NestFastifyApplication>(AppModule.with(deps), adapter, {
     logger: false,
     abortOnError: false,
     bodyParser: false,

@@ -10,9 +10,9 @@ import {
 } from '#libs/model';
 import type { ApiDependencies } from './edge/providers.js';
 import type { EngineClient } from './engine/engine-client.js';
-import { healthRoute } from './health/health-route.js';
-import { logRoutes } from './logs/log-routes.js';
-import { presentClusterInfo } from './swarm/swarm.presenter.js';
+import { healthRoute } from '../health/health-route.js';
+import { logRoutes } from '../logs/log-routes.js';
+import { presentClusterInfo } from '../swarm/swarm.presenter.js';
 
 const infoWaitMsMax = 1_000;
 

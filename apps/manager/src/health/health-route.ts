@@ -1,0 +1,82 @@
+/** `enxame status`: what every node says of its disk, clock and certificate, and what the store knows of backups. */
+import { queryFlag, type Route } from '#libs/docker-api';
+import {
+  clusterHealth,
+  nodeHealth,
+  trafficEncryptionOf,
+  type ClusterHealth,
+  type GatheredHealth,
+  type Node,
+  type NodeHealth,
+} from '#libs/model';
+import { X509Certificate } from 'node:crypto';
+import type { ApiDependencies } from '../api/edge/providers.js';
+import type { EngineClient } from '../api/engine/engine-client.js';
+import { requireCluster } from '../swarm/swarm.presenter.js';
+
+const askedAtOnce = 32;
+const answerWaitMs = 3_000;
+/** Ports that swallow packets take their time. */
+const checkWaitMs = 9_000;
+
+export function healthRoute(
+  { store, clock }: Pick<ApiDependencies, 'store' | 'clock'>,
+  client: Pick<EngineClient, 'call'>,
+): Route {
+  /** A node that is down, silent or of a version that has no such answer tells nothing. */
+  async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
+    const path = isCheck ? `${nodeHealth}?check=1` : nodeHealth;
+    const askedAtMs = clock.nowMs();
+    const signal = AbortSignal.timeout(isCheck ? checkWaitMs : answerWaitMs);
+    const answer = await client.call(node.id, 'GET', path, undefined, signal).catch(() => undefined);
+    if (answer?.status !== 200) return undefined;
+    const health = answer.body as NodeHealth;
+    return { ...health, clockAheadMs: outside(health.nowMs, askedAtMs, clock.nowMs()) };
+  }
+
+  return {
+    method: 'GET',
+    path: clusterHealth,
+    async handler(request, response) {
+      const view = store.view();
+      const cluster = requireCluster(view);
+      const { rootCa, backup } = cluster;
+      const all = [...view.nodes.all()];
+      // All nodes probe their paths first: only then each knows which probes have reached it.
+      if (queryFlag(request.query, 'check')) await inTurn(all, (node) => ask(node, true));
+      const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
+        const health = await ask(node);
+        return {
+          id: node.id,
+          hostname: node.description.hostname,
+          address: node.status.address,
+          isManager: node.manager !== undefined,
+          overlayAddress: node.status.dataPathAddress ?? node.status.address,
+          hasWireGuard: node.status.linkKey !== undefined,
+          ...(health === undefined ? {} : { health }),
+        };
+      });
+      response.json(200, {
+        rootEndsAtMs: Date.parse(new X509Certificate(rootCa.certificatePem).validTo),
+        ...(backup === undefined ? {} : { backup }),
+        encryption: trafficEncryptionOf(cluster),
+        nodes,
+      } satisfies ClusterHealth);
+    },
+  };
+}
+
+async function inTurn<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<R[]> {
+  const answers: R[] = [];
+  const next = items.entries();
+  const askNext = async (): Promise<void> => {
+    for (const [place, item] of next) answers[place] = await ask(item);
+  };
+  await Promise.all(Array.from({ length: askedAtOnce }, askNext));
+  return answers;
+}
+
+/** How far a time lies before or after a span. */
+function outside(timeMs: number, fromMs: number, toMs: number): number {
+  return Math.min(timeMs - fromMs, 0) + Math.max(timeMs - toMs, 0);
+}

@@ -1,0 +1,235 @@
+/** From the body of `POST /networks/create` to a network's spec, or the words that refuse it. Pure. */
+import { EnxameError, isEncrypted, type ClusterView, type IpamConfig, type NetworkSpec } from '#libs/model';
+import {
+  askedSubnets,
+  checkAddresses,
+  findIpv6Conflict,
+  findSubnetConflict,
+  formatIpv6Prefix,
+  formatPrefix,
+  hasRoomFor,
+  ingressNetwork,
+  isIpv6,
+  parseIpv6Prefix,
+  parsePrefix,
+  requireApart,
+  subnetsOf,
+  type AddressConfig,
+} from '#libs/network';
+import { requireWireGuard } from '../api/edge/wireguard.js';
+import type { NetworkCreateDto } from './network-create.dto.js';
+
+const predefined = ['host', 'none', 'bridge', 'default'];
+
+/** Drivers whose networks are no user's to make. All others but overlay's, plugins too, each node makes for itself. */
+const fixedDrivers = ['host', 'null', 'none', 'default'];
+
+export function networkSpecOf(view: ClusterView, body: NetworkCreateDto): NetworkSpec {
+  const isOfNodes = !['', 'overlay', ...fixedDrivers].includes(body.Driver ?? '');
+  if (!isOfNodes) refuseMissing(body);
+  const name = body.Name;
+  if (predefined.includes(name)) {
+    throw new EnxameError('forbidden', `operation is not permitted on predefined ${name} network`);
+  }
+  if (view.networkByName(name) !== undefined) {
+    throw new EnxameError('conflict', `network with name ${name} already exists`);
+  }
+  if (isOfNodes) return nodeLocalSpecOf(body);
+  const ipv4 = subnetConfigsOf(body, 'ipv4');
+  const ipv6 = body.EnableIPv6 === true ? subnetConfigsOf(body, 'ipv6') : [];
+  const configs = [...ipv4, ...ipv6].filter(({ Subnet }) => Subnet !== undefined).map(withoutEmpty);
+  const hasOptions = Object.keys(body.IPAM?.Options ?? {}).length > 0;
+  const spec: NetworkSpec = {
+    Name: name,
+    Labels: body.Labels ?? {},
+    Driver: 'overlay',
+    ...(body.Internal === true ? { Internal: true } : {}),
+    ...(body.Attachable === true ? { Attachable: true } : {}),
+    ...(body.Ingress === true ? { Ingress: true } : {}),
+    ...(body.Options === undefined ? {} : { Options: body.Options }),
+    ...(body.EnableIPv6 === true ? { EnableIPv6: true } : {}),
+    ...(configs.length === 0 && !hasOptions ? {} : ipamOf(body, configs)),
+  };
+  checkOverlayOptions(body.Options ?? {});
+  if (body.Ingress === true) checkIngress(view, body);
+  if (isEncrypted(spec)) requireWireGuard(view, 'encrypted networks need');
+  const conflict = findSubnetConflict(view, { spec });
+  if (conflict === undefined) {
+    for (const config of ipv4) checkConfig(config);
+    if (spec.EnableIPv6) checkIpv6(view, spec);
+    return spec;
+  }
+  if (ipv4.some(({ Subnet }) => Subnet !== undefined))
+    throw new EnxameError('invalid-argument', `invalid IPAM.Config: ${conflict}`);
+  // Docker's own words first.
+  throw new EnxameError(
+    'resource-exhausted',
+    `all predefined address pools have been fully subnetted: ${conflict}`,
+  );
+}
+
+/** IPAM settings of one address family. Settings without a subnet are IPv4's, as in Docker. */
+function subnetConfigsOf({ IPAM }: NetworkCreateDto, family: 'ipv4' | 'ipv6'): AddressConfig[] {
+  return (IPAM?.Config ?? []).filter(({ Subnet = '' }) => isIpv6(Subnet) === (family === 'ipv6'));
+}
+
+function withoutEmpty({ Subnet = '', IPRange, Gateway, AuxiliaryAddresses }: AddressConfig): IpamConfig {
+  return {
+    Subnet,
+    ...(IPRange ? { IPRange } : {}),
+    ...(Gateway ? { Gateway } : {}),
+    ...(Object.keys(AuxiliaryAddresses ?? {}).length === 0
+      ? {}
+      : { AuxiliaryAddresses: AuxiliaryAddresses! }),
+  };
+}
+
+function checkConfig(config: AddressConfig): void {
+  const { Subnet: subnet = '', Gateway, IPRange } = config;
+  if (subnet === '' && (Gateway || IPRange))
+    throw new EnxameError(
+      'invalid-argument',
+      'invalid IPAM.Config: a Gateway or an IPRange needs a Subnet beside it',
+    );
+  // A subnet that is written as an address in it has always been taken here.
+  const prefix = parsePrefix(subnet);
+  if (subnet !== '')
+    checkAddresses({ ...config, Subnet: prefix === undefined ? subnet : formatPrefix(prefix) });
+}
+
+/** Each IPv4 address of the network has its place in an IPv6 subnet. */
+function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
+  const asked = (spec.IPAM?.Config ?? []).filter(({ Subnet = '' }) => isIpv6(Subnet));
+  if (asked.length === 0) return;
+  for (const config of asked) {
+    const prefix = parseIpv6Prefix(config.Subnet ?? '');
+    if (prefix === undefined)
+      throw new EnxameError(
+        'invalid-argument',
+        `invalid IPAM.Config: subnet ${config.Subnet} is no IPv6 CIDR`,
+      );
+    checkAddresses({ ...config, Subnet: formatIpv6Prefix(prefix) });
+  }
+  const subnet = askedSubnets(spec)[0] ?? `0.0.0.0/${view.cluster?.subnetSize ?? 24}`;
+  for (const [number, pair] of subnetsOf({ id: '', spec, subnet }).entries()) {
+    const { Subnet, IPRange } = asked[number] ?? asked[0]!;
+    const length = parsePrefix(pair.subnet)?.length ?? 0;
+    if (!hasRoomFor({ ...pair, ipv6Subnet: IPRange ?? Subnet ?? '' }, length))
+      throw new EnxameError(
+        'invalid-argument',
+        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} has fewer addresses than the IPv4 subnet${number === 0 ? '' : 's'}: /${96 + length} at most`,
+      );
+  }
+  // The allocator looks once more: another network may be made at the same moment.
+  const conflict = findIpv6Conflict({ id: '', spec }, view.networks.all());
+  if (conflict !== undefined) throw new EnxameError('invalid-argument', `invalid IPAM.Config: ${conflict}`);
+  requireApart(asked.map(({ Subnet = '' }) => Subnet));
+}
+
+/** Options and addresses are for the nodes to judge: each may have other devices. */
+function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
+  const { Name, Labels = {}, Driver = '', Internal, Attachable, Options, IPAM, ConfigFrom } = body;
+  if (body.Ingress === true)
+    throw new EnxameError('invalid-argument', `invalid Ingress: not with the driver ${Driver}`);
+  if (body.ConfigOnly === true)
+    throw new EnxameError('invalid-argument', 'invalid ConfigOnly: configuration networks have scope local');
+  const from = ConfigFrom?.Network ?? '';
+  if (from !== '' && (Object.keys(Options ?? {}).length > 0 || (IPAM?.Config ?? []).length > 0)) {
+    throw new EnxameError(
+      'forbidden',
+      'user specified configurations are not supported if the network depends on a configuration network',
+    );
+  }
+  return {
+    Name,
+    Labels,
+    Driver,
+    ...(Internal === true ? { Internal } : {}),
+    ...(Attachable === true ? { Attachable } : {}),
+    ...(from === '' ? {} : { ConfigFrom: { Network: from } }),
+    ...(Options === undefined ? {} : { Options }),
+    ...(IPAM?.Config === undefined ? {} : ipamOf(body, IPAM.Config)),
+  };
+}
+
+/** Options are for plugins that give addresses. The usual driver only keeps them, as with Docker. */
+function ipamOf({ IPAM }: NetworkCreateDto, configs: IpamConfig[]): Pick<NetworkSpec, 'IPAM'> {
+  const { Driver, Options = {} } = IPAM ?? {};
+  const given = Object.keys(Options).length === 0 ? {} : { Options };
+  return { IPAM: { Driver: Driver || 'default', Config: configs, ...given } };
+}
+
+function refuseMissing(body: NetworkCreateDto): void {
+  const driver = body.Driver ?? '';
+  if (driver !== 'overlay' && !(driver === '' && body.Scope === 'swarm')) {
+    throw missing(`networks of the cluster with the driver ${driver || 'bridge'}`);
+  }
+  if (body.Scope !== undefined && body.Scope !== '' && body.Scope !== 'swarm') {
+    throw new EnxameError('invalid-argument', 'invalid Scope: an overlay network has scope swarm');
+  }
+  if (body.ConfigOnly === true || (body.ConfigFrom?.Network ?? '') !== '') {
+    throw missing('config-only networks (ConfigOnly, ConfigFrom)');
+  }
+  if (body.EnableIPv4 === false)
+    throw new EnxameError('invalid-argument', 'invalid EnableIPv4: overlay networks always have IPv4');
+  const ipam = body.IPAM;
+  if ((ipam?.Driver ?? '') !== '' && ipam?.Driver !== 'default')
+    throw missing(`the IPAM driver ${ipam?.Driver}`);
+}
+
+function checkIngress(view: ClusterView, { Attachable, Internal }: NetworkCreateDto): void {
+  const present = ingressNetwork(view);
+  if (present !== undefined)
+    throw new EnxameError('conflict', `ingress network (${present.id}) is already present`);
+  if (Attachable === true) throw new EnxameError('invalid-argument', 'ingress network cannot be attachable');
+  if (Internal === true) throw new EnxameError('invalid-argument', 'ingress network cannot be internal');
+}
+
+const mtuOption = 'com.docker.network.driver.mtu';
+/** IPv4's smallest packet that every link carries, and its largest. */
+const mtuRange = { first: 68, last: 65_535 };
+
+/**
+ * Options that Docker's drivers know, with the values that are true of an overlay network here anyway; any other value would
+ * change nothing. Words that no driver knows are the user's own, as in Docker.
+ */
+const trueOfOverlays: Readonly<Record<string, readonly string[]>> = {
+  encrypted: ['', 'true', '1', 'false', '0'],
+  'com.docker.network.driver.overlay.vxlanid_list': [],
+  'com.docker.network.enable_ipv4': ['true', '1'],
+  'com.docker.network.enable_ipv6': ['false', '0'],
+  'com.docker.network.container_iface_prefix': ['eth'],
+  'com.docker.network.host_ipv4': [],
+  'com.docker.network.host_ipv6': [],
+  'com.docker.network.bridge.name': [],
+  'com.docker.network.bridge.enable_icc': ['true', '1'],
+  'com.docker.network.bridge.enable_ip_masquerade': ['true', '1'],
+  'com.docker.network.bridge.host_binding_ipv4': ['0.0.0.0'],
+  'com.docker.network.bridge.gateway_mode_ipv4': ['nat'],
+  'com.docker.network.bridge.gateway_mode_ipv6': ['nat'],
+  'com.docker.network.bridge.inhibit_ipv4': ['false', '0'],
+  'com.docker.network.bridge.trusted_host_interfaces': [],
+  'com.docker.network.bridge.default_bridge': ['false', '0'],
+  parent: [],
+  macvlan_mode: [],
+  ipvlan_mode: [],
+  ipvlan_flag: [],
+};
+
+function checkOverlayOptions(options: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(options)) {
+    const isTrue = !Object.hasOwn(trueOfOverlays, name) || trueOfOverlays[name]?.includes(value);
+    if (!isTrue) throw missing(`the option ${name}=${value} of overlay networks (Options.${name})`);
+  }
+  const mtu = options[mtuOption] ?? '';
+  if (mtu === '') return;
+  if (!/^\d+$/.test(mtu) || Number(mtu) < mtuRange.first || Number(mtu) > mtuRange.last)
+    throw new EnxameError(
+      'invalid-argument',
+      `invalid Options.${mtuOption}: must be from ${mtuRange.first} to ${mtuRange.last}`,
+    );
+}
+
+function missing(feature: string): EnxameError {
+  return new EnxameError('not-implemented', `${feature}: not implemented yet`);
+}

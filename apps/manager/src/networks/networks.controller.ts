@@ -1,0 +1,129 @@
+/** `/networks` of the whole cluster; each node adds its own two. */
+import { anyValue, findNetwork, labelsMatch, parseFilters } from '#libs/docker-api';
+import {
+  EnxameError,
+  bridgeNetwork,
+  hostNetwork,
+  type ClusterStore,
+  type ClusterView,
+  type IdSource,
+  type Network,
+  type NetworkId,
+} from '#libs/model';
+import { isOnEveryNode, isPublished, networksOfService } from '#libs/network';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { bodyOf } from '../api/edge/body.js';
+import { listAnswer } from '../api/edge/list-answer.js';
+import { idSourceToken, storeToken } from '../api/edge/providers.js';
+import { containersLeft } from './leaving-containers.js';
+import { NetworkCreateDto } from './network-create.dto.js';
+import { networkSpecOf } from './network-rules.js';
+import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
+
+const filterNames = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
+/** How long `docker network rm` waits for containers that may just have ended. */
+const leavingMsMax = 1_000;
+
+@Controller('networks')
+export class NetworksController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+  ) {}
+
+  @Get()
+  list(@Query('filters') text: string | undefined): unknown {
+    const filters = parseFilters(text, filterNames);
+    const view = this.store.view();
+    const matches = ({ id, spec }: Readonly<Network>): boolean =>
+      anyValue(filters, 'id', (value) => id.startsWith(value)) &&
+      anyValue(filters, 'name', (value) => spec.Name.includes(value)) &&
+      anyValue(filters, 'driver', (value) => value === (spec.Driver ?? 'overlay')) &&
+      anyValue(filters, 'scope', (value) => value === 'swarm') &&
+      anyValue(filters, 'type', (value) => value === 'custom') &&
+      anyValue(filters, 'dangling', (value) => isTrue(value) === (userOf(view, id) === undefined)) &&
+      labelsMatch(filters, 'label', spec.Labels);
+    return listAnswer(view.networks.all(), { matches, present: presentNetwork });
+  }
+
+  @Get(':id')
+  inspect(@Param('id') reference: string): unknown {
+    const view = this.store.view();
+    if (reference === hostNetwork || reference === bridgeNetwork)
+      return presentNodesNetwork(reference, view.cluster?.createdAtMs ?? 0);
+    return presentNetwork(requireNetwork(view, reference));
+  }
+
+  @Post('create')
+  @HttpCode(201)
+  async create(@Body(bodyOf(NetworkCreateDto)) body: NetworkCreateDto): Promise<unknown> {
+    const id = this.newId<NetworkId>();
+    const spec = networkSpecOf(this.store.view(), body);
+    await this.store.propose([{ op: 'put', table: 'networks', object: { id, spec, blocks: {} } }]);
+    return { Id: id, Warning: '' };
+  }
+
+  @Delete(':id')
+  @HttpCode(204)
+  async remove(@Param('id') reference: string): Promise<void> {
+    const network = requireNetwork(this.store.view(), reference);
+    await containersLeft(this.store, network.id, leavingMsMax);
+    const isIngress = network.spec.Ingress === true;
+    const user = isIngress ? publisherOf(this.store.view(), network) : userOf(this.store.view(), network.id);
+    if (user !== undefined) {
+      throw new EnxameError(
+        'failed-precondition',
+        isIngress
+          ? `rpc error: code = FailedPrecondition desc = ingress network cannot be removed because ${user} depends on it`
+          : `rpc error: code = FailedPrecondition desc = network ${network.id} is in use by ${user}`,
+      );
+    }
+    await this.store.propose([{ op: 'delete', table: 'networks', id: network.id }]);
+  }
+}
+
+function requireNetwork(view: ClusterView, reference: string): Readonly<Network> {
+  const network = findNetwork(view, reference);
+  if (network === undefined) throw new EnxameError('not-found', `network ${reference} not found`);
+  return network;
+}
+
+/**
+ * The first service whose published ports lead through the ingress network, in words. Services that name no network are
+ * there, too, and have a place on each node's bridge without it.
+ */
+function publisherOf(view: ClusterView, ingress: Readonly<Network>): string | undefined {
+  for (const service of view.services.all()) {
+    const attachments = networksOfService(view, service);
+    const isThere = 'networks' in attachments && attachments.networks.some(({ id }) => id === ingress.id);
+    if (isOnEveryNode(service.spec) || (isThere && isPublished(service.spec))) return `service ${service.id}`;
+  }
+  return undefined;
+}
+
+/** The first service, task or container that a network is attached to, in words. */
+function userOf(view: ClusterView, id: NetworkId): string | undefined {
+  // Services that name no network are on the ingress network.
+  for (const service of view.networks.get(id)?.spec.Ingress
+    ? view.services.all()
+    : view.servicesOfNetwork(id)) {
+    const attachments = networksOfService(view, service);
+    const { TaskTemplate: template, Networks: older = [] } = service.spec;
+    // The allocator knows nothing of those that each node makes for itself.
+    const isNamed = (template.Networks ?? older).some(({ Target }) => Target === id);
+    if (isNamed || ('networks' in attachments && attachments.networks.some((network) => network.id === id))) {
+      return `service ${service.id}`;
+    }
+  }
+  for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {
+    if (!('desiredState' in holder)) continue;
+    // Tasks on their way out hold nothing up: `docker stack rm` removes services and networks in one go.
+    if (holder.desiredState === 'running' || holder.desiredState === 'ready') return `task ${holder.id}`;
+  }
+  const [attachment] = view.attachmentsOfNetwork(id);
+  return attachment && `container ${attachment.containerId}`;
+}
+
+function isTrue(value: string): boolean {
+  return value === 'true' || value === '1';
+}

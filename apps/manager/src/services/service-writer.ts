@@ -1,0 +1,289 @@
+/**
+ * Changes of services as transactions. A service and the revision that holds its template are written together; the
+ * rest (tasks, addresses, rollouts) follows from them in the leader's loops.
+ */
+import { findNetwork, findService } from '#libs/docker-api';
+import {
+  EnxameError,
+  bridgeNetwork,
+  hostNetwork,
+  isJob,
+  shownTaskSpec,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+  type Draft,
+  type IdSource,
+  type NetworkAttachmentConfig,
+  type RegistryAuth,
+  type Revision,
+  type RevisionId,
+  type Service,
+  type ServiceId,
+  type ServiceMode,
+  type ServiceSpec,
+} from '#libs/model';
+import { Inject, Injectable } from '@nestjs/common';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../clock.js';
+import { proposeInSequence, requireSpecOf } from '../api/edge/in-sequence.js';
+import {
+  clockToken,
+  idSourceToken,
+  randomToken,
+  storeToken,
+  type RandomBytes,
+} from '../api/edge/providers.js';
+import { withPluginSpec } from './plugin-spec.js';
+import { randomName } from './random-name.js';
+import { payloadGuards } from './payload-references.js';
+import { withOrderOf } from './reference-order.js';
+import { checkServiceSpec } from './service-rules.js';
+
+const nameAttemptsMax = 100;
+/** Tasks changed in one transaction: a log entry has a size limit, and the leader's loops do the rest. */
+const tasksPerTransactionMax = 2_000;
+
+@Injectable()
+export class ServiceWriter {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(randomToken) private readonly randomBytes: RandomBytes,
+  ) {}
+
+  async create(sent: ServiceSpec, auth?: RegistryAuth): Promise<ServiceId> {
+    const view = this.store.view();
+    const spec = completed(view, {
+      ...sent,
+      Name: (sent.Name ?? '') === '' ? this.#freeName(view) : sent.Name,
+    });
+    checkServiceSpec(view, spec);
+    if (view.serviceByName(spec.Name) !== undefined) {
+      throw new EnxameError(
+        'conflict',
+        `rpc error: code = AlreadyExists desc = name conflicts with an existing object: service ${spec.Name} already exists`,
+      );
+    }
+    const id = this.newId<ServiceId>();
+    const revision = this.#revisionOf({ id }, spec, auth);
+    await this.store.propose([
+      { op: 'put', table: 'services', object: { id, spec, revisionId: revision.id } },
+      { op: 'put', table: 'revisions', object: revision },
+      ...payloadGuards(spec.TaskTemplate.ContainerSpec),
+    ]);
+    return id;
+  }
+
+  /** Without credentials of its own an update keeps those of the spec it replaces, or of the one before. */
+  async update(
+    reference: string,
+    version: number,
+    sent: ServiceSpec,
+    registry: { auth: RegistryAuth | undefined; isFromPrevious: boolean },
+  ): Promise<void> {
+    await proposeInSequence(this.store, () => this.#updating(reference, version, sent, registry));
+  }
+
+  #updating(
+    reference: string,
+    version: number,
+    sent: ServiceSpec,
+    registry: { auth: RegistryAuth | undefined; isFromPrevious: boolean },
+  ): Change[] {
+    const view = this.store.view();
+    const service = findService(view, reference);
+    requireSpecOf(service, version);
+    const spec = withOrderOf(
+      service.spec,
+      completed(view, { ...sent, Name: sent.Name ?? service.spec.Name }),
+    );
+    if (spec.Name !== service.spec.Name) {
+      throw new EnxameError('not-implemented', 'invalid Name: renaming services is not supported');
+    }
+    if (modeOf(spec) !== modeOf(service.spec)) {
+      throw new EnxameError('not-implemented', 'invalid Mode: service mode change is not allowed');
+    }
+    checkServiceSpec(view, spec, service.id);
+    // A job runs again for every update, and its runs are told apart by their revisions.
+    const sameTemplate =
+      !isJob(spec) &&
+      isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(service.spec.TaskTemplate));
+    const kept = registry.isFromPrevious ? service.previousRevisionId : service.revisionId;
+    const auth = registry.auth ?? (kept && view.revisions.get(kept)?.registryAuth);
+    const revision = sameTemplate ? undefined : this.#revisionOf(service, spec, auth);
+    const changes: Change[] = [
+      {
+        op: 'patch',
+        table: 'services',
+        id: service.id,
+        ifVersion: service.version,
+        fields: {
+          spec,
+          previousSpec: service.spec,
+          revisionId: revision?.id ?? service.revisionId,
+          previousRevisionId: service.revisionId,
+          updateStatus: undefined,
+        },
+      },
+    ];
+    if (revision !== undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
+    else if (registry.auth !== undefined) {
+      changes.push({
+        op: 'patch',
+        table: 'revisions',
+        id: service.revisionId,
+        fields: { registryAuth: registry.auth },
+      });
+    }
+    return [...changes, ...payloadGuards(spec.TaskTemplate.ContainerSpec)];
+  }
+
+  /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */
+  async rollBack(reference: string, version: number): Promise<void> {
+    await proposeInSequence(this.store, () => this.#rollingBack(reference, version));
+  }
+
+  #rollingBack(reference: string, version: number): Change[] {
+    const view = this.store.view();
+    const service = findService(view, reference);
+    requireSpecOf(service, version);
+    const { previousSpec } = service;
+    if (previousSpec === undefined) {
+      throw new EnxameError('failed-precondition', `service ${service.id} does not have a previous spec`);
+    }
+    checkServiceSpec(view, previousSpec, service.id);
+    const kept =
+      !isJob(previousSpec) &&
+      service.previousRevisionId !== undefined &&
+      view.revisions.get(service.previousRevisionId) !== undefined;
+    const auth = view.revisions.get(service.revisionId)?.registryAuth;
+    const revision = kept ? undefined : this.#revisionOf(service, previousSpec, auth);
+    const changes: Change[] = [
+      {
+        op: 'patch',
+        table: 'services',
+        id: service.id,
+        ifVersion: service.version,
+        fields: {
+          spec: previousSpec,
+          previousSpec: service.spec,
+          revisionId: revision?.id ?? (service.previousRevisionId as RevisionId),
+          previousRevisionId: service.revisionId,
+          updateStatus: isJob(previousSpec)
+            ? undefined
+            : {
+                state: 'rollback_started',
+                startedAtMs: this.clock.nowMs(),
+                message: 'manually requested rollback',
+              },
+        },
+      },
+    ];
+    if (revision !== undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
+    return [...changes, ...payloadGuards(previousSpec.TaskTemplate.ContainerSpec)];
+  }
+
+  /** The service is gone at once and its name free; its tasks are told to go in the same transaction. */
+  async remove(reference: string): Promise<void> {
+    const view = this.store.view();
+    const service = findService(view, reference);
+    const tasks = view.tasksOfService(service.id).filter((task) => task.desiredState !== 'remove');
+    const changes: Change[] = [{ op: 'delete', table: 'services', id: service.id }];
+    for (const task of tasks.slice(0, tasksPerTransactionMax)) {
+      changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'remove' } });
+    }
+    await this.store.propose(changes);
+  }
+
+  #revisionOf(
+    service: Pick<Service, 'id'> & Partial<Pick<Service, 'revisionId'>>,
+    spec: ServiceSpec,
+    auth?: RegistryAuth,
+  ): Draft<Revision> {
+    const before = service.revisionId && this.store.view().revisions.get(service.revisionId);
+    return {
+      id: this.newId<RevisionId>(),
+      serviceId: service.id,
+      serviceName: spec.Name,
+      serviceLabels: spec.Labels ?? {},
+      taskTemplate: spec.TaskTemplate,
+      ...(isJob(spec) ? { jobIteration: before ? (before.jobIteration ?? 0) + 1 : 0 } : {}),
+      ...(auth === undefined ? {} : { registryAuth: auth }),
+    };
+  }
+
+  #freeName(view: ClusterView): string {
+    const random = this.randomBytes(2);
+    for (let attempt = 0; attempt < nameAttemptsMax; attempt++) {
+      const name = randomName(random, attempt);
+      if (view.serviceByName(name) === undefined) return name;
+    }
+    throw new EnxameError('conflict', 'no free name was found; give the service a name');
+  }
+}
+
+/**
+ * The spec with what Docker's daemon fills in: a mode, networks by id wherever they were named, the type of a mount, and
+ * all tasks at once for an update that says how it goes but not in which steps.
+ */
+function completed(view: ClusterView, sent: ServiceSpec): ServiceSpec {
+  const { Networks: outer, ...rest } = withPluginSpec(sent);
+  // Before API 1.44 networks stood beside the task template.
+  const inner = rest.TaskTemplate.Networks ?? [];
+  const networks = inner.length > 0 ? inner : (outer ?? []);
+  const container = rest.TaskTemplate.ContainerSpec;
+  const template = {
+    ...rest.TaskTemplate,
+    ...(networks.length > 0 ? { Networks: networks.map((network) => withId(view, network)) } : {}),
+    ...(container?.Mounts && {
+      ContainerSpec: {
+        ...container,
+        Mounts: container.Mounts.map((mount) => ({ ...mount, Type: mount.Type ?? 'bind' })),
+      },
+    }),
+  };
+  return {
+    ...rest,
+    TaskTemplate: template,
+    Mode: completedMode(rest.Mode ?? {}),
+    ...(rest.UpdateConfig && { UpdateConfig: { Parallelism: 0, ...rest.UpdateConfig } }),
+    ...(rest.RollbackConfig && { RollbackConfig: { Parallelism: 0, ...rest.RollbackConfig } }),
+  };
+}
+
+function completedMode(mode: ServiceMode): ServiceMode {
+  if (mode.ReplicatedJob !== undefined) {
+    const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = mode.ReplicatedJob;
+    return { ...mode, ReplicatedJob: { MaxConcurrent, TotalCompletions } };
+  }
+  const isReplicated = Object.keys(mode).length === 0 || mode.Replicated !== undefined;
+  return isReplicated ? { ...mode, Replicated: { Replicas: mode.Replicated?.Replicas ?? 1 } } : mode;
+}
+
+function withId(view: ClusterView, attachment: NetworkAttachmentConfig): NetworkAttachmentConfig {
+  const target = attachment.Target ?? '';
+  if (target === hostNetwork || target === bridgeNetwork) return attachment;
+  const network = findNetwork(view, target);
+  if (network === undefined) {
+    throw new EnxameError(
+      'not-found',
+      `network ${target} not found in the cluster: services cannot use networks that one node made for itself, as with the driver bridge`,
+    );
+  }
+  if (network.spec.Ingress === true) {
+    throw new EnxameError(
+      'forbidden',
+      `Service cannot be explicitly attached to the ingress network "${network.spec.Name}"`,
+    );
+  }
+  return { ...attachment, Target: network.id };
+}
+
+/** As Docker's filter names it. */
+export function modeOf({ Mode: mode = {} }: ServiceSpec): string {
+  if (mode.ReplicatedJob !== undefined) return 'replicated-job';
+  if (mode.GlobalJob !== undefined) return 'global-job';
+  return mode.Global === undefined ? 'replicated' : 'global';
+}

@@ -1,0 +1,155 @@
+/** A service as Docker's API shows it. */
+import { rfc3339Nano } from '#libs/docker-api';
+import {
+  isJob,
+  restartDefaults,
+  shownEndpointSpec,
+  shownServiceSpec,
+  stopGracePeriodDefault,
+  taskStateOrder,
+  updateDefaults,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
+import { partWith, subnetsOf, twinAddress } from '#libs/network';
+import { presentMeta } from '../api/edge/present.js';
+
+// Docker leaves out the durations that are 0.
+const { Window: _window, ...restartShown } = restartDefaults;
+const { Delay: _delay, ...updateShown } = updateDefaults;
+
+export function presentService(
+  view: ClusterView,
+  service: Readonly<Service>,
+  options: { insertDefaults: boolean; withStatus: boolean },
+): Record<string, unknown> {
+  const { insertDefaults } = options;
+  return {
+    ...presentMeta(service),
+    Spec: presentSpec(service.spec, insertDefaults),
+    ...(service.previousSpec === undefined
+      ? {}
+      : { PreviousSpec: presentSpec(service.previousSpec, insertDefaults) }),
+    Endpoint: presentEndpoint(view, service),
+    ...(service.updateStatus === undefined
+      ? {}
+      : { UpdateStatus: presentUpdateStatus(service.updateStatus) }),
+    ...presentJobStatus(view, service),
+    ...(options.withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
+  };
+}
+
+function presentSpec(spec: ServiceSpec, insertDefaults: boolean): Record<string, unknown> {
+  const shown = shownServiceSpec(spec);
+  if (!insertDefaults) return { ...shown };
+  const { TaskTemplate: task } = shown;
+  return {
+    ...shown,
+    TaskTemplate: {
+      ...task,
+      ContainerSpec:
+        task.ContainerSpec === undefined
+          ? undefined
+          : {
+              StopGracePeriod: stopGracePeriodDefault,
+              DNSConfig: {},
+              ...task.ContainerSpec,
+            },
+      Resources: task.Resources ?? {},
+      RestartPolicy: { ...restartShown, ...task.RestartPolicy },
+      Placement: task.Placement ?? {},
+    },
+    ...(isJob(spec)
+      ? {}
+      : {
+          UpdateConfig: { ...updateShown, ...shown.UpdateConfig },
+          RollbackConfig: { ...updateShown, ...shown.RollbackConfig },
+        }),
+    EndpointSpec: { Mode: 'vip', ...shown.EndpointSpec },
+  };
+}
+
+/** `JobStatus`: its presence tells Docker's clients that the service is a job. */
+function presentJobStatus(view: ClusterView, service: Readonly<Service>): Record<string, unknown> {
+  if (!isJob(service.spec)) return {};
+  const { jobIteration = 0, createdAtMs = 0 } = view.revisions.get(service.revisionId) ?? {};
+  return { JobStatus: { JobIteration: { Index: jobIteration }, LastExecution: rfc3339Nano(createdAtMs) } };
+}
+
+function presentEndpoint(view: ClusterView, service: Readonly<Service>): Record<string, unknown> {
+  const { endpoint, spec } = service;
+  // Docker shows no endpoint spec where the user gave none.
+  const Spec = spec.EndpointSpec === undefined ? {} : shownEndpointSpec(spec.EndpointSpec);
+  if (endpoint === undefined) return { Spec };
+  return {
+    Spec,
+    ...(endpoint.ports.length === 0 ? {} : { Ports: endpoint.ports }),
+    ...(endpoint.virtualIps.length === 0
+      ? {}
+      : {
+          VirtualIPs: endpoint.virtualIps.flatMap(({ networkId, address }) =>
+            shownAddresses(view, networkId, address).map((Addr) => ({ NetworkID: networkId, Addr })),
+          ),
+        }),
+  };
+}
+
+/** An address on a network with the length of the prefix, and that of IPv6 where it has one. */
+export function shownAddresses(view: ClusterView, networkId: string, address: string): string[] {
+  const network = view.networks.get(networkId);
+  if (network?.subnet === undefined) return [`${address}/32`];
+  const subnets = partWith(subnetsOf({ ...network, subnet: network.subnet }), address);
+  const lengthOf = (cidr: string): string => cidr.split('/')[1] ?? '';
+  const own = `${address}/${lengthOf(subnets.subnet)}`;
+  if (subnets.ipv6Subnet === undefined) return [own];
+  return [own, `${twinAddress(subnets, address)}/${lengthOf(subnets.ipv6Subnet)}`];
+}
+
+function presentUpdateStatus(status: NonNullable<Service['updateStatus']>): Record<string, unknown> {
+  return {
+    State: status.state,
+    StartedAt: rfc3339Nano(status.startedAtMs),
+    ...(status.completedAtMs === undefined ? {} : { CompletedAt: rfc3339Nano(status.completedAtMs) }),
+    Message: status.message,
+  };
+}
+
+interface ServiceStatus {
+  RunningTasks: number;
+  DesiredTasks: number;
+  CompletedTasks: number;
+}
+
+/**
+ * Docker counts running tasks on nodes that are up, and wants as many as the spec says, or as a global one has. Of a
+ * job it counts the present run, and wants as many as may run at once.
+ */
+export function serviceStatus(view: ClusterView, service: Readonly<Service>): ServiceStatus {
+  const all = view.tasksOfService(service.id);
+  const tasks = isJob(service.spec) ? all.filter(({ revisionId }) => revisionId === service.revisionId) : all;
+  const wanted = tasks.filter((task) => taskIsWanted(task));
+  const running = tasks.filter(
+    (task) =>
+      task.status.state === 'running' &&
+      (task.desiredState === 'running' || task.desiredState === 'complete') &&
+      task.nodeId !== undefined &&
+      view.nodes.get(task.nodeId)?.status.state !== 'down',
+  );
+  return {
+    RunningTasks: running.length,
+    DesiredTasks:
+      service.spec.Mode?.Replicated?.Replicas ??
+      service.spec.Mode?.ReplicatedJob?.MaxConcurrent ??
+      wanted.length,
+    CompletedTasks: tasks.filter((task) => task.status.state === 'complete').length,
+  };
+}
+
+function taskIsWanted(task: Readonly<Task>): boolean {
+  return (
+    ['running', 'ready', 'complete'].includes(task.desiredState) &&
+    taskStateOrder[task.status.state] <= taskStateOrder.running
+  );
+}

@@ -1,0 +1,96 @@
+/** `/services`. Logs are streamed beside the framework, see logs/. */
+import {
+  anyValue,
+  findService,
+  labelsMatch,
+  parseFilters,
+  parseRegistryAuth,
+  parseObjectVersion,
+  queryFlag,
+} from '#libs/docker-api';
+import { EnxameError, type ClusterStore, type Service, type ServiceSpec } from '#libs/model';
+import { Body, Controller, Delete, Get, Headers, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { bodyOf } from '../api/edge/body.js';
+import { listAnswer } from '../api/edge/list-answer.js';
+import { storeToken } from '../api/edge/providers.js';
+import { warningsOf } from './service-rules.js';
+import { ServiceSpecDto } from './service-spec.dto.js';
+import { hasRuntime } from './runtime-filter.js';
+import { modeOf, ServiceWriter } from './service-writer.js';
+import { presentService } from './service.presenter.js';
+
+const filterNames = ['id', 'label', 'mode', 'name', 'runtime'];
+
+@Controller('services')
+export class ServicesController {
+  readonly #writer: ServiceWriter;
+
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    writer: ServiceWriter,
+  ) {
+    this.#writer = writer;
+  }
+
+  @Get()
+  list(@Query() query: Record<string, string>): unknown {
+    const filters = parseFilters(query['filters'], filterNames);
+    const view = this.store.view();
+    const withStatus = queryFlag(new URLSearchParams(query), 'status');
+    const matches = ({ id, spec }: Readonly<Service>): boolean =>
+      anyValue(filters, 'id', (value) => id.startsWith(value)) &&
+      anyValue(filters, 'name', (value) => spec.Name.startsWith(value)) &&
+      anyValue(filters, 'mode', (value) => value === modeOf(spec)) &&
+      hasRuntime(filters, spec.TaskTemplate) &&
+      labelsMatch(filters, 'label', spec.Labels);
+    const present = (service: Readonly<Service>) =>
+      presentService(view, service, { insertDefaults: false, withStatus });
+    return listAnswer(view.services.all(), { matches, present });
+  }
+
+  @Post('create')
+  @HttpCode(201)
+  async create(
+    @Headers('x-registry-auth') auth: string | undefined,
+    @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
+  ): Promise<unknown> {
+    return { ID: await this.#writer.create(spec, parseRegistryAuth(auth)), Warnings: warningsOf(spec) };
+  }
+
+  @Get(':id')
+  inspect(@Param('id') id: string, @Query() query: Record<string, string>): unknown {
+    const view = this.store.view();
+    const insertDefaults = queryFlag(new URLSearchParams(query), 'insertDefaults');
+    return presentService(view, findService(view, id), { insertDefaults, withStatus: false });
+  }
+
+  @Post(':id/update')
+  @HttpCode(200)
+  async update(
+    @Param('id') id: string,
+    @Query('version') versionText: string | undefined,
+    @Query('rollback') rollback: string | undefined,
+    @Query('registryAuthFrom') authFrom: string | undefined,
+    @Headers('x-registry-auth') auth: string | undefined,
+    @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
+  ): Promise<unknown> {
+    const version = parseObjectVersion(versionText);
+    if (rollback === 'previous') {
+      await this.#writer.rollBack(id, version);
+      return { Warnings: null };
+    }
+    if (rollback === undefined || rollback === '' || rollback === 'none') {
+      await this.#writer.update(id, version, spec, {
+        auth: parseRegistryAuth(auth),
+        isFromPrevious: authFrom === 'previous-spec',
+      });
+    } else throw new EnxameError('invalid-argument', 'invalid rollback: must be "previous" or "none"');
+    return { Warnings: warningsOf(spec) };
+  }
+
+  @Delete(':id')
+  @HttpCode(200)
+  async remove(@Param('id') id: string): Promise<void> {
+    await this.#writer.remove(id);
+  }
+}
