@@ -203,13 +203,13 @@ describe('machines as people have them', function () {
     await cluster.machine(2).sh('ufw delete allow 4789/udp');
     const { code, stdout } = await first.trySh('enxame check');
     expect(code, stdout).to.equal(1);
-    expect(stdout, stdout).to.contain('4789/udp of machine-2 is closed for machine-1 and machine-3.');
+    expect(stdout, stdout).to.contain('Port 4789/udp on machine-2 is blocked for machine-1 and machine-3.');
     const [, mending = ''] = /ssh root@10\.0\.1\.12 (ufw [^#\n]*)/.exec(stdout) ?? [];
     expect(await first.sh('docker info -f "{{.Warnings}}"')).to.contain(
       'machine-2 does not answer this node',
     );
     await cluster.machine(2).sh(mending);
-    expect(await first.sh('enxame check')).to.contain('All of them are open, and the clocks agree.');
+    expect(await first.sh('enxame check')).to.contain('All paths are open, and the clocks agree.');
   });
 
   it('shows on the leader what its loops did last', async () => {
@@ -219,6 +219,6 @@ describe('machines as people have them', function () {
     expect(
       loops.filter((shown) => /^services and tasks +(idle|running|resting) /m.test(shown)),
     ).to.have.length(1);
-    expect(loops.filter((shown) => shown.includes('does not lead'))).to.have.length(2);
+    expect(loops.filter((shown) => shown.includes('is not the leader'))).to.have.length(2);
   });
 });

@@ -67,7 +67,7 @@ describe('machines by ssh', function () {
     expect(await up(3)).to.contain('Cluster "prod" is up: 3 machines, 3 managers, any one may fail.');
     const again = await up(1, 2, 3);
     expect(again).to.contain('Nothing is to be done.');
-    expect(again).to.not.contain('Wrong');
+    expect(again).to.not.contain('Problems');
 
     await docker('load', '-i', demo);
     await docker('service', 'create', '--name', 'shop', '--replicas', '3', '-p', '80:8080', 'enxame/demo:1');

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** `enxame`: what the docker CLI has no word for. */
+/** `enxame`: the commands that the docker CLI does not have. */
 import { sourcePositions } from '#libs/log';
 import { isEnxameError } from '#libs/model';
 import { program } from './program.js';

@@ -99,11 +99,13 @@ describe('enxame backup', () => {
 
   it('leaves nothing of one that broke off', async () => {
     const output = join(folder, 'file');
-    await backup({ managerSocket, output });
+    await backup({ keep: 7, managerSocket, output });
     expect(readFileSync(output).equals(body)).to.equal(true);
     const whole = body;
     body = body.subarray(0, -30);
-    expect(await refusal(backup({ managerSocket, output }))).to.match(/UserError: .*(broke off|is damaged)/);
+    expect(await refusal(backup({ keep: 7, managerSocket, output }))).to.match(
+      /UserError: .*(broke off|is damaged)/,
+    );
     expect(await refusal(keepBackup({ to: join(folder, 'kept'), keep: 1, managerSocket }))).to.match(
       /UserError/,
     );

@@ -1,7 +1,9 @@
-/** `enxame backup` and `enxame cluster backup`: a running cluster's state, whole or not at all. */
+/** `enxame backup`: saves the state of a running cluster, completely or not at all. */
 import { replaceDurably } from '#libs/files';
 import { describeError, historyOf } from '#libs/model';
 import { decodeSnapshot } from '#libs/store';
+import { existsSync } from 'node:fs';
+import { runRoot } from '../dev/layout.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
 import { placeAt } from './backup-place.js';
@@ -10,16 +12,29 @@ import { nodeOfState } from './node-of-state.js';
 
 const secrecy = "Keep it secret: the key of the cluster's CA is in it.";
 
-export interface BackupCommand {
-  managerSocket: string;
+export interface BackupOptions extends Omit<KeptBackupCommand, 'to'> {
+  to?: string;
   output?: string;
 }
 
-/** Writes a backup to a file or to standard output. */
-export async function backup({ managerSocket, output }: BackupCommand): Promise<void> {
+export async function backup({ to, output, ...options }: BackupOptions): Promise<void> {
+  if (to !== undefined) return console.log(await keepBackup({ to, ...options }));
+  if (options.daily !== undefined) throw new UserError('--daily and --no-daily need --to DESTINATION');
   if (output === undefined && process.stdout.isTTY) {
-    throw new UserError('a backup is not for a terminal: add > FILE, or --output FILE');
+    throw new UserError('cannot write a backup to a terminal: use --to DESTINATION, --output FILE or > FILE');
   }
+  await writeBackup(options.managerSocket ?? defaultManagerSocket(), output);
+}
+
+/** This machine's node. Without one, the local cluster "dev", which was the default of `enxame cluster backup`. */
+function defaultManagerSocket(): string {
+  const own = nodeOfState({}).managerSocket;
+  const dev = `${runRoot}/dev/node-1/manager.sock`;
+  return !existsSync(own) && existsSync(dev) ? dev : own;
+}
+
+/** Writes a backup to a file or to standard output. */
+async function writeBackup(managerSocket: string, output: string | undefined): Promise<void> {
   const bytes = await fetchBackup(managerSocket);
   if (output === undefined) {
     await new Promise<void>((resolve, reject) => {

@@ -1,28 +1,20 @@
 /** `enxame dev ls`: the local clusters this machine knows. */
+import { printJson } from '../print-json.js';
+import { aligned } from '../status/screen.js';
 import { listClusterRecords } from './cluster-index.js';
 import { runRoot } from './layout.js';
 import { lockCluster } from './supervisor.js';
 
-export async function list(): Promise<void> {
-  const rows = [['NAME', 'MANAGERS', 'WORKERS', 'STATE', 'SOCKET']];
-  for (const record of listClusterRecords()) {
-    const lock = await lockCluster(record.name);
-    const running = lock === undefined;
+export async function list({ json }: { json: boolean }): Promise<void> {
+  const clusters = [];
+  for (const { name, managers, workers } of listClusterRecords()) {
+    const lock = await lockCluster(name);
     lock?.close();
-    rows.push([
-      record.name,
-      String(record.managers),
-      String(record.workers),
-      running ? 'running' : 'stopped',
-      running ? `unix://${runRoot}/${record.name}/node-1.sock` : '-',
-    ]);
+    const state = lock === undefined ? 'running' : 'stopped';
+    const socket = state === 'running' ? `unix://${runRoot}/${name}/node-1.sock` : null;
+    clusters.push({ name, managers, workers, state, socket });
   }
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
-  for (const row of rows)
-    console.log(
-      row
-        .map((cell, column) => cell.padEnd(widths[column]!))
-        .join('   ')
-        .trimEnd(),
-    );
+  if (json) return printJson(clusters);
+  const rows = clusters.map((cluster) => Object.values(cluster).map((cell) => String(cell ?? '-')));
+  console.log(aligned([['NAME', 'MANAGERS', 'WORKERS', 'STATE', 'SOCKET'], ...rows]).join('\n'));
 }

@@ -14,30 +14,31 @@ export function manPage(program: Command): string {
       .filter(({ commands: below }) => below.length === 0)
       .flatMap(({ usage }) => ['.B ' + plain(usage), '.br']),
     '.SH DESCRIPTION',
-    'Containers, images, services and clusters are handled with',
+    'Manage containers, images and services with',
     '.BR docker (1),',
-    'which finds the node of this machine at its usual socket. This command does what that one has no word for.',
+    'which reaches the node on this machine through the usual socket. Use enxame to set up, check, upgrade and back up clusters.',
     '.SH COMMANDS',
     ...commands.flatMap(sectionOf),
     '.SH FILES',
     '.TP',
     '.I /etc/enxame/config.json',
-    "Configuration of the machine's node, in the words of Docker's daemon.json. Every field is optional.",
+    "The node's configuration, with the field names of Docker's daemon.json. Every field is optional.",
     '.TP',
     '.I /var/lib/enxame',
-    'What the node keeps: images, containers, volumes, and its part in a cluster.',
+    'Stored data: images, containers, volumes and cluster state.',
     '.SH EXIT STATUS',
-    '0: done. 1: it could not be done, and standard error says why.',
+    '0 on success. 1 on failure, with the reason on standard error.',
     '',
   ].join('\n');
 }
 
-function sectionOf({ path, meaning, operands, options }: CommandWords): string[] {
+function sectionOf({ path, meaning, operands, options, examples }: CommandWords): string[] {
   const entries = [...operands, ...options.filter(({ flags }) => !flags.includes('--help'))];
   return [
     `.SS ${plain(path)}`,
     plain(`${meaning.charAt(0).toUpperCase()}${meaning.slice(1)}.`),
     ...entries.flatMap((entry) => ['.TP', `.B ${plain(entry.text)}`, plain(entry.meaning)]),
+    ...examples.flatMap((line) => ['.PP', `Example: \\fB${plain(line)}\\fR`]),
   ];
 }
 

@@ -46,11 +46,12 @@ describe('manual', () => {
         typed enxame dev ''; typed enxame dev ls --h; typed enxame restore x`;
       expect(printedBy('zsh', '-f', script).split('\n')).to.deep.equal([
         '_enxame',
-        'up:start a cluster',
-        'down:stop a cluster',
-        'ls:list the clusters of this machine',
-        '-h:print help',
-        '--help:print help',
+        'up:Start a local cluster',
+        'down:Stop a local cluster',
+        'ls:List local clusters',
+        '--json:Print JSON',
+        '-h:Print help',
+        '--help:Print help',
         'files',
       ]);
     } finally {
@@ -64,17 +65,41 @@ describe('manual', () => {
       complete -C 'enxame dev '
       complete -C 'enxame dev up --wo'`;
     expect(printedBy('fish', '--no-config', script).split('\n')).to.deep.equal([
-      'down\tstop a cluster',
-      'ls\tlist the clusters of this machine',
-      'up\tstart a cluster',
-      '--workers\tworker nodes',
+      'down\tStop a local cluster',
+      'ls\tList local clusters',
+      'up\tStart a local cluster',
+      '--workers\tNumber of workers',
     ]);
+  });
+
+  it('has an example for every command, with flags that exist', () => {
+    for (const { path, commands, examples, options } of wordsOf(program)) {
+      if (commands.length > 0) continue;
+      expect(examples, `${path} needs .example(...)`).to.not.have.length(0);
+      for (const example of examples) {
+        expect(example).to.contain(path);
+        const [own = ''] = example.slice(example.indexOf(path)).split(/ [|#>] | -- /);
+        const used = own.match(/(?<= )--?[a-z][a-z-]*/g) ?? [];
+        expect(
+          options.flatMap(({ flags }) => flags),
+          example,
+        ).to.include.members(used);
+      }
+    }
+  });
+
+  it('shows examples in the help and in the man page', () => {
+    const status = program.commands.find((command) => command.name() === 'check')!;
+    let help = '';
+    status.configureOutput({ writeOut: (text) => (help += text) }).outputHelp();
+    expect(help).to.contain('Examples:\n  enxame check');
+    expect(manPage(program)).to.contain('Example: \\fBenxame check\\fR');
   });
 
   it('names every command in each of its forms, and hides what is not for people', () => {
     const paths = wordsOf(program).map(({ path }) => path);
-    expect(paths).to.include.members(['enxame', 'enxame dev up', 'enxame cluster restore']);
-    expect(paths).to.not.include('enxame installed');
+    expect(paths).to.include.members(['enxame', 'enxame dev up', 'enxame restore']);
+    expect(paths).to.not.include('enxame installed').and.not.include('enxame cluster');
     const page = manPage(program);
     for (const path of paths.slice(1)) {
       expect(page).to.contain(`.SS ${path}\n`);

@@ -1,5 +1,6 @@
-/** The commands of a program as plain data, for whoever writes them down in another form. */
+/** The commands of a program as plain data, for the man page and the shell completions. */
 import type { Command } from 'commander';
+import { CliCommand } from '../commands/command.js';
 
 export interface Word {
   text: string;
@@ -11,6 +12,7 @@ export interface CommandWords {
   path: string;
   meaning: string;
   usage: string;
+  examples: string[];
   commands: Word[];
   operands: Word[];
   /** `-d`, `--detach` and `--name <name>` as they are typed. */
@@ -26,6 +28,7 @@ export function wordsOf(program: Command, before = ''): CommandWords[] {
     path,
     meaning: program.description(),
     usage: `${path} ${program.usage()}`.trim(),
+    examples: program instanceof CliCommand ? program.examples : [],
     commands: shown.map((command) => ({ text: command.name(), meaning: command.description() })),
     operands: program.registeredArguments.map((operand) => ({
       text: operand.name(),

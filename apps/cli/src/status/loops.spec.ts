@@ -31,7 +31,7 @@ describe('enxame debug loops', () => {
   it('leads to the leader', () => {
     const off = { name: 'attachments', state: 'off', runs: 4, failures: 0 } as const;
     expect(loopsScreen([off])).to.deep.equal([
-      'This manager does not lead. `docker node ls` shows the leader.',
+      'This manager is not the leader. `docker node ls` shows the leader.',
     ]);
   });
 });

@@ -2,6 +2,7 @@
 import type { ReconcilerReport } from '#libs/concurrency';
 import { managerLoops } from '#libs/model';
 import { callEngine } from '../dev/engine-client.js';
+import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import { span } from './amounts.js';
 import { aligned } from './screen.js';
@@ -9,7 +10,7 @@ import { chosenSocket } from './status.js';
 
 const answerWaitMs = 5_000;
 
-export async function showLoops(): Promise<void> {
+export async function showLoops({ json }: { json: boolean }): Promise<void> {
   const socketPath = chosenSocket(process.env.DOCKER_HOST);
   const { status, body } = await callEngine({
     socketPath,
@@ -17,14 +18,16 @@ export async function showLoops(): Promise<void> {
     path: managerLoops,
     timeoutMs: answerWaitMs,
   });
-  if (status !== 200) throw new UserError(`the manager of this node does not answer: ${body}`);
-  console.log(loopsScreen(JSON.parse(body) as ReconcilerReport[]).join('\n'));
+  if (status !== 200) throw new UserError(`cannot get the control loops from this node's manager: ${body}`);
+  const loops = JSON.parse(body) as ReconcilerReport[];
+  if (json) printJson(loops);
+  else console.log(loopsScreen(loops).join('\n'));
 }
 
 /** Pure. */
 export function loopsScreen(loops: readonly ReconcilerReport[]): string[] {
   if (loops.every(({ state }) => state === 'off'))
-    return ['This manager does not lead. `docker node ls` shows the leader.'];
+    return ['This manager is not the leader. `docker node ls` shows the leader.'];
   const rows = loops.map(({ name, state, runs, failures, last }) => [
     name,
     state,

@@ -82,7 +82,7 @@ export async function readFacts(socket: string, isCheck = false): Promise<Facts>
   const health = await tryRead<NodeHealth>(socket, nodeHealth);
   const { LocalNodeState, Error: fault, RemoteManagers, ControlAvailable } = info.Swarm;
   const state = ControlAvailable ? 'pending' : LocalNodeState;
-  const error = fault || (ControlAvailable ? 'its manager does not answer' : '');
+  const error = fault || (ControlAvailable ? 'its manager is not responding' : '');
   return {
     kind: 'node',
     nowMs: Date.parse(info.SystemTime),
@@ -141,7 +141,7 @@ async function readCluster(
       nodes?.map((node) => nodeFacts(node, byId.get(node.ID))) ?? gathered.nodes.map(withoutLeader)
     ).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     services: (services ?? []).filter(({ Spec }) => !isJob(Spec.Mode)).map(serviceFacts),
-    ...(nodes === undefined ? { leaderFault: leaderFault || 'it does not answer' } : {}),
+    ...(nodes === undefined ? { leaderFault: leaderFault || 'the leader is not responding' } : {}),
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,
     ...(backup === undefined ? {} : { backup }),
@@ -184,7 +184,7 @@ function withoutLeader(node: GatheredHealth): NodeFacts {
     name: hostname,
     address,
     role: isManager ? 'manager' : 'worker',
-    state: health === undefined ? 'silent' : 'answers',
+    state: health === undefined ? 'unreachable' : 'reachable',
     availability: 'active',
     version: '-',
     ...linkFacts(node),

@@ -1,40 +1,57 @@
-/** The screen of `enxame status`. Pure. */
+/** The output of `enxame status` and `enxame check`. Pure. */
 import { size, span } from './amounts.js';
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
-import { blocked, clocks, managerStatus, type Finding } from './findings.js';
+import { connectivityFindings, type Finding } from './findings.js';
+import { sshCommand } from './findings/finding.js';
+import { statusOnManager } from './findings/local-node.js';
 
-export function screenOf(facts: Facts, findings: readonly Finding[]): string {
+export function screenOf(facts: Facts, findings: readonly Finding[], login = 'root'): string {
   const parts: string[][] = [];
   if (facts.kind === 'cluster')
     parts.push([head(facts)], table(facts), [backupLine(facts), ...trafficLines(facts)]);
-  if (facts.kind === 'node') parts.push(nodeLines(facts));
+  if (facts.kind === 'node') parts.push(nodeLines(facts, login));
   const wrong = findings.filter(({ kind }) => kind === 'wrong');
   const advice = findings.filter(({ kind }) => kind === 'advice');
-  if (wrong.length > 0) parts.push(['Wrong', ...wrong.flatMap(findingLines)]);
-  if (advice.length > 0) parts.push(['Could be safer', ...advice.flatMap(findingLines)]);
-  if (wrong.length === 0) parts.push(['Nothing is wrong.']);
+  if (wrong.length > 0) parts.push(['Problems', ...wrong.flatMap(findingLines)]);
+  if (advice.length > 0) parts.push(['Suggestions', ...advice.flatMap(findingLines)]);
+  if (wrong.length === 0) parts.push(['No problems found.']);
   return parts.map((lines) => `${lines.join('\n')}\n`).join('\n');
 }
 
-/** Result of `enxame check`: the ways tried between nodes, and their faults. */
-export function checkScreen(facts: ClusterFacts): { lines: string[]; isWell: boolean } {
-  const found = [...blocked(facts.blocked), ...clocks(facts.nodes)];
-  const known = new Set(facts.blocked.map(({ into }) => into.name));
-  const silent = facts.nodes
-    .filter(({ name, health }) => health?.links === undefined && !known.has(name))
-    .map(({ name }) => name);
-  const ways = facts.nodes.reduce((sum, { health }) => sum + (health?.links?.tried ?? 0), 0);
-  const lines = [
-    `Tried from each node to the others (${counted(ways, 'way')}): the ports, and the overlay with packets of full size.`,
-    ...(silent.length > 0 ? [`Not heard of: ${silent.join(', ')}. See "enxame status".`] : []),
-    ...(found.length > 0 ? ['', 'Wrong', ...found.flatMap(findingLines)] : []),
-    ...(found.length + silent.length === 0 ? ['All of them are open, and the clocks agree.'] : []),
-  ];
-  return { lines, isWell: found.length + silent.length === 0 };
+export interface CheckResult {
+  /** Ordered pairs of nodes. */
+  tested: number;
+  /** Nodes that sent no results. */
+  silent: string[];
+  findings: Finding[];
 }
 
-export function findingLines({ what, commands }: Finding): string[] {
-  return [`  ${what}`, ...commands.map((command) => `      ${command}`)];
+export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
+  const known = new Set(facts.blocked.map(({ into }) => into.name));
+  return {
+    tested: facts.nodes.reduce((sum, { health }) => sum + (health?.links?.tried ?? 0), 0),
+    silent: facts.nodes
+      .filter(({ name, health }) => health?.links === undefined && !known.has(name))
+      .map(({ name }) => name),
+    findings: connectivityFindings(facts, login),
+  };
+}
+
+export function checkLines({ tested, silent, findings }: CheckResult): string[] {
+  return [
+    `Tested ${counted(tested, 'path')} between nodes: the cluster's ports, and the overlay with full-size packets.`,
+    ...(silent.length > 0 ? [`No results from ${silent.join(', ')}. See "enxame status".`] : []),
+    ...(findings.length > 0 ? ['', 'Problems', ...findings.flatMap(findingLines)] : []),
+    ...(findings.length + silent.length === 0 ? ['All paths are open, and the clocks agree.'] : []),
+  ];
+}
+
+export function findingLines({ what, details = [], commands }: Finding): string[] {
+  return [
+    `  ${what}`,
+    ...details.map((line) => `    ${line}`),
+    ...commands.map((command) => `      ${command}`),
+  ];
 }
 
 function head({ nodes, leaderFault }: ClusterFacts): string {
@@ -43,8 +60,8 @@ function head({ nodes, leaderFault }: ClusterFacts): string {
   const spare = reached.length - Math.floor(managers.length / 2) - 1;
   const counts = `${counted(nodes.length, 'node')}, ${counted(managers.length, 'manager')}`;
   if (leaderFault !== undefined) return `${counts}: no leader.`;
-  if (spare > 0) return `${counts}: any ${spare === 1 ? 'one' : spare} of them may fail.`;
-  return `${counts}${managers.length === 1 ? '' : ': none of them may fail now'}.`;
+  if (spare > 0) return `${counts}: the cluster tolerates the loss of ${counted(spare, 'manager')}.`;
+  return `${counts}${managers.length === 1 ? '' : ': losing one more manager would lose quorum'}.`;
 }
 
 function counted(count: number, noun: string): string {
@@ -65,7 +82,7 @@ function table({ nodes, nowMs }: ClusterFacts): string[] {
 }
 
 function left(ms: number): string {
-  return ms > 0 ? `${span(ms)}, renewed by itself` : 'ended';
+  return ms > 0 ? `${span(ms)}, auto-renews` : 'expired';
 }
 
 export function aligned(rows: readonly (readonly string[])[]): string[] {
@@ -80,7 +97,7 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
 
 function backupLine({ backup, nowMs }: ClusterFacts): string {
   if (backup?.lastAtMs === undefined) return 'Last backup: none.';
-  const repeated = backup.daily ? ', made daily' : '';
+  const repeated = backup.daily ? ', repeated daily' : '';
   return `Last backup: ${span(Math.max(nowMs - backup.lastAtMs, 0))} ago, to ${backup.to}${repeated}.`;
 }
 
@@ -91,24 +108,26 @@ function trafficLines({ nodes, encryption }: ClusterFacts): string[] {
   if (nodes.length < 2) return [];
   if (encryption === 'on') return ['Traffic between nodes: encrypted.'];
   return encryption === 'off' || linked.length === 0
-    ? ['Traffic between nodes: plain, but on networks that ask for encryption.']
-    : [`Traffic between nodes: encrypted from and to public addresses (${linked.join(', ')}).`];
+    ? ['Traffic between nodes: not encrypted, except on encrypted overlay networks.']
+    : [`Traffic between nodes: encrypted to and from public addresses (${linked.join(', ')}).`];
 }
 
-function nodeLines({ name, version, state, managers, health }: NodeAloneFacts): string[] {
+function nodeLines({ name, version, state, managers, health }: NodeAloneFacts, login: string): string[] {
   const disk =
-    health === undefined ? '' : ` ${size(health.disk.freeBytes)} of ${size(health.disk.bytes)} are free.`;
+    health === undefined ? '' : ` Disk: ${size(health.disk.freeBytes)} of ${size(health.disk.bytes)} free.`;
   const lines = [`${name} runs Enxame ${version}.${disk}`];
   if (state === 'inactive') {
     lines.push(
-      'It is in no cluster.',
-      '      docker swarm init   # begins one',
-      '      docker swarm join   # with what `docker swarm join-token worker` prints on a manager',
+      'It is not in a cluster.',
+      '      docker swarm init   # create one',
+      '      docker swarm join   # run `docker swarm join-token worker` on a manager for the full command',
     );
   } else if (state === 'active') {
     const [manager] = managers;
-    lines.push('It is a worker. A manager shows the whole cluster:');
-    lines.push(`      ${manager === undefined ? 'enxame status' : managerStatus(manager)}`);
+    lines.push('It is a worker. To see the whole cluster, ask a manager:');
+    lines.push(
+      `      ${manager === undefined ? 'enxame status' : sshCommand(statusOnManager(manager), login)}`,
+    );
   }
   return lines;
 }

@@ -2,7 +2,8 @@ import type { GatheredHealth, LinkFault, NodeId } from '#libs/model';
 import { expect } from 'chai';
 import type { ClusterFacts, Facts, NodeAloneFacts, NodeFacts, NoNodeFacts } from './facts.js';
 import { blockedWays } from './blocked-ways.js';
-import { blocked, findingsOf } from './findings.js';
+import { findingsOf } from './findings.js';
+import { blockedPorts } from './findings/network.js';
 import { productVersionIn } from './read-facts.js';
 import { screenOf } from './screen.js';
 import { chosenSocket } from './status.js';
@@ -75,31 +76,31 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     withNodes(manager(1), manager(2), silent(manager(3, { state: 'down', message: 'heartbeat failure' }))),
     [
       [
-        '! m3 is down: heartbeat failure',
+        '! Node m3 is down: heartbeat failure',
         'ssh root@10.0.1.13 systemctl restart enxame',
-        'docker node demote m3 && docker node rm --force m3   # if it is gone for good',
+        'docker node demote m3 && docker node rm --force m3   # if it is permanently lost',
       ],
     ],
   ],
   [
     'a node that cannot start containers',
     withNodes(manager(1), node(2, { state: 'unknown', message: 'no space left on device' })),
-    [['! m2 gets no new containers: no space left on device', 'ssh root@10.0.1.12 docker system prune']],
+    [['! Node m2 cannot run new tasks: no space left on device', 'ssh root@10.0.1.12 docker image prune -a']],
   ],
   [
     'a manager that the others do not reach',
     withNodes(manager(1), manager(2), manager(3, { isReachable: false })),
-    [['! The manager on m3 is not reached by the others.', 'ssh root@10.0.1.13 systemctl restart enxame']],
+    [['! The other managers cannot reach the manager on m3.', 'ssh root@10.0.1.13 systemctl restart enxame']],
   ],
   [
     'a lost quorum',
     { ...withNodes(manager(1), silent(manager(2)), silent(manager(3))), leaderFault: 'no leader' },
     [
       [
-        '! The cluster has no leader: 1 of 3 managers answer, 2 are needed. Containers run on; nothing can be changed.',
+        '! The cluster has lost quorum: 1 of 3 managers are reachable and 2 are needed. Containers keep running, but nothing can be changed.',
         'ssh root@10.0.1.12 systemctl restart enxame',
         'ssh root@10.0.1.13 systemctl restart enxame',
-        'docker swarm init --force-new-cluster   # only if the others are lost for good',
+        'docker swarm init --force-new-cluster   # only if the other managers are permanently lost',
       ],
     ],
   ],
@@ -112,7 +113,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     },
     [
       [
-        '+ Traffic between nodes is plain, also over the public addresses of m1 and m3.',
+        '+ Traffic between nodes is not encrypted, although m1 and m3 have public addresses.',
         'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
       ],
     ],
@@ -122,8 +123,9 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     withNodes(manager(1, { isPublic: true }), manager(2, { lacksWireGuard: true }), manager(3)),
     [
       [
-        '+ m2 has no WireGuard: its traffic with public addresses is plain.',
-        "ssh root@10.0.1.12 'apt install wireguard-tools && systemctl restart enxame'",
+        '+ Node m2 has no WireGuard, so its traffic over public addresses is not encrypted.',
+        'ssh root@10.0.1.12 apt install wireguard-tools',
+        'ssh root@10.0.1.12 systemctl restart enxame',
       ],
     ],
   ],
@@ -132,22 +134,26 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     { ...withNodes(manager(1), manager(2, { lacksWireGuard: true }), manager(3)), encryption: 'on' },
     [
       [
-        '! m2 has no WireGuard, and gets no containers on networks of the cluster.',
-        "ssh root@10.0.1.12 'apt install wireguard-tools && systemctl restart enxame'",
+        '! Node m2 has no WireGuard, so it cannot run tasks on overlay networks.',
+        'ssh root@10.0.1.12 apt install wireguard-tools',
+        'ssh root@10.0.1.12 systemctl restart enxame',
       ],
     ],
   ],
   [
     'one manager for all',
     withNodes(manager(1), node(2), node(3)),
-    [['+ m1 is the only manager: while it is away nothing can be changed.', 'docker node promote m2 m3']],
+    [['+ m1 is the only manager: while it is down, nothing can be changed.', 'docker node promote m2 m3']],
   ],
   [
     'an even number of managers',
     withNodes(manager(1), manager(2), node(3, { availability: 'drain' })),
     [
-      ['+ 2 managers bear no more failures than 1.', 'docker node demote m2   # or add a machine'],
-      ['+ m3 is drained.', 'docker node update --availability active m3'],
+      [
+        '+ 2 managers tolerate no more failures than 1; use an odd number.',
+        'docker node demote m2   # or add a machine',
+      ],
+      ['+ Node m3 is drained.', 'docker node update --availability active m3'],
     ],
   ],
   [
@@ -160,10 +166,10 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         '! The disk of m1 is nearly full: 900 MB of 100 GB free in /var/lib/enxame.',
-        'ssh root@10.0.1.11 docker system prune',
+        'ssh root@10.0.1.11 docker image prune -a',
       ],
       [
-        '! The certificate of m3 ends in 5 days and should have been renewed.',
+        '! The certificate of m3 expires in 5 days and should have been renewed.',
         'ssh root@10.0.1.13 systemctl restart enxame',
       ],
       ['! The clock of m2 is 90 seconds behind.', 'ssh root@10.0.1.12 timedatectl set-ntp true'],
@@ -172,7 +178,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   [
     'different versions',
     withNodes(manager(1), manager(2), manager(3, { version: '0.1.0' })),
-    [['+ Nodes have different versions: 0.2.0 on m1 and m2, 0.1.0 on m3.', 'enxame upgrade']],
+    [['+ Nodes run different versions: 0.2.0 on m1 and m2, 0.1.0 on m3.', 'enxame upgrade']],
   ],
   [
     'services that are not as they should be',
@@ -185,9 +191,9 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ],
     },
     [
-      ['! Of web run 2 of 3 containers.', 'docker service ps --no-trunc web'],
+      ['! Service web has 2/3 replicas running.', 'docker service ps --no-trunc web'],
       [
-        '! The update of shop has stopped: a task failed',
+        '! The update of service shop is paused: a task failed',
         'docker service ps --no-trunc shop',
         'docker service rollback shop',
       ],
@@ -197,8 +203,11 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     'a root that ends and no backup',
     { ...well, rootEndsAtMs: nowMs + 30 * dayMs, backup: { to: '/b', keep: 7, daily: false } },
     [
-      ['! The root certificate of the cluster ends in 30 days.', 'docker swarm ca --rotate'],
-      ['+ There is no backup of this cluster.', 'enxame backup --to FOLDER|ssh://USER@HOST/PATH --daily'],
+      ["! The cluster's root certificate expires in 30 days.", 'docker swarm ca --rotate'],
+      [
+        '+ This cluster has no backup.',
+        'enxame backup --to DIRECTORY --daily   # or --to ssh://USER@HOST/PATH',
+      ],
     ],
   ],
   [
@@ -216,7 +225,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   [
     'a worker that does not find its managers',
     { ...alone, error: 'no manager answers' },
-    [['! m4 waits for its cluster: no manager answers', 'ssh root@10.0.1.11 enxame status']],
+    [['! Node m4 is waiting for its cluster: no manager answers', 'ssh root@10.0.1.11 enxame status']],
   ],
   [
     'a locked manager',
@@ -228,19 +237,28 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     { ...alone, warnings: ['WARNING: 4789/udp is closed'] },
     [['! 4789/udp is closed']],
   ],
-  ['a stopped service', none, [['! No node answers at /run/docker.sock.', 'systemctl start enxame']]],
+  [
+    'a stopped service',
+    none,
+    [['! Enxame is not running: nothing is listening on /run/docker.sock.', 'systemctl start enxame']],
+  ],
   [
     'a socket of others',
     { ...none, reason: 'forbidden' },
-    [['! /run/docker.sock is for root and the group docker.', 'sudo enxame status']],
+    [
+      [
+        '! Permission denied on /run/docker.sock: only root and the docker group may use it.',
+        'sudo enxame status',
+      ],
+    ],
   ],
   [
     'a dockerd, and a local cluster beside',
     { ...none, reason: 'other-engine', hasService: false, localClusters: ['/run/enxame/dev/node-1.sock'] },
     [
       [
-        '! At /run/docker.sock another engine answers, and no node of Enxame.',
-        'enxame daemon   # as root; a package has it as a service',
+        '! /run/docker.sock belongs to another container engine, not to Enxame.',
+        'enxame daemon   # or install the package, which has a service',
         'DOCKER_HOST=unix:///run/enxame/dev/node-1.sock enxame status   # a local cluster',
       ],
     ],
@@ -274,29 +292,29 @@ describe('ways between nodes', () => {
     [
       'a port that some are kept from',
       gathered({ 1: [fault(2, '2378/tcp')], 3: [fault(2, '2378/tcp')] }, {}),
-      ['2378/tcp of m2 is closed for m1 and m3.'],
+      ['Port 2378/tcp on m2 is blocked for m1 and m3.'],
     ],
     [
       'an overlay that is closed on one side, which both notice',
       gathered({ 1: [fault(2, '4789/udp')], 2: [fault(1, '4789/udp')] }, { 1: [2, 3], 2: [] }),
-      ['4789/udp of m2 is closed for m1.'],
+      ['Port 4789/udp on m2 is blocked for m1.'],
     ],
     [
       'an overlay that is closed on both sides',
       gathered({ 1: [fault(2, '4789/udp')], 2: [fault(1, '4789/udp')] }, {}),
-      ['4789/udp of m2 is closed for m1.', '4789/udp of m1 is closed for m2.'],
+      ['Port 4789/udp on m2 is blocked for m1.', 'Port 4789/udp on m1 is blocked for m2.'],
     ],
     [
       'a port without a program',
       gathered({ 1: [fault(2, '2377/tcp', 'refused')] }, {}),
-      ['Nobody answers at 2377/tcp of m2, asked by m1.'],
+      ['Port 2377/tcp on m2 refuses connections from m1.'],
     ],
     [
       'a node that is closed altogether, so that its manager cannot ask it',
       gathered({ 1: [fault(2, '2378/tcp'), fault(2, '4789/udp')] }, {}).map((node) =>
         node.hostname === 'm2' ? { ...node, health: undefined } : node,
       ) as GatheredHealth[],
-      ['2378/tcp of m2 is closed for m1.', '4789/udp of m2 is closed for m1.'],
+      ['Port 2378/tcp on m2 is blocked for m1.', 'Port 4789/udp on m2 is blocked for m1.'],
     ],
     [
       'a node that is away, which is told elsewhere',
@@ -306,7 +324,7 @@ describe('ways between nodes', () => {
   ];
   for (const [what, nodes, found] of ways) {
     it(`judges ${what}`, () => {
-      expect(blocked(blockedWays(nodes)).map((each) => each.what)).to.deep.equal(found);
+      expect(blockedPorts({ blocked: blockedWays(nodes) }).map((each) => each.what)).to.deep.equal(found);
     });
   }
 });
@@ -325,28 +343,30 @@ describe('enxame status', () => {
 
   it('shows the cluster on one screen', () => {
     const facts = { ...well, services: [{ name: 'web', running: 2, wanted: 3 }] };
-    expect(screenOf(facts, findingsOf(facts))).to.equal(`3 nodes, 3 managers: any one of them may fail.
+    expect(
+      screenOf(facts, findingsOf(facts)),
+    ).to.equal(`3 nodes, 3 managers: the cluster tolerates the loss of 1 manager.
 
 NODE   ADDRESS     ROLE      STATE   VERSION   DISK FREE         CERTIFICATE
-m1     10.0.1.11   leader    ready   0.2.0     41 GB of 100 GB   80 days, renewed by itself
-m2     10.0.1.12   manager   ready   0.2.0     41 GB of 100 GB   80 days, renewed by itself
-m3     10.0.1.13   manager   ready   0.2.0     41 GB of 100 GB   80 days, renewed by itself
+m1     10.0.1.11   leader    ready   0.2.0     41 GB of 100 GB   80 days, auto-renews
+m2     10.0.1.12   manager   ready   0.2.0     41 GB of 100 GB   80 days, auto-renews
+m3     10.0.1.13   manager   ready   0.2.0     41 GB of 100 GB   80 days, auto-renews
 
-Last backup: 5 hours ago, to /mnt/backups, made daily.
-Traffic between nodes: plain, but on networks that ask for encryption.
+Last backup: 5 hours ago, to /mnt/backups, repeated daily.
+Traffic between nodes: not encrypted, except on encrypted overlay networks.
 
-Wrong
-  Of web run 2 of 3 containers.
+Problems
+  Service web has 2/3 replicas running.
       docker service ps --no-trunc web
 `);
   });
 
   it('tells a worker`s user who sees the cluster', () => {
-    expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.2.0. 41 GB of 100 GB are free.
-It is a worker. A manager shows the whole cluster:
+    expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.2.0. Disk: 41 GB of 100 GB free.
+It is a worker. To see the whole cluster, ask a manager:
       ssh root@10.0.1.11 enxame status
 
-Nothing is wrong.
+No problems found.
 `);
   });
 

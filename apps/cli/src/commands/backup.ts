@@ -1,0 +1,53 @@
+/** Commands that back up and restore the state of a cluster. */
+import { Option } from 'commander';
+import { backup, type BackupOptions } from '../cluster/backup.js';
+import { drill } from '../cluster/drill.js';
+import { restore, type RestoreOptions } from '../cluster/restore.js';
+import { wholeNumber, type CliCommand } from './command.js';
+
+export function addBackupCommands(program: CliCommand): void {
+  addTo(program);
+  // Scripts written for earlier versions call `enxame cluster backup` and `enxame cluster restore`.
+  addTo(program.command('cluster', { hidden: true }));
+}
+
+function addTo(parent: CliCommand): void {
+  parent
+    .command('backup')
+    .description("Back up the cluster's state, including its keys. Run it on a manager")
+    .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH that keeps the newest backups')
+    .option('--keep <count>', 'Number of backups to keep at the destination', wholeNumber, 7)
+    .option('--daily', 'Have the leader repeat this backup every day')
+    .option('--no-daily', 'Disable daily backups')
+    .addOption(
+      new Option(
+        '--output <file>',
+        'Write one backup to this file. Without --to or --output, it goes to standard output',
+      ).conflicts('to'),
+    )
+    .option('--manager-socket <path>', "A manager's private socket (default: this machine's node)")
+    .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
+    .example('sudo enxame backup --output cluster.backup')
+    .action((options: BackupOptions) => backup(options));
+
+  parent
+    .command('restore')
+    .description("Restore a cluster from a backup, with this machine's node as its only manager")
+    .argument('<backup>', 'A backup file, or a directory or ssh://USER@HOST/PATH to take the newest from')
+    .option('--drill', 'Only test that the backup can be restored; change nothing', false)
+    .option('--state-dir <directory>', "State directory to restore into (default: this machine's node)")
+    .option(
+      '--config <file>',
+      "The node's configuration (default: config.json in the state directory, or /etc/enxame/config.json)",
+    )
+    .option(
+      '--take-over',
+      'Restore even if the original cluster is still running; its nodes follow this one',
+      false,
+    )
+    .example('sudo enxame restore --drill /mnt/backups')
+    .example('sudo enxame restore ssh://backup@10.0.1.20/srv/enxame')
+    .action(async (source: string, options: RestoreOptions & { drill: boolean }) =>
+      console.log(await (options.drill ? drill(source) : restore(source, options))),
+    );
+}

@@ -1,0 +1,27 @@
+/** Commands that show the internals of a manager. */
+import { inspect } from '../raft/inspect.js';
+import { showLoops } from '../status/loops.js';
+import type { CliCommand } from './command.js';
+
+export function addDebugCommands(program: CliCommand): void {
+  program
+    .command('debug')
+    .description('Inspect the internals of a node')
+    .command('loops')
+    .description("Show the last run, trigger and error of each of the leader's control loops")
+    .option('--json', 'Print JSON', false)
+    .example('enxame debug loops')
+    .action(showLoops);
+
+  program
+    .command('raft')
+    .description("Inspect a manager's Raft log")
+    .command('inspect')
+    .description('Show the contents of a Raft data directory. The manager may be running')
+    .argument('<directory>', "The manager's Raft data directory")
+    .option('--key <file>', 'Storage keys (default: storage-keys.json next to the directory)')
+    .option('--entries [from-to]', 'Also print the log entries, or a range of them')
+    .option('--json', 'Print JSON', false)
+    .example('sudo enxame raft inspect /var/lib/enxame/raft --entries 100-120')
+    .action(inspect);
+}

@@ -1,0 +1,82 @@
+/** Commands for local clusters: several nodes on one machine. */
+import { deployDemo } from '../demo.js';
+import { down } from '../dev/down.js';
+import { list } from '../dev/list.js';
+import type { Supervisor } from '../dev/supervisor.js';
+import { up } from '../dev/up.js';
+import { printBareScreen, printScreen } from '../screen.js';
+import { wholeNumber, type CliCommand } from './command.js';
+
+interface DevUpOptions {
+  name: string;
+  managers: number;
+  workers: number;
+  heartbeatMs: number;
+  telemetry?: string;
+  usernsRemap?: string;
+  bare: boolean;
+  demo: boolean;
+  detach: boolean;
+}
+
+const detachHelp = 'Run in the background and return once the cluster is ready';
+const telemetryHelp = 'Store events and stats in Redis, at redis://HOST:PORT';
+
+export function addDevCommands(program: CliCommand): void {
+  program
+    .command('start')
+    .description('Start the local cluster "dev" (1 manager, 2 workers) with a demo service')
+    .option('-d, --detach', detachHelp, false)
+    .option('--telemetry <url>', telemetryHelp)
+    .example('enxame start --detach')
+    .action((options: Pick<DevUpOptions, 'detach' | 'telemetry'>) =>
+      start({ name: 'dev', managers: 1, workers: 2, heartbeatMs: 1000, bare: false, demo: true, ...options }),
+    );
+
+  const dev = program.command('dev').description('Manage local clusters: several nodes on this machine');
+
+  dev
+    .command('up')
+    .description('Start a local cluster')
+    .option('--name <name>', 'Name of the cluster', 'dev')
+    .option('--managers <count>', 'Number of managers', wholeNumber, 1)
+    .option('--workers <count>', 'Number of workers', wholeNumber, 2)
+    .option('--heartbeat-ms <period>', 'Heartbeat period of the nodes, in milliseconds', wholeNumber, 1000)
+    .option('--telemetry <url>', telemetryHelp)
+    .option(
+      '--userns-remap <user>',
+      'Map container user IDs to a host range: auto (one per container), default, USER, USER:GROUP or FIRST-LAST',
+    )
+    .option('--bare', 'Start the nodes without a cluster, to try docker swarm init and join', false)
+    .option('--demo', 'Deploy the demo service', false)
+    .option('-d, --detach', detachHelp, false)
+    .example('enxame dev up --name test --managers 3 --workers 0 --detach')
+    .action(start);
+
+  dev
+    .command('down')
+    .description('Stop a local cluster')
+    .option('--name <name>', 'Name of the cluster', 'dev')
+    .option('--purge', 'Also delete its data', false)
+    .example('enxame dev down --name test --purge')
+    .action(down);
+
+  dev
+    .command('ls')
+    .description('List local clusters')
+    .option('--json', 'Print JSON', false)
+    .example('enxame dev ls')
+    .action(list);
+}
+
+function start(options: DevUpOptions): Promise<void> {
+  const { bare, demo } = options;
+  return up({
+    ...options,
+    afterReady: async ({ layout }: Supervisor) => {
+      if (bare) return printBareScreen(layout);
+      if (demo) await deployDemo(layout.nodes[0]!.config.apiSocket);
+      await printScreen(layout, { demo, foreground: process.env.ENXAME_DETACHED !== '1' });
+    },
+  });
+}

@@ -1,0 +1,52 @@
+/** Commands that install, upgrade and remove machines over SSH. */
+import { trafficEncryptions } from '#libs/model';
+import { Option } from 'commander';
+import { engineCommand } from '../machines/engine-command.js';
+import { removeMachine, type RemovalOptions } from '../machines/remove.js';
+import { growCluster, type UpOptions } from '../machines/up.js';
+import { upgradeCluster, type UpgradeOptions } from '../machines/upgrade.js';
+import type { CliCommand } from './command.js';
+
+export function addMachineCommands(program: CliCommand): void {
+  program
+    .command('up')
+    .description('Install Enxame on machines over SSH and join them into one cluster')
+    .argument('<hosts...>', 'All machines of the cluster, as USER@HOST')
+    .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
+    .option('--package <file>', 'Package to install (default: the package of this version)')
+    .addOption(
+      new Option(
+        '--encryption <mode>',
+        'Encrypt traffic between nodes. New clusters use auto, which encrypts traffic to and from public addresses',
+      ).choices(trafficEncryptions),
+    )
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .example('enxame up root@10.0.1.11 root@10.0.1.12 root@10.0.1.13')
+    .action((hosts: string[], options: UpOptions) => growCluster(hosts, options));
+
+  program
+    .command('upgrade')
+    .description('Upgrade the cluster to this version, one node at a time. Containers keep running')
+    .argument('[hosts...]', 'SSH logins of the machines, as USER@HOST (default: found through the cluster)')
+    .option('--to <version>', 'Install this version instead; it may be an older one')
+    .addOption(new Option('--package <file>', 'Install this package instead').conflicts('to'))
+    .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .example('enxame upgrade')
+    .example('enxame upgrade --to 0.2.0')
+    .action((hosts: string[], options: UpgradeOptions) => upgradeCluster(hosts, options));
+
+  program
+    .command('machine')
+    .description('Manage the machines of a cluster')
+    .command('rm')
+    .description('Drain a machine, remove it from its cluster and uninstall Enxame')
+    .argument('<host>', 'The machine, as USER@HOST')
+    .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
+    .option('--purge', 'Also delete its images, containers and volumes', false)
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .example('enxame machine rm root@10.0.1.13')
+    .action((host: string, options: RemovalOptions) => removeMachine(host, options));
+
+  program.command('engine <method> <path>', { hidden: true }).action(engineCommand);
+}

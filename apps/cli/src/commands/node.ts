@@ -1,0 +1,24 @@
+/** Commands for the node on this machine. */
+import { runDaemon } from '../node/daemon.js';
+import { tellInstalled } from '../node/installed.js';
+import { sweepNode } from '../node/sweep.js';
+import type { CliCommand } from './command.js';
+
+export function addNodeCommands(program: CliCommand): void {
+  program
+    .command('daemon')
+    .description("Run this machine's node in the foreground, as the systemd service does")
+    .option('--config <file>', 'Configuration file (default: /etc/enxame/config.json, if it exists)')
+    .example('sudo enxame daemon --config ./config.json')
+    .action(runDaemon);
+
+  program
+    .command('sweep')
+    .description(
+      "Stop this machine's node and its containers, and remove its network interfaces, rules and mounts. Stored data is kept",
+    )
+    .example('sudo enxame sweep')
+    .action(sweepNode);
+
+  program.command('installed', { hidden: true }).action(tellInstalled);
+}

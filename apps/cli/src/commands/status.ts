@@ -1,0 +1,20 @@
+/** Commands that report on the health of a cluster. */
+import { check, status } from '../status/status.js';
+import type { CliCommand } from './command.js';
+
+export function addStatusCommands(program: CliCommand): void {
+  program
+    .command('status')
+    .description('Show the cluster, its problems and suggested fixes. Exits 1 if there are problems')
+    .option('--json', 'Print JSON', false)
+    .example('enxame status')
+    .example("enxame status --json | jq '.problems'")
+    .action(status);
+
+  program
+    .command('check')
+    .description('Test connectivity between nodes and show how to open blocked ports. Exits 1 on failure')
+    .option('--json', 'Print JSON', false)
+    .example('enxame check')
+    .action(check);
+}

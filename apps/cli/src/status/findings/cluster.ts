@@ -1,0 +1,36 @@
+/** Checks of the cluster's root certificate and backups. */
+import { span } from '../amounts.js';
+import type { ClusterFacts } from '../facts.js';
+import { advice, problem, type Found } from './finding.js';
+
+const dayMs = 24 * 3_600_000;
+const rootWarningMs = 90 * dayMs;
+const backupAgeMsMax = 2 * dayMs;
+
+export function rootCertificate({ nowMs, rootEndsAtMs }: ClusterFacts): Found[] {
+  const leftMs = rootEndsAtMs - nowMs;
+  if (leftMs > rootWarningMs) return [];
+  const expiry = leftMs > 0 ? `expires in ${span(leftMs)}` : 'has expired';
+  return [problem(`The cluster's root certificate ${expiry}.`, 'docker swarm ca --rotate')];
+}
+
+export function backupAge({ backup: plan, nowMs }: ClusterFacts): Found[] {
+  if (plan?.lastAtMs === undefined && plan?.lastError === undefined) {
+    return [
+      advice(
+        'This cluster has no backup.',
+        'enxame backup --to DIRECTORY --daily   # or --to ssh://USER@HOST/PATH',
+      ),
+    ];
+  }
+  const again = `enxame backup --to ${plan.to}${plan.daily ? ' --daily' : ''}`;
+  if (plan.lastError !== undefined) return [problem(`The last backup failed: ${plan.lastError}`, again)];
+  const ageMs = nowMs - (plan.lastAtMs ?? 0);
+  if (ageMs < backupAgeMsMax) return [];
+  const old = `The last backup is ${span(ageMs)} old`;
+  return [
+    plan.daily
+      ? problem(`${old}, although daily backups are enabled.`, again)
+      : advice(`${old}.`, `${again} --daily`),
+  ];
+}

@@ -1,0 +1,49 @@
+/** Checks of the node that was asked, when it cannot speak for the cluster. */
+import type { NodeAloneFacts, NoNodeFacts } from '../facts.js';
+import { because, onNode, problem, type Found, type RemoteCommand } from './finding.js';
+import { diskAndCertificate } from './nodes.js';
+
+export function noNode({ socket, reason, hasService, localClusters }: NoNodeFacts, login: string): Found[] {
+  if (reason === 'forbidden') {
+    return [
+      problem(
+        `Permission denied on ${socket}: only root and the docker group may use it.`,
+        'sudo enxame status',
+      ),
+    ];
+  }
+  const what =
+    reason === 'silent'
+      ? `Enxame is not running: nothing is listening on ${socket}.`
+      : `${socket} belongs to another container engine, not to Enxame.`;
+  const sudo = login === 'root' ? '' : 'sudo ';
+  const start = hasService
+    ? 'systemctl start enxame'
+    : 'enxame daemon   # or install the package, which has a service';
+  const local = localClusters.map((path) => `DOCKER_HOST=unix://${path} enxame status   # a local cluster`);
+  return [problem(what, sudo + start, ...local)];
+}
+
+export function membership({ name, state, error, managers: [manager] }: NodeAloneFacts): Found[] {
+  if (state === 'inactive') return [];
+  if (state === 'locked') return [problem(`The manager on ${name} is locked.`, 'docker swarm unlock')];
+  if (state === 'error')
+    return [problem(`Node ${name} cannot join its cluster${because(error)}`, 'journalctl -u enxame')];
+  if (state !== 'pending' && !error) return [];
+  const next = manager === undefined ? 'journalctl -u enxame' : statusOnManager(manager);
+  return [problem(`Node ${name} is waiting for its cluster${because(error)}`, next)];
+}
+
+/** `manager`: host:port. */
+export function statusOnManager(manager: string): RemoteCommand {
+  return onNode({ address: manager.replace(/:\d+$/, '') }, 'enxame status');
+}
+
+export function localHealth({ name, health, nowMs }: NodeAloneFacts): Found[] {
+  return health === undefined ? [] : diskAndCertificate({ name, health, nowMs, at: (command) => command });
+}
+
+/** The warnings of `docker info`. */
+export function warnings(facts: { warnings: string[] }): Found[] {
+  return facts.warnings.map((warning) => problem(warning.replace(/^WARNING: /, '')));
+}

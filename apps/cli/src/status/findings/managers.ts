@@ -1,0 +1,47 @@
+/** Checks of the managers as a group. */
+import type { ClusterFacts } from '../facts.js';
+import { advice, onNode, problem, type Found } from './finding.js';
+import { isSchedulable } from './nodes.js';
+
+export function quorum({ nodes, leaderFault }: ClusterFacts): Found[] {
+  if (leaderFault === undefined) return [];
+  const managers = nodes.filter(({ role }) => role !== 'worker');
+  const needed = Math.floor(managers.length / 2) + 1;
+  const silent = managers.filter(({ health }) => health === undefined);
+  const up = managers.length - silent.length;
+  const restarts = silent.map((node) => onNode(node, 'systemctl restart enxame'));
+  if (up >= needed) return [problem(`The cluster has no leader at the moment: ${leaderFault}`, ...restarts)];
+  return [
+    problem(
+      `The cluster has lost quorum: ${up} of ${managers.length} managers are reachable and ${needed} are needed. Containers keep running, but nothing can be changed.`,
+      ...restarts,
+      'docker swarm init --force-new-cluster   # only if the other managers are permanently lost',
+    ),
+  ];
+}
+
+export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {
+  if (leaderFault !== undefined) return [];
+  const managers = nodes.filter(({ role }) => role !== 'worker');
+  const workers = nodes
+    .filter((node) => node.role === 'worker' && isSchedulable(node))
+    .map(({ name }) => name);
+  if (managers.length === 1 && workers.length >= 2) {
+    return [
+      advice(
+        `${managers[0]?.name} is the only manager: while it is down, nothing can be changed.`,
+        `docker node promote ${workers.slice(0, 2).join(' ')}`,
+      ),
+    ];
+  }
+  if (managers.length % 2 === 1) return [];
+  const follower = managers.findLast(({ role }) => role === 'manager')?.name;
+  return [
+    advice(
+      `${managers.length} managers tolerate no more failures than ${managers.length - 1}; use an odd number.`,
+      workers[0] === undefined
+        ? `docker node demote ${follower}   # or add a machine`
+        : `docker node promote ${workers[0]}`,
+    ),
+  ];
+}

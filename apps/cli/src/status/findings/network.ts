@@ -1,0 +1,63 @@
+/** Checks of the network between nodes. */
+import type { BlockedWay, ClusterFacts } from '../facts.js';
+import { advice, listed, onNode, problem, type Found } from './finding.js';
+
+/** One finding for each blocked port, however many nodes it affects. */
+export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Found[] {
+  const groups = new Map<string, BlockedWay[]>();
+  for (const way of blocked) {
+    const key = `${way.into.name} ${way.port} ${way.how}`;
+    groups.set(key, [...(groups.get(key) ?? []), way]);
+  }
+  return [...groups.values()].map((group) =>
+    blockedPort(group[0]!, listed(group.map(({ from }) => from).sort())),
+  );
+}
+
+function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string): Found {
+  if (how === 'refused') {
+    return problem(
+      `Port ${port} on ${into.name} refuses connections from ${from}.`,
+      onNode(into, 'systemctl restart enxame'),
+    );
+  }
+  if (how === 'narrow') {
+    return problem(
+      `Packets of ${packetBytes} bytes from ${from} do not reach ${into.name}, but smaller ones do.`,
+      onNode(
+        into,
+        "ip link set dev DEVICE mtu 1400   # use the path's MTU, on the device with the node's address",
+      ),
+    );
+  }
+  return problem(
+    `Port ${port} on ${into.name} is blocked for ${from}.`,
+    onNode(into, `ufw allow ${port}   # or open it in your own or your provider's firewall`),
+  );
+}
+
+/** Traffic that should be encrypted and cannot be, or that crosses public addresses unencrypted. */
+export function encryption({ nodes, encryption: mode }: ClusterFacts): Found[] {
+  const exposed = nodes.filter(({ isPublic }) => isPublic).map(({ name }) => name);
+  if (nodes.length < 2 || (mode !== 'on' && exposed.length === 0)) return [];
+  if (mode === 'off') {
+    const have = exposed.length === 1 ? 'has a public address' : 'have public addresses';
+    return [
+      advice(
+        `Traffic between nodes is not encrypted, although ${listed(exposed)} ${have}.`,
+        'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
+      ),
+    ];
+  }
+  return nodes
+    .filter(({ lacksWireGuard }) => lacksWireGuard)
+    .map((node) => {
+      const fix = [onNode(node, 'apt install wireguard-tools'), onNode(node, 'systemctl restart enxame')];
+      return mode === 'on'
+        ? problem(`Node ${node.name} has no WireGuard, so it cannot run tasks on overlay networks.`, ...fix)
+        : advice(
+            `Node ${node.name} has no WireGuard, so its traffic over public addresses is not encrypted.`,
+            ...fix,
+          );
+    });
+}

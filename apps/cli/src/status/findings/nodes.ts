@@ -1,0 +1,106 @@
+/** Checks of each node. */
+import type { NodeHealth } from '#libs/model';
+import { size, span } from '../amounts.js';
+import type { ClusterFacts, NodeFacts } from '../facts.js';
+import { advice, because, listed, onNode, problem, type Found, type RemoteCommand } from './finding.js';
+
+const clockSkewMsMax = 1_000;
+const defaultCertificateLifeMs = 90 * 24 * 3_600_000;
+/** Certificates are renewed before 80 % of their life is over, so one with less left than this is overdue. */
+const certificateShareMin = 0.15;
+const freeShareMin = 0.05;
+const freeBytesMin = 1e9;
+/** `docker system prune` leaves tagged images, which are what usually fills the disk. */
+const freeSpace = 'docker image prune -a';
+
+export function isSchedulable({ state, availability }: NodeFacts): boolean {
+  return state === 'ready' && availability === 'active';
+}
+
+export function nodeStates({ nodes, leaderFault }: ClusterFacts): Found[] {
+  // Without a leader the states are unknown, and the quorum check names the silent managers.
+  return leaderFault === undefined ? nodes.flatMap(stateOf) : [];
+}
+
+function stateOf(node: NodeFacts): Found[] {
+  const { name, state, message, availability } = node;
+  if (state === 'down' || state === 'disconnected') {
+    const demote = node.role === 'worker' ? '' : `docker node demote ${name} && `;
+    return [
+      problem(
+        `Node ${name} is ${state}${because(message)}`,
+        onNode(node, 'systemctl restart enxame'),
+        `${demote}docker node rm --force ${name}   # if it is permanently lost`,
+      ),
+    ];
+  }
+  if (state !== 'ready') {
+    const fix = /no space left/.test(message ?? '') ? freeSpace : 'journalctl -u enxame';
+    return [problem(`Node ${name} cannot run new tasks${because(message)}`, onNode(node, fix))];
+  }
+  if (node.isReachable === false) {
+    return [
+      problem(
+        `The other managers cannot reach the manager on ${name}.`,
+        onNode(node, 'systemctl restart enxame'),
+      ),
+    ];
+  }
+  if (availability === 'active') return [];
+  const what = availability === 'drain' ? 'is drained' : 'is paused and gets no new tasks';
+  return [advice(`Node ${name} ${what}.`, `docker node update --availability active ${name}`)];
+}
+
+export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): Found[] {
+  return nodes.flatMap((node) => {
+    const { name, health } = node;
+    if (health === undefined) return [];
+    return diskAndCertificate({
+      name,
+      health,
+      nowMs,
+      certificateLifeMs,
+      at: (command) => onNode(node, command),
+    });
+  });
+}
+
+export function diskAndCertificate(node: {
+  name: string;
+  health: NodeHealth;
+  nowMs: number;
+  certificateLifeMs?: number;
+  at(command: string): string | RemoteCommand;
+}): Found[] {
+  const { name, health, nowMs, certificateLifeMs = defaultCertificateLifeMs } = node;
+  const { bytes, freeBytes, path } = health.disk;
+  const found: Found[] = [];
+  if (freeBytes < Math.min(freeBytesMin, bytes / 2) || freeBytes < bytes * freeShareMin) {
+    const free = `${size(freeBytes)} of ${size(bytes)} free in ${path}`;
+    found.push(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace)));
+  }
+  const leftMs = (health.certificateEndsAtMs ?? Number.POSITIVE_INFINITY) - nowMs;
+  if (leftMs < certificateLifeMs * certificateShareMin) {
+    const expiry = leftMs > 0 ? `expires in ${span(leftMs)} and should have been renewed` : 'has expired';
+    found.push(problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame')));
+  }
+  return found;
+}
+
+export function clocks({ nodes }: ClusterFacts): Found[] {
+  return nodes.flatMap((node) => {
+    const aheadMs = node.health?.clockAheadMs ?? 0;
+    if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
+    const skew = `${span(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
+    return [problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true'))];
+  });
+}
+
+export function versions({ nodes }: ClusterFacts): Found[] {
+  const all = [...new Set(nodes.map(({ version }) => version))];
+  if (all.length < 2) return [];
+  const groups = all.map(
+    (one) => `${one} on ${listed(nodes.filter(({ version }) => version === one).map(({ name }) => name))}`,
+  );
+  return [advice(`Nodes run different versions: ${groups.join(', ')}.`, 'enxame upgrade')];
+}
