@@ -5,6 +5,8 @@ import type {
   Attachment,
   Cluster,
   Config,
+  FeatureRow,
+  FeatureTableName,
   Network,
   Node,
   ObjectMeta,
@@ -89,6 +91,10 @@ export interface ClusterView {
   readonly configs: TableView<Config>;
   readonly attachments: TableView<Attachment>;
   readonly taskCounts: Readonly<Record<TaskState, number>>;
+  /** Any table by its name; empty if nothing was ever written to it. */
+  table<T extends TableName>(table: T): TableView<Tables[T]>;
+  /** Rows of a feature's table that have this value of a unique or index key, in ascending order of id. */
+  rowsByKey(table: FeatureTableName, key: string, value: string): readonly Readonly<FeatureRow>[];
   serviceByName(name: string): Readonly<Service> | undefined;
   networkByName(name: string): Readonly<Network> | undefined;
   secretByName(name: string): Readonly<Secret> | undefined;

@@ -12,6 +12,8 @@ export * from './errors.js';
 export * from './events.js';
 export * from './extended.js';
 export * from './fault-domains.js';
+export * from './feature-table.js';
+export * from './features.js';
 export * from './generic-resources.js';
 export * from './ids.js';
 export * from './item-change.js';

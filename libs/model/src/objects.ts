@@ -81,6 +81,8 @@ export interface Cluster extends ObjectMeta {
   timesForced?: number;
   /** Writer: `enxame backup`, and the leader that repeats it. Absent: nobody has made one. */
   backup?: BackupPlan;
+  /** Writer: the feature gate. Features that have ever written to this cluster, each with the first version that has it. */
+  features?: Record<string, string>;
 }
 
 export interface BackupPlan {
@@ -122,6 +124,8 @@ export interface NodeDescription {
   resources: { nanoCpus: number; memoryBytes: number; generic?: GenericResources };
   /** `volumePlugins` absent: the node has not said yet which it has. */
   engine: { version: string; labels: Record<string, string>; volumePlugins?: string[] };
+  /** Names from `features.ts`. Absent: the node supports none, or it reported to a leader too old to record them. */
+  features?: string[];
 }
 
 export interface Node extends ObjectMeta {
@@ -327,8 +331,23 @@ export interface Attachment extends ObjectMeta, AttachmentClaim {
   error?: string;
 }
 
-/** The replicated tables, by name. */
-export interface Tables {
+/** What `FeatureTable` computes from a row and stores with it, so that no manager needs the table's declaration. */
+export interface DerivedFields {
+  uniqueKeys?: Record<string, string>;
+  indexKeys?: Record<string, string>;
+  /** Absent: changes of the row are no events. */
+  shownAs?: { type: string; attributes: Record<string, string> };
+}
+
+/** A row of a feature's table, as far as the store understands it. It keeps all other fields as they are. */
+export interface FeatureRow extends ObjectMeta, DerivedFields {
+  id: string;
+}
+
+export type FeatureTableName = `${string}/${string}`;
+
+/** Swarm's own tables, which every version has. */
+export interface CoreTables {
   clusters: Cluster;
   nodes: Node;
   services: Service;
@@ -340,8 +359,14 @@ export interface Tables {
   attachments: Attachment;
 }
 
+/** The replicated tables, by name. */
+export interface Tables extends CoreTables {
+  [table: FeatureTableName]: FeatureRow;
+}
+
 export type TableName = keyof Tables;
-export const tableNames = [
+export type CoreTableName = keyof CoreTables;
+export const coreTableNames = [
   'clusters',
   'nodes',
   'services',
@@ -351,4 +376,10 @@ export const tableNames = [
   'secrets',
   'configs',
   'attachments',
-] as const satisfies readonly TableName[];
+] as const satisfies readonly CoreTableName[];
+
+const coreTables = new Set<string>(coreTableNames);
+
+export function isCoreTable(table: string): table is CoreTableName {
+  return coreTables.has(table);
+}

@@ -7,9 +7,13 @@ import {
   type Change,
   compareTaskStates,
   type Config,
+  type CoreTableName,
   EnxameError,
   type ErrorCode,
   extended,
+  type FeatureRow,
+  type FeatureTableName,
+  isCoreTable,
   type Network,
   type Node,
   type Secret,
@@ -39,7 +43,7 @@ interface Refusal {
 }
 
 /** Nouns of the tables' objects, for error messages. */
-export const tableNouns = {
+const tableNouns = {
   clusters: 'cluster',
   nodes: 'node',
   services: 'service',
@@ -49,7 +53,11 @@ export const tableNouns = {
   secrets: 'secret',
   configs: 'config',
   attachments: 'attachment',
-} as const satisfies Record<TableName, string>;
+} as const satisfies Record<CoreTableName, string>;
+
+function nounOf(table: TableName): string {
+  return isCoreTable(table) ? tableNouns[table] : table.slice(table.indexOf('/') + 1);
+}
 
 /**
  * Applies all changes of a transaction, or none: a refused one leaves the tables as they were and says why.
@@ -86,7 +94,7 @@ function applyChange(writer: StateWriter, change: Change, at: At): AppliedChange
 function put(writer: StateWriter, change: Change & { op: 'put' }, at: At): AppliedChange | Refusal {
   const { table } = change;
   if (writer.get(table, change.object.id) !== undefined) {
-    return refuse('conflict', `${tableNouns[table]} ${change.object.id} already exists`);
+    return refuse('conflict', `${nounOf(table)} ${change.object.id} already exists`);
   }
   const meta = { version: at.index, createdAtMs: at.atMs, updatedAtMs: at.atMs };
   const object = freezeDeep(extended(change.object, meta) as AnyObject);
@@ -139,7 +147,7 @@ function guard(
   before: Readonly<AnyObject> | undefined,
   ifVersion: number | undefined,
 ): Refusal | undefined {
-  if (before === undefined) return refuse('not-found', `${tableNouns[table]} ${id} not found`);
+  if (before === undefined) return refuse('not-found', `${nounOf(table)} ${id} not found`);
   if (ifVersion !== undefined && before.version !== ifVersion) {
     return refuse('version-mismatch', 'update out of sequence');
   }
@@ -167,7 +175,7 @@ function inUse(
   const services = users.length === 1 ? 'service' : 'services';
   return refuse(
     'invalid-argument',
-    `rpc error: code = InvalidArgument desc = ${tableNouns[table]} '${name}' is in use by the following ${services}: ${users.join(', ')}`,
+    `rpc error: code = InvalidArgument desc = ${nounOf(table)} '${name}' is in use by the following ${services}: ${users.join(', ')}`,
   );
 }
 
@@ -240,7 +248,17 @@ function findClash(writer: StateWriter, table: TableName, object: AnyObject): Re
     case 'tasks':
     case 'attachments':
       return undefined;
+    default:
+      return findRepeatedKey(writer, table, object as FeatureRow);
   }
+}
+
+function findRepeatedKey(writer: StateWriter, table: FeatureTableName, row: FeatureRow): Refusal | undefined {
+  for (const [key, value] of Object.entries(row.uniqueKeys ?? {})) {
+    if (writer.rowsByKey(table, key, value).some(({ id }) => id !== row.id))
+      return refuse('conflict', `a ${nounOf(table)} with ${key} ${value} already exists`);
+  }
+  return undefined;
 }
 
 function taken(holder: Readonly<AnyObject> | undefined, object: AnyObject): boolean {

@@ -4,6 +4,7 @@ import {
   networkKinds,
   type Attachment,
   type Config,
+  type FeatureRow,
   type Network,
   type Node,
   type Revision,
@@ -37,6 +38,8 @@ interface GroupIndexes {
   revisionsByService: GroupedMap<Readonly<Revision>>;
   servicesByNetwork: GroupedMap<Readonly<Service>>;
   servicesByPort: GroupedMap<Readonly<Service>>;
+  /** Rows of all features' tables, by `rowKeyGroup`. */
+  rowsByKey: GroupedMap<Readonly<FeatureRow>>;
 }
 
 /** The same with ids in place of objects: these are read rarely, and a task's new status leaves them as they are. */
@@ -70,6 +73,7 @@ export function emptyIndexes(): Indexes {
     revisionsByService: GroupedMap.empty(),
     servicesByNetwork: GroupedMap.empty(),
     servicesByPort: GroupedMap.empty(),
+    rowsByKey: GroupedMap.empty(),
     addressHolders: GroupedMap.empty(),
   };
 }
@@ -106,7 +110,21 @@ export function indexEntries(table: TableName, object: Readonly<Tables[TableName
     }
     case 'clusters':
       return [];
+    default:
+      return entriesOfRow(table, object as FeatureRow);
   }
+}
+
+function entriesOfRow(table: string, { id, uniqueKeys, indexKeys }: FeatureRow): IndexEntry[] {
+  return Object.entries({ ...indexKeys, ...uniqueKeys }).map(([key, value]) => ({
+    index: 'rowsByKey',
+    group: rowKeyGroup(table, key, value),
+    key: id,
+  }));
+}
+
+export function rowKeyGroup(table: string, key: string, value: string): string {
+  return `${table}\0${key}\0${value}`;
 }
 
 function entriesOfNetwork(network: Network): IndexEntry[] {

@@ -2,7 +2,7 @@
  * A state in bytes: one line of JSON for the header, then one per object, tables and ids and keys in ascending order.
  * Two members at the same index write the same bytes.
  */
-import { EnxameError, type TableName, type Tables, tableNames } from '#libs/model';
+import { EnxameError, type TableName, type Tables } from '#libs/model';
 import { CanonicalWriter } from './canonical-json.js';
 import { freezeDeep } from './freeze.js';
 import { StateLoader } from './state-loader.js';
@@ -15,7 +15,7 @@ const chunkBytes = 64 * 1024;
 export function* encodeSnapshot(state: StoreState): Generator<Buffer> {
   const writer = new CanonicalWriter();
   writer.line({ format: snapshotFormat, index: state.index });
-  for (const table of tableNames) {
+  for (const table of state.tableNames()) {
     for (const object of state.table(table).all()) {
       writer.line({ table, object });
       if (writer.length >= chunkBytes) yield writer.take();
@@ -60,10 +60,10 @@ function loadChunk(loader: StateLoader, chunk: Uint8Array, known: number | undef
         throw new EnxameError('data-damaged', `the store's snapshot is not of format ${snapshotFormat}`);
       }
       index = record.index;
-    } else if (record.table !== undefined && tableNames.includes(record.table)) {
+    } else if (typeof record.table === 'string') {
       loader.add(record.table, freezeDeep(record.object as Tables[TableName]));
     } else {
-      throw new EnxameError('data-damaged', `the store's snapshot has an unknown table ${record.table}`);
+      throw new EnxameError('data-damaged', "the store's snapshot has a row without a table");
     }
   }
   return index;

@@ -3,7 +3,7 @@ import type { TableName, Tables, Task } from '#libs/model';
 import { GroupedMap } from './grouped-map.js';
 import { emptyIndexes, holdsIds, indexEntries } from './indexes.js';
 import { Entries, OrderedMap } from './ordered-map.js';
-import { emptyTables, noTasks, StoreState, type Maps } from './state.js';
+import { emptyTables, mapNameOf, noTasks, StoreState, type Maps } from './state.js';
 
 type Objects = Entries<unknown>;
 
@@ -13,7 +13,7 @@ export class StateLoader {
   readonly #taskCounts = noTasks();
 
   add(table: TableName, object: Readonly<Tables[TableName]>): void {
-    entriesOf(this.#named, table).add(object.id, object);
+    entriesOf(this.#named, mapNameOf(table)).add(object.id, object);
     if (table === 'tasks') this.#taskCounts[(object as Task).status.state]++;
     for (const { index, group, key } of indexEntries(table, object)) {
       if (group === undefined) {

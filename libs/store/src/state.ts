@@ -8,6 +8,11 @@ import {
   type Cluster,
   type ClusterView,
   type Config,
+  type CoreTableName,
+  coreTableNames,
+  type FeatureRow,
+  type FeatureTableName,
+  isCoreTable,
   type Network,
   type NetworkId,
   type NetworkKind,
@@ -30,17 +35,29 @@ import {
   holdsIds,
   indexEntries,
   isSameEntry,
+  rowKeyGroup,
   type IndexEntry,
   type Indexes,
 } from './indexes.js';
 import { afterEveryKey, OrderedMap } from './ordered-map.js';
 import type { Owner } from './page.js';
 
-type TableMaps = { [T in TableName]: OrderedMap<Readonly<Tables[T]>> };
+type CoreMaps = { [T in CoreTableName]: OrderedMap<Readonly<Tables[T]>> };
+
+/** Every other table appears with its first row. The prefix keeps a table of a later version apart from our indexes. */
+const otherPrefix = 'table:';
+type OtherMaps = { [name: `${typeof otherPrefix}${string}`]: OrderedMap<Readonly<FeatureRow>> };
+type TableMaps = CoreMaps & OtherMaps;
+
+export function mapNameOf(table: TableName): keyof TableMaps {
+  return isCoreTable(table) ? table : `${otherPrefix}${table}`;
+}
+
+const noRows = OrderedMap.empty<never>();
 
 export type Maps = TableMaps & Indexes;
 
-export function emptyTables(): TableMaps {
+export function emptyTables(): CoreMaps {
   return {
     clusters: OrderedMap.empty(),
     nodes: OrderedMap.empty(),
@@ -101,6 +118,16 @@ export class StoreState implements ClusterView {
 
   table<T extends TableName>(table: T): TableView<Tables[T]> {
     return tableOf(this.#maps, table);
+  }
+
+  /** Swarm's tables, then all others by name, including those that this version does not know. */
+  tableNames(): TableName[] {
+    const others = Object.keys(this.#maps).filter((name) => name.startsWith(otherPrefix));
+    return [...coreTableNames, ...others.sort().map((name) => name.slice(otherPrefix.length) as TableName)];
+  }
+
+  rowsByKey(table: FeatureTableName, key: string, value: string): readonly Readonly<FeatureRow>[] {
+    return this.#maps.rowsByKey.of(rowKeyGroup(table, key, value));
   }
 
   serviceByName(name: string): Readonly<Service> | undefined {
@@ -241,6 +268,10 @@ export class StateWriter {
     return this.#maps.configNames.get(name);
   }
 
+  rowsByKey(table: FeatureTableName, key: string, value: string): readonly Readonly<FeatureRow>[] {
+    return this.#maps.rowsByKey.of(rowKeyGroup(table, key, value));
+  }
+
   set<T extends TableName>(table: T, object: Readonly<Tables[T]>): void {
     const before = this.get(table, object.id);
     if (before === undefined) this.add(table, object);
@@ -249,14 +280,14 @@ export class StateWriter {
 
   /** For an id that the table does not have. */
   add<T extends TableName>(table: T, object: Readonly<Tables[T]>): void {
-    this.#writable(table).set(object.id, object as never);
+    this.#writable(mapNameOf(table)).set(object.id, object as never);
     this.#count(table, object, 1);
     for (const entry of indexEntries(table, object)) this.#setEntry(entry, object);
   }
 
   /** `before`: what `get` gives now. */
   replace<T extends TableName>(table: T, before: Readonly<Tables[T]>, after: Readonly<Tables[T]>): void {
-    this.#writable(table).set(after.id, after as never);
+    this.#writable(mapNameOf(table)).set(after.id, after as never);
     this.#count(table, before, -1);
     this.#count(table, after, 1);
     const [old, entries] = [indexEntries(table, before), indexEntries(table, after)];
@@ -267,11 +298,11 @@ export class StateWriter {
   }
 
   delete(table: TableName, id: string): void {
-    const before = this.#maps[table].get(id);
+    const before = this.get(table, id);
     if (before === undefined) return;
     this.#count(table, before, -1);
     for (const entry of indexEntries(table, before)) this.#removeEntry(entry);
-    this.#writable(table).delete(id);
+    this.#writable(mapNameOf(table)).delete(id);
   }
 
   finish(index: number): StoreState {
@@ -293,14 +324,14 @@ export class StateWriter {
     else this.#writable(entry.index).delete(entry.group, entry.key);
   }
 
-  #writable<K extends keyof Maps>(name: K): Maps[K] {
-    const map = this.#maps[name];
-    const writable = map.writableBy(this.#owner) as Maps[K];
+  #writable<K extends keyof Maps>(name: K): NonNullable<Maps[K]> {
+    const map = this.#maps[name] ?? noRows;
+    const writable = map.writableBy(this.#owner) as NonNullable<Maps[K]>;
     if (writable !== map) this.#maps[name] = writable;
     return writable;
   }
 }
 
 function tableOf<T extends TableName>(maps: TableMaps, table: T): OrderedMap<Readonly<Tables[T]>> {
-  return maps[table];
+  return (maps[mapNameOf(table)] ?? noRows) as OrderedMap<Readonly<Tables[T]>>;
 }

@@ -55,6 +55,10 @@ function describe(change: AppliedChange): Described | undefined {
     case 'attachments':
       // Docker has no events of these; a task shows in those of its container.
       return undefined;
+    default: {
+      const shownAs = (change.after ?? change.before)?.shownAs;
+      return shownAs && { ...shownAs, id: change.id };
+    }
   }
 }
 

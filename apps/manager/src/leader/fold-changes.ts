@@ -1,5 +1,12 @@
 /** Makes one transaction of what several loops want, each of them on top of the ones before. */
-import { extended, type Change, type ClusterView, type TableName } from '#libs/model';
+import {
+  extended,
+  isCoreTable,
+  type Change,
+  type ClusterView,
+  type CoreTableName,
+  type TableName,
+} from '#libs/model';
 
 /**
  * At most one change for each object: patches of one object become one patch, patches of a new object become part of
@@ -46,8 +53,7 @@ function foldTwo(before: Change, after: Change): Change | undefined {
 
 function guardByBase(base: ClusterView, change: Change): Change {
   if (change.op === 'put' || change.ifVersion === undefined) return change;
-  const { cluster } = base;
-  const object = change.table === 'clusters' ? cluster : base[change.table].get(change.id);
+  const object = base.table(change.table).get(change.id);
   return object === undefined ? change : { ...change, ifVersion: object.version };
 }
 
@@ -61,8 +67,10 @@ const tableRank = {
   revisions: 3,
   attachments: 3,
   tasks: 4,
-} as const satisfies Record<TableName, number>;
+} as const satisfies Record<CoreTableName, number>;
 
 function rank(change: Change): number {
+  // A feature's row is a note about what else the plan does, so it is stored no later than that.
+  if (!isCoreTable(change.table)) return tableRank.revisions;
   return change.table === 'revisions' && change.op === 'delete' ? 5 : tableRank[change.table];
 }

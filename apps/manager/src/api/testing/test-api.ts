@@ -67,7 +67,7 @@ export class MemoryStore implements ClusterStore {
 }
 
 function read(view: ClusterView, table: TableName, id: string): unknown {
-  return table === 'clusters' ? view.cluster : view[table].get(id);
+  return table === 'clusters' ? view.cluster : view.table(table).get(id);
 }
 
 /** Ids in ascending order, so that tests can name them. */

@@ -1,0 +1,34 @@
+/**
+ * Features that store something earlier versions cannot read. Every node reports the features it supports, and a feature
+ * writes nothing until all managers support it. Pure.
+ */
+import type { ClusterView } from './changes.js';
+import type { Node } from './objects.js';
+
+/**
+ * Each feature with the first version that has it. `enxame upgrade` refuses to go below that version once the cluster uses
+ * the feature, so a new entry needs a version that no earlier build has had. Names are stored: never change one.
+ */
+export const features = {} as const satisfies Record<string, string>;
+
+export type FeatureName = keyof typeof features;
+
+export const supportedFeatures: readonly string[] = Object.keys(features).sort();
+
+/** Managers that have not reported support for the feature. It may write only while there are none. */
+export function managersWithout(view: Pick<ClusterView, 'managers'>, feature: string): Readonly<Node>[] {
+  return view.managers().filter(({ description }) => description.features?.includes(feature) !== true);
+}
+
+/** Why a node with these features cannot become a manager of the cluster; undefined if it can. */
+export function managerRefusal(
+  view: Pick<ClusterView, 'cluster'>,
+  node: Pick<Node['description'], 'hostname' | 'features'>,
+): string | undefined {
+  const missing = Object.entries(view.cluster?.features ?? {}).filter(
+    ([feature]) => node.features?.includes(feature) !== true,
+  );
+  if (missing.length === 0) return undefined;
+  const needs = missing.map(([feature, since]) => `${feature} (Enxame ${since} or newer)`).join(', ');
+  return `node ${node.hostname} cannot be a manager: this cluster uses ${needs}, which the node does not support. Upgrade the node first`;
+}
