@@ -3,6 +3,7 @@
  * here is started in the order of the fields and stopped the other way round.
  */
 import type { Reconciler } from '#libs/concurrency';
+import { engineVersion } from '#libs/configuration';
 import type { Route } from '#libs/docker-api';
 import { throttled, type Log } from '#libs/log';
 import {
@@ -37,6 +38,7 @@ import { DailyBackup } from './backup/daily-backup.js';
 import { EventPublisher } from './events/event-publisher.js';
 import {
   enterGroup,
+  FeatureGate,
   GroupReconciler,
   GroupPeers,
   groupService,
@@ -142,7 +144,8 @@ export class Manager {
       }),
     );
     const raft = this.#latencies.ofLog(this.#raft);
-    const store = shared(this.#latencies.ofStore(createClusterStore({ raft, machine, clock })));
+    const replicated = this.#latencies.ofStore(createClusterStore({ raft, machine, clock }));
+    const store = shared(new FeatureGate(replicated, engineVersion));
     this.#store = store;
     const leaderStore = new LeaderStore(store);
     this.#leaders = new Leaders({

@@ -66,7 +66,16 @@ export class SimulatedNode {
     const { certificatePem } = await issuedBy(
       target,
       { kind: 'server-only', rootCertificatePem: root, serverName: managerServerName },
-      { requestPem, joinToken, hostname, address, availability: '', linkKey: '', enginePort: 0 },
+      {
+        requestPem,
+        joinToken,
+        hostname,
+        address,
+        availability: '',
+        linkKey: '',
+        enginePort: 0,
+        features: [],
+      },
     );
     this.#tls = { certificatePem, rootCertificatePem: root };
     const tls = { kind: 'mutual', keyPem, ...this.#tls, serverName: managerServerName } as const;

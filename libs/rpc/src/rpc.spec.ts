@@ -134,6 +134,7 @@ describe('rpc', () => {
         availability: '',
         linkKey: '',
         enginePort: 0,
+        features: [],
       },
       { timeoutMs: 5000 },
     ).catch((reason: unknown) => reason);

@@ -1,5 +1,5 @@
 /** Description of a node for its cluster. */
-import { parseGenericResources, type NodeConfig, type NodeDescription } from '#libs/model';
+import { parseGenericResources, supportedFeatures, type NodeConfig, type NodeDescription } from '#libs/model';
 import os from 'node:os';
 
 export function describeNode(config: NodeConfig, engineVersion: string): NodeDescription {
@@ -14,6 +14,7 @@ export function describeNode(config: NodeConfig, engineVersion: string): NodeDes
       ...(Object.keys(generic).length === 0 ? {} : { generic }),
     },
     engine: { version: engineVersion, labels: labelsOf(config.labels) },
+    features: [...supportedFeatures],
   };
 }
 

@@ -176,6 +176,7 @@ export class IdentityKeeper {
         availability: '',
         linkKey: '',
         enginePort: 0,
+        features: [],
       };
       const request = { requestPem, ...unused };
       const { certificatePem, rootCertificatePem, restoredAtMs } = await issuedBy(target, shown, request);

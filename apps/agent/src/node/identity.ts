@@ -1,5 +1,5 @@
 /** How the node comes by its first certificate, and by another one after the last has ended. */
-import { describeError, EnxameError, isEnxameError, type NodeConfig } from '#libs/model';
+import { describeError, EnxameError, isEnxameError, supportedFeatures, type NodeConfig } from '#libs/model';
 import {
   createCertificateRequest,
   managerServerName,
@@ -140,7 +140,7 @@ async function join(
   const tls = { kind: 'server-only', rootCertificatePem, serverName: managerServerName } as const;
   const { enginePort } = options.config;
   const linkKey = options.linkKey?.() ?? '';
-  const facts = { hostname, address, availability, linkKey, enginePort };
+  const facts = { hostname, address, availability, linkKey, enginePort, features: [...supportedFeatures] };
   return issuedBy(target, tls, { requestPem, joinToken, ...facts });
 }
 

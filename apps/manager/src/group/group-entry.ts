@@ -2,7 +2,7 @@
  * A manager's way into its group at every start: it tells the others who and where it is, until one of them has
  * written it down. That makes a new one a member, and brings one with a new address back.
  */
-import { describeError, EnxameError, isEnxameError } from '#libs/model';
+import { describeError, EnxameError, isEnxameError, supportedFeatures } from '#libs/model';
 import { throttled, type Log } from '#libs/log';
 import { managerServerName } from '#libs/pki';
 import { callUnary, createRpcClient, group, type ServerTls } from '#libs/rpc';
@@ -41,7 +41,7 @@ export async function enterGroup(options: GroupEntryOptions, signal: AbortSignal
     const target = targets[attempt % Math.max(targets.length, 1)];
     if (target !== undefined) {
       try {
-        const reply = await ask(target, options.tls(), { raftId, address });
+        const reply = await ask(target, options.tls(), { raftId, address, features: [...supportedFeatures] });
         peers.learn(reply.peers);
         return;
       } catch (error) {

@@ -24,7 +24,9 @@ describe('a manager asks to be taken in', () => {
     role,
   });
   const ask = (nodeId: string, raftId: string, address: string, role?: 'worker'): Promise<unknown> =>
-    takeIn(options, caller(nodeId, role), { raftId, address }).catch((error: EnxameError) => error.code);
+    takeIn(options, caller(nodeId, role), { raftId, address, features: [] }).catch(
+      (error: EnxameError) => error.code,
+    );
   const [one, two, three] = ['1', '2', '3'].map((digit) => digit.repeat(16)) as [string, string, string];
 
   before(async () => {
@@ -89,7 +91,7 @@ describe('a manager asks to be taken in', () => {
 
   it("refuses a worker's certificate, and none", async () => {
     expect(await ask('b', three, 'b:2', 'worker')).to.equal('forbidden');
-    const refused = await takeIn(options, undefined, { raftId: two, address: 'b:1' }).catch(
+    const refused = await takeIn(options, undefined, { raftId: two, address: 'b:1', features: [] }).catch(
       (error: EnxameError) => error.code,
     );
     expect(refused).to.equal('forbidden');

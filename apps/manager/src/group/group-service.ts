@@ -3,7 +3,9 @@ import {
   EnxameError,
   isEnxameError,
   isHostPort,
+  managerRefusal,
   type Change,
+  type Cluster,
   type ClusterStore,
   type Node,
 } from '#libs/model';
@@ -59,15 +61,25 @@ export async function takeIn(
   for (let attempt = 1; ; attempt++) {
     await options.current();
     const node = options.membership.admit(caller);
+    const view = options.store.view();
+    const refusal = managerRefusal(view, { hostname: node.description.hostname, features: request.features });
+    if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
     const change = admission(options.store, node, { raftId, address });
     if (change === undefined) return { peers: peersOf(options.store) };
     try {
-      await options.store.propose([change]);
+      await options.store.propose([change, ...unchanged(view.cluster)]);
     } catch (error) {
       const stale = isEnxameError(error) && error.code === 'version-mismatch';
       if (!stale || attempt === attemptsMax) throw error;
     }
   }
+}
+
+/** Fails the transaction if the cluster has started to use another feature since it was read. */
+function unchanged(cluster: Readonly<Cluster> | undefined): Change[] {
+  return cluster
+    ? [{ op: 'patch', table: 'clusters', id: cluster.id, fields: {}, ifVersion: cluster.version }]
+    : [];
 }
 
 function admission(

@@ -6,3 +6,4 @@ export * from './group-service.js';
 export * from './leader-store.js';
 export * from './leaders.js';
 export * from './plan-group.js';
+export { FeatureGate } from './feature-gate.js';

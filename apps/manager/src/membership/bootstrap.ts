@@ -1,6 +1,7 @@
 import {
   heartbeatPeriodDefault,
   nanosecondsPerMillisecond,
+  supportedFeatures,
   taskHistoryRetentionDefault,
   translatedIndex,
   type Change,
@@ -69,6 +70,7 @@ export function bootstrapChanges(config: NodeConfig, facts: BootstrapFacts): Cha
       hostname: config.nodeName,
       address: config.address,
       availability: 'active',
+      features: supportedFeatures,
     }),
     manager: {
       raftId: facts.raftId,
@@ -95,6 +97,7 @@ export interface NewNodeFacts {
   hostname: string;
   address: string;
   availability: 'active' | 'pause' | 'drain';
+  features?: readonly string[];
   /** Other managers may be there for it by encrypted links alone, before its first session. */
   link?: { linkKey: string; enginePort: number; linksNodes: true };
   site?: string;
@@ -111,6 +114,7 @@ export function newNode(options: NewNodeFacts): Draft<Node> {
       platform: { os: '', architecture: '' },
       resources: { nanoCpus: 0, memoryBytes: 0 },
       engine: { version: '', labels: {} },
+      ...(options.features?.length ? { features: [...options.features] } : {}),
     },
     status: {
       state: 'unknown',

@@ -6,7 +6,9 @@ import type { Log } from '#libs/log';
 import {
   EnxameError,
   historyOf,
+  managerRefusal,
   objectIdFromBytes,
+  supportedFeatures,
   type Cluster,
   type ClusterHistory,
   type ClusterId,
@@ -171,6 +173,8 @@ export class Membership {
     address: string;
     /** Empty: active. */
     availability: string;
+    /** Absent: it supports none. */
+    features?: readonly string[];
     /** For encrypted links. Absent: it can have none. */
     link?: NewNodeFacts['link'];
     /** The router that hides it. */
@@ -189,6 +193,9 @@ export class Membership {
     if (!isAvailability(availability)) {
       throw new EnxameError('invalid-argument', 'availability: must be active, pause or drain');
     }
+    const features = supportedFeatures.filter((feature) => options.features?.includes(feature));
+    const refusal = managerRefusal(this.#options.store.view(), { hostname: options.hostname, features });
+    if (role === 'manager' && refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
     const request = await checkCertificateRequest(options.requestPem);
     const nodeId = objectIdFromBytes<NodeId>(request.fingerprint);
     const { hostname, address, link, site } = options;
@@ -196,7 +203,16 @@ export class Membership {
     const linked = link === undefined ? {} : { link };
     // Get the certificate before creating the node: an external CA may be unreachable.
     const issued = await this.#issue(request, nodeId, role);
-    await this.#admissions.admit({ id: nodeId, role, hostname, address, availability, ...linked, ...hidden });
+    await this.#admissions.admit({
+      id: nodeId,
+      role,
+      hostname,
+      address,
+      availability,
+      features,
+      ...linked,
+      ...hidden,
+    });
     return issued;
   }
 

@@ -9,6 +9,7 @@ import {
 } from '#libs/docker-api';
 import {
   EnxameError,
+  managerRefusal,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -74,6 +75,7 @@ export class NodesController {
       const node = findNode(view, id, this.#self.idIn(view));
       requireSpecOf(node, version);
       if (spec.Role === 'worker' && node.manager !== undefined) requireRemovable(view, node);
+      if (spec.Role === 'manager' && node.spec.Role !== 'manager') requirePromotable(view, node);
       return [{ op: 'patch', table: 'nodes', id: node.id, fields: { spec }, ifVersion: node.version }];
     });
   }
@@ -111,4 +113,9 @@ function requireRemovable(view: ClusterView, node: Readonly<Node>): void {
   const refusal = removalRefusal(view.managers(), node.id);
   if (refusal === undefined) return;
   throw new EnxameError('failed-precondition', `rpc error: code = FailedPrecondition desc = ${refusal}`);
+}
+
+function requirePromotable(view: ClusterView, node: Readonly<Node>): void {
+  const refusal = managerRefusal(view, node.description);
+  if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
 }

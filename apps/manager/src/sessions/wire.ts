@@ -83,6 +83,12 @@ function volumePlugins(value: unknown): Pick<NodeDescription['engine'], 'volumeP
   return Array.isArray(value) ? { volumePlugins: value.slice(0, resourcesMax).map(text) } : {};
 }
 
+const featuresMax = 256;
+
+function decodeFeatures(names: unknown[]): string[] {
+  return names.slice(0, featuresMax).map(text);
+}
+
 /** Roots with long RSA keys, in base64. */
 const tlsLengthMax = 16 * 1024;
 
@@ -133,6 +139,7 @@ export function decodeDescription(bytes: Buffer): NodeDescription {
       labels: labels(part('engine')['labels']),
       ...volumePlugins(part('engine')['volumePlugins']),
     },
+    ...(Array.isArray(value['features']) ? { features: decodeFeatures(value['features']) } : {}),
   };
 }
 

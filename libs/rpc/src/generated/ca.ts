@@ -46,6 +46,8 @@ export interface IssueRequest {
    */
   linkKey: string;
   enginePort: number;
+  /** What a new node can store. It cannot join as a manager if the cluster uses a feature that is not listed. */
+  features: string[];
 }
 
 export interface IssueReply {
@@ -155,7 +157,16 @@ export const RootCertificateReply: MessageFns<RootCertificateReply> = {
 };
 
 function createBaseIssueRequest(): IssueRequest {
-  return { requestPem: "", joinToken: "", hostname: "", address: "", availability: "", linkKey: "", enginePort: 0 };
+  return {
+    requestPem: "",
+    joinToken: "",
+    hostname: "",
+    address: "",
+    availability: "",
+    linkKey: "",
+    enginePort: 0,
+    features: [],
+  };
 }
 
 export const IssueRequest: MessageFns<IssueRequest> = {
@@ -180,6 +191,9 @@ export const IssueRequest: MessageFns<IssueRequest> = {
     }
     if (message.enginePort !== 0) {
       writer.uint32(56).uint32(message.enginePort);
+    }
+    for (const v of message.features) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -253,6 +267,14 @@ export const IssueRequest: MessageFns<IssueRequest> = {
             message.enginePort = reader.uint32();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.features.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -277,6 +299,7 @@ export const IssueRequest: MessageFns<IssueRequest> = {
     message.availability = object.availability ?? "";
     message.linkKey = object.linkKey ?? "";
     message.enginePort = object.enginePort ?? 0;
+    message.features = object.features?.map((e) => e) || [];
     return message;
   },
 };

@@ -28,6 +28,8 @@ export interface JoinRequest {
   raftId: string;
   /** host:port where the other managers reach it. */
   address: string;
+  /** What the caller can store. It is refused if the cluster uses a feature that is not listed. */
+  features: string[];
 }
 
 export interface JoinReply {
@@ -43,7 +45,7 @@ export interface GroupPeer {
 }
 
 function createBaseJoinRequest(): JoinRequest {
-  return { raftId: "", address: "" };
+  return { raftId: "", address: "", features: [] };
 }
 
 export const JoinRequest: MessageFns<JoinRequest> = {
@@ -53,6 +55,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.address !== "") {
       writer.uint32(18).string(message.address);
+    }
+    for (const v of message.features) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -86,6 +91,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             message.address = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.features.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -105,6 +118,7 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     const message = createBaseJoinRequest();
     message.raftId = object.raftId ?? "";
     message.address = object.address ?? "";
+    message.features = object.features?.map((e) => e) || [];
     return message;
   },
 };

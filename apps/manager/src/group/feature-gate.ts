@@ -1,0 +1,107 @@
+/**
+ * Keeps writes to a feature's tables out of the log until every manager supports the feature. A manager of 0.2.0 exits when it
+ * applies an entry for an unknown table, and again at every restart, so the check has to happen before the entry exists.
+ */
+import {
+  EnxameError,
+  featureOfTable,
+  features as ownFeatures,
+  isEnxameError,
+  managersWithout,
+  type Change,
+  type StoreEvent,
+} from '#libs/model';
+import type { ReplicatedStore, StoreState } from '#libs/store';
+
+const attemptsMax = 8;
+
+export class FeatureGate implements ReplicatedStore {
+  readonly #store: ReplicatedStore;
+  readonly #engineVersion: string;
+  readonly #features: Readonly<Record<string, string>>;
+
+  /** `engineVersion`: what nodes of this build report. */
+  constructor(
+    store: ReplicatedStore,
+    engineVersion: string,
+    features: Readonly<Record<string, string>> = ownFeatures,
+  ) {
+    this.#store = store;
+    this.#engineVersion = engineVersion;
+    this.#features = features;
+  }
+
+  view(): StoreState {
+    return this.#store.view();
+  }
+
+  currentView(): Promise<StoreState> {
+    return this.#store.currentView();
+  }
+
+  watch(listener: (event: StoreEvent) => void): () => void {
+    return this.#store.watch(listener);
+  }
+
+  propose(changes: Change[], options: { ifTerm?: number } = {}): Promise<{ index: number }> {
+    let used: Set<string> | undefined;
+    for (const { table } of changes) {
+      const feature = featureOfTable(table);
+      if (feature !== undefined) (used ??= new Set()).add(feature);
+    }
+    return used === undefined ? this.#store.propose(changes, options) : this.#gated(used, changes, options);
+  }
+
+  async #gated(
+    used: Set<string>,
+    changes: Change[],
+    options: { ifTerm?: number },
+  ): Promise<{ index: number }> {
+    for (const feature of used) {
+      this.#requireSupport(feature);
+      if (this.view().cluster?.features?.[feature] !== undefined) continue;
+      await this.#markUsed(feature);
+      // No older manager can join after the mark, but one may have joined just before it.
+      this.#requireSupport(feature);
+    }
+    return this.#store.propose(changes, options);
+  }
+
+  #requireSupport(feature: string): void {
+    const behind = managersWithout(this.view(), feature);
+    if (behind.length === 0) return;
+    // An old leader does not record what newer nodes support: do not blame managers of this very build for that.
+    const older = behind.filter(({ description }) => description.engine.version !== this.#engineVersion);
+    const names = (older.length > 0 ? older : behind).map(({ description }) => description.hostname).sort();
+    const subject = names.length === 1 ? `manager ${names[0]} does` : `managers ${names.join(', ')} do`;
+    throw new EnxameError(
+      'failed-precondition',
+      `${feature} needs Enxame ${this.#features[feature]} or newer on every manager, and ${subject} not support it yet. Run "enxame upgrade"`,
+    );
+  }
+
+  async #markUsed(feature: string): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      const { cluster } = await this.#store.currentView();
+      if (cluster === undefined) throw new EnxameError('unavailable', 'the cluster is not known yet');
+      if (cluster.features?.[feature] !== undefined) return;
+      this.#requireSupport(feature);
+      const features = { ...cluster.features, [feature]: this.#features[feature]! };
+      try {
+        await this.#store.propose([
+          {
+            op: 'patch',
+            table: 'clusters',
+            id: cluster.id,
+            fields: { features },
+            ifVersion: cluster.version,
+          },
+        ]);
+        return;
+      } catch (error) {
+        if (!isEnxameError(error) || error.code !== 'version-mismatch' || attempt === attemptsMax)
+          throw error;
+      }
+    }
+  }
+}
