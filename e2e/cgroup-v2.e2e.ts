@@ -104,6 +104,7 @@ describe('containers on cgroup v2 alone', function () {
       ].map((path) => join(modules, path)),
       files: [
         { from: appArmorParser, to: '/usr/sbin/apparmor_parser' },
+        { from: join(root, 'build/tools/apparmor_parser/etc/apparmor.d'), to: '/etc/apparmor.d' },
         { from: runc, to: '/usr/bin/runc' },
         ...[
           'package.json',

@@ -73,6 +73,8 @@ export const testPackages = [
     commands: ['qemu-system-x86_64'],
     why: 'boots a kernel with cgroup v2 alone, to run the container tests there',
   },
+  { name: 'e2fsprogs', commands: ['mke2fs'], why: 'makes the disk of the stock server' },
+  { name: 'openssh-client', commands: ['ssh', 'ssh-keygen'], why: 'logs in to the stock server' },
   { name: 'wireguard-tools', commands: ['wg'], why: 'encrypted networks in that machine' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },
@@ -135,7 +137,8 @@ export const testTools = [
   },
   {
     command: 'apparmor_parser',
-    preferPath: true,
+    // Tests also use the package's /etc/apparmor.d.
+    preferPath: false,
     debianPackages: ['apparmor'],
     programs: ['sbin/apparmor_parser', 'usr/sbin/apparmor_parser'],
   },

@@ -1,10 +1,12 @@
 /** Needs a kernel with AppArmor: there is one in the virtual machine that the container tests run in once more. */
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { externalRuntimes } from '../external-runtimes.js';
 import type { ContainerConfig } from '../contract.js';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
-import { hasAppArmor, withAppArmor } from './app-armor.js';
+import { defaultProfile, hasAppArmor, withAppArmor } from './app-armor.js';
 
 const current = 'cat /proc/1/attr/apparmor/current /proc/self/attr/apparmor/current';
 const byDefault = 'docker-default (enforce)\n';
@@ -60,6 +62,22 @@ describe('AppArmor', function () {
     const config = secured(script, { appArmorProfile: 'no-such' });
     const words = await outputOf(config).catch((error: unknown) => String(error));
     expect(words).to.contain('apply AppArmor profile no-such');
+  });
+});
+
+describe('the default AppArmor profile', () => {
+  const tools = fileURLToPath(new URL('../../../../../build/tools', import.meta.url));
+  const policy = `${tools}/apparmor_parser/etc/apparmor.d`;
+
+  it('compiles with the policy files of Debian, and without any', function () {
+    if (!existsSync(policy)) this.skip();
+    for (const directory of [policy, tools]) {
+      const options = ['--skip-kernel-load', '--skip-cache', '--quiet', '--base', directory, '-I', directory];
+      execFileSync(`${tools}/bin/apparmor_parser`, options, {
+        input: defaultProfile(directory),
+        stdio: 'pipe',
+      });
+    }
   });
 });
 

@@ -35,8 +35,13 @@ export function withAppArmor(config: ContainerConfig, isThere: boolean): Contain
 /**
  * Second line of defence behind capabilities, seccomp and mounts: denies writes to files of /proc and /sys that change the
  * node, and lets containers trace and signal only processes with the same profile.
+ *
+ * `abstractions/base` uses variables that `tunables/global` declares. From AppArmor 4 on (Ubuntu 24.04, Debian 13), runc and
+ * crun run under profiles of these names, and must still be able to stop their containers.
  */
-const defaultProfile = `
+const defaultRules = `
+include if exists <tunables/global>
+
 profile ${defaultAppArmorProfile} flags=(attach_disconnected,mediate_deleted) {
   include if exists <abstractions/base>
 
@@ -47,6 +52,8 @@ profile ${defaultAppArmorProfile} flags=(attach_disconnected,mediate_deleted) {
 
   signal (receive) peer=unconfined,
   signal (receive) peer=/usr/bin/*,
+  signal (receive) peer=runc,
+  signal (receive) peer=crun,
   signal (send, receive) peer=${defaultAppArmorProfile},
   ptrace (trace, read, tracedby, readby) peer=${defaultAppArmorProfile},
 
@@ -63,6 +70,14 @@ profile ${defaultAppArmorProfile} flags=(attach_disconnected,mediate_deleted) {
   deny /sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx,
 }
 `;
+
+/**
+ * The profile for a machine with this policy directory. It pins ABI 3.0 where the machine has it: in later ones `network`
+ * no longer covers unix sockets.
+ */
+export function defaultProfile(policyDirectory = '/etc/apparmor.d'): string {
+  return (existsSync(`${policyDirectory}/abi/3.0`) ? 'abi <abi/3.0>,' : '') + defaultRules;
+}
 
 let loading: Promise<void> | undefined;
 
@@ -91,6 +106,6 @@ function load(): Promise<void> {
       },
     );
     child.stdin?.on('error', () => undefined);
-    child.stdin?.end(defaultProfile);
+    child.stdin?.end(defaultProfile());
   });
 }
