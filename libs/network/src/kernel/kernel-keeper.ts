@@ -2,7 +2,7 @@
 import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
 import { buildRuleset, diffRulesets, readGeneration, removalScript, tableName } from '#libs/balancer';
 import type { BalancerProgram, Ruleset } from '#libs/balancer';
-import { containerTable, EnxameError, type NetworkItem } from '#libs/model';
+import { containerTable, describeError, EnxameError, type NetworkItem } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions } from '../contract.js';
 import { balancerProgramOf, ipv6ProgramOf, vanishedBackends } from './balancer-program.js';
 import { removeObjects, runBatch, runCommand } from './command.js';
@@ -12,6 +12,7 @@ import type { KernelState } from './desired-state.js';
 import type { EncryptedLinks } from './encrypted-links.js';
 import { FlowTable } from './flow-table.js';
 import { hostRoutesKey, isFreeOnHost, isFreeOnSite, readHostRoutes } from './host-routes.js';
+import { claimBridges } from './interface-managers.js';
 import { partsOf } from '../subnet-parts.js';
 import { hasOwnIpv6, Ipv6Ports, ipv6PortsOf } from './ipv6-ports.js';
 import { Ipv6Table } from './ipv6-table.js';
@@ -24,7 +25,7 @@ import { PacedWork } from './paced-work.js';
 import { diffKernelStates, forwardingRemovals, movedRoutes, parentAdditions } from './reconcile.js';
 import { RefusedOverlays } from './refused-overlays.js';
 import { SingleRouteTable } from './single-routes.js';
-import { acceptAnySource, applySysctls } from './sysctls.js';
+import { acceptAnySource, applySysctls, repairDeviceSysctls } from './sysctls.js';
 import { UnderlayGuard } from './underlay-guard.js';
 import type { WantedNetwork } from './wanted-network.js';
 import type { Withdrawals } from './withdrawals.js';
@@ -224,7 +225,7 @@ export class KernelKeeper {
     await this.#retryRefused();
     if (!this.#balancer || this.#work.isWorking || this.#closed) return;
     await applySysctls(node.stateDir);
-    await acceptAnySource(...(this.#kernel?.devices.keys() ?? []), ...wanted.bridges);
+    await repairDeviceSysctls(node.tag, wanted.bridges);
     const known = this.#hostRoutes;
     this.#overlapping(wanted.program);
     if (this.#hostRoutes !== known) await this.bring();
@@ -289,7 +290,8 @@ export class KernelKeeper {
       this.#kernel = undefined;
       return this.#reconcileOnce();
     }
-    await acceptAnySource(...changes.newDevices, ...moved.keys(), ...wanted.bridges);
+    if (fresh) await repairDeviceSysctls(tag, wanted.bridges);
+    else await acceptAnySource(...changes.newDevices, ...wanted.bridges);
     failures.push(...(await runBatch('bridge', changes.addBridge)));
     const own = { ...node, address: wanted.innerAddress(program) };
     const balancer = balancerProgramOf(program, own, this.#options.withdrawals.tasks, {
@@ -333,8 +335,12 @@ export class KernelKeeper {
 
   /** Devices that the kernel does not make are dropped from `wanted`: the next program tries again. */
   async #makeParents(observed: KernelState, wanted: KernelState): Promise<void> {
-    const lines = parentAdditions(observed, wanted, deviceAlias(this.#options.node.tag));
+    const { node, wanted: network } = this.#options;
+    const lines = parentAdditions(observed, wanted, deviceAlias(node.tag));
     if (lines.length === 0) return;
+    await claimBridges(node.tag, network.bridges).catch((error: unknown) =>
+      node.warn?.(describeError(error)),
+    );
     await runBatch('ip', lines);
     for (const name of wanted.parents.keys()) if (!hasDevice(name)) wanted.parents.delete(name);
   }

@@ -25,6 +25,7 @@ import { ConnectionTable } from './connection-table.js';
 import { EncryptedLinks } from './encrypted-links.js';
 import { Firewall, passageOf } from './firewall.js';
 import { freeAddressPool } from './host-routes.js';
+import { claimInterfaces, releaseInterfaces } from './interface-managers.js';
 import { openIpv6Ports } from './ipv6-ports.js';
 import { KernelKeeper } from './kernel-keeper.js';
 import { linksOf, tcpPortsBesideLinks, udpPorts } from './link-plan.js';
@@ -32,7 +33,6 @@ import { localInterfaceOf } from './local-interface.js';
 import { chooseIpv6Subnet, routedIpv6 } from './local-ipv6.js';
 import { findLocalSubnet, LocalNetwork } from './local-network.js';
 import { containerPrefix } from './names.js';
-import { configureNetworkd, unconfigureNetworkd } from './networkd.js';
 import { othersShareNamespace, underlayMtu } from './observed-state.js';
 import { taskInterfaces } from './overlay-places.js';
 import { peerLinks } from './peer-links.js';
@@ -93,7 +93,7 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#keeper.open();
     makeFolderSync(stateDir, 0o755);
     await applySysctls(stateDir);
-    await configureNetworkd(tag).catch((error: unknown) => this.#options.warn?.(describeError(error)));
+    await claimInterfaces(tag).catch((error: unknown) => this.#options.warn?.(describeError(error)));
     // Scope link: the address is never chosen as the source of anything but answers to it.
     await mustRun('ip', ['addr', 'replace', `${linkLocalGateway}/32`, 'dev', 'lo', 'scope', 'link']);
     [this.#wanted.underlayMtu] = await Promise.all([underlayMtu(this.#wanted.address), this.links.start()]);
@@ -136,7 +136,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.#local.destroy();
     await this.#keeper.destroy();
     await runCommand('ip', ['addr', 'del', `${linkLocalGateway}/32`, 'dev', 'lo']);
-    await unconfigureNetworkd(tag).catch(() => undefined);
+    await releaseInterfaces(tag).catch(() => undefined);
     // Another cluster in this namespace still needs the settings; the last one to leave restores the machine's own.
     if (!(await othersShareNamespace())) await restoreSysctls(stateDir);
     await this.#saved.remove();

@@ -6,6 +6,7 @@ import { replaceWhole } from '#libs/files';
 import { anySourceSysctls, EnxameError } from '#libs/model';
 import { mustRun } from './command.js';
 import { isContainerDevice } from './host-routes.js';
+import { containerPrefix, encryptedDevice, overlayPrefix } from './names.js';
 
 /** Files with the earlier values, one for each family. */
 const savedFiles = { ipv4: 'sysctls.json', ipv6: 'sysctls-ipv6.json' } as const;
@@ -54,8 +55,9 @@ export async function applyIpv6Sysctls(stateDir: string): Promise<void> {
   const wanted: Record<string, string> = {};
   // Never one of a container, which could then send the node wherever it likes.
   const learned = await mustRun('ip', ['-j', '-6', 'route', 'show', 'default', 'proto', 'ra']);
-  for (const { dev } of JSON.parse(learned || '[]') as { dev: string }[])
-    wanted[`conf/${dev}/accept_ra`] = '2';
+  const routes = JSON.parse(learned || '[]') as { dev?: string; nexthops?: { dev?: string }[] }[];
+  for (const { dev } of routes.flatMap((route) => route.nexthops ?? [route]))
+    if (dev !== undefined) wanted[`conf/${dev}/accept_ra`] = '2';
   await setAll(stateDir, 'ipv6', { ...wanted, 'conf/all/forwarding': '1' });
 }
 
@@ -90,10 +92,25 @@ async function saved(file: string): Promise<Record<string, string>> {
  */
 export async function acceptAnySource(...devices: readonly string[]): Promise<void> {
   for (const device of devices) {
-    if (!existsSync(join(root, `ipv4/conf/${device}`))) continue;
-    for (const [name, value] of Object.entries(anySourceSysctls))
-      await write(`conf/${device}/${name}`, value);
+    try {
+      for (const [name, value] of Object.entries(anySourceSysctls)) {
+        const setting = `conf/${device}/${name}`;
+        // A write flushes the kernel's cached routes.
+        if ((await read(setting)) !== value) await write(setting, value);
+      }
+    } catch (error) {
+      // A container may exit at any moment, and its interface goes with it.
+      if (existsSync(join(root, `ipv4/conf/${device}`))) throw error;
+    }
   }
+}
+
+/** Sets every interface of this node again, whoever has changed it. */
+export async function repairDeviceSysctls(tag: string, bridges: readonly string[]): Promise<void> {
+  const prefixes = [containerPrefix(tag), overlayPrefix(tag)];
+  const devices = await readdir(join(root, 'ipv4/conf'));
+  const own = devices.filter((device) => prefixes.some((prefix) => device.startsWith(prefix)));
+  await acceptAnySource(...own, encryptedDevice(tag), ...bridges);
 }
 
 /** Puts back what was changed here. */

@@ -1,0 +1,101 @@
+/**
+ * Keeps the machine's own programs from reconfiguring this node's interfaces, by files in /run. The files go with a reboot
+ * and are written again before the first interface exists.
+ */
+import { existsSync, readlinkSync } from 'node:fs';
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { replaceWhole } from '#libs/files';
+import { anySourceSysctls } from '#libs/model';
+import { mustRun } from './command.js';
+import { containerPrefix, encryptedDevice, overlayPrefix } from './names.js';
+
+function filesOf(tag: string): Record<'networkd' | 'udev' | 'sysctl', string> {
+  return {
+    // networkd uses the first file that matches; udev and sysctl let the last one win.
+    networkd: `/run/systemd/network/00-enxame-${tag}.network`,
+    udev: `/run/udev/rules.d/zz-enxame-${tag}.rules`,
+    sysctl: `/run/sysctl.d/zz-enxame-${tag}.conf`,
+  };
+}
+
+/** Names and patterns of the interfaces that every node may have. */
+export function ownDevices(tag: string): string[] {
+  return [`${containerPrefix(tag)}*`, `${overlayPrefix(tag)}*`, encryptedDevice(tag)];
+}
+
+/**
+ * A `.network` file for `e*` would give containers' interfaces the machine's address and default route. `dm-` and `dn-` are
+ * parents of macvlan and ipvlan networks.
+ */
+function networkdFile(tag: string): string {
+  const devices = [...ownDevices(tag), 'dm-????????????', 'dn-????????????'];
+  return `[Match]\nName=${devices.join(' ')}\n\n[Link]\nUnmanaged=yes\n`;
+}
+
+/**
+ * udev runs systemd-sysctl for every new interface, which applies patterns like `net.ipv4.conf.*.rp_filter = 2`. The sysctl
+ * file alone would undo that a moment later, but a container's first packet could be lost in between.
+ */
+function udevRule(tag: string): string {
+  return `ACTION=="add", SUBSYSTEM=="net", KERNEL=="${ownDevices(tag).join('|')}", RUN="/bin/true"\n`;
+}
+
+/** For `sysctl --system` and restarts of systemd-sysctl. A leading `-` ignores interfaces that do not exist. */
+function sysctlFile(tag: string, bridges: readonly string[]): string {
+  // Users name bridges; other characters have a meaning in this file. The audit looks after such bridges.
+  const devices = [...ownDevices(tag), ...bridges.filter((name) => /^[\w.-]+$/.test(name)).sort()];
+  const settings = Object.entries(anySourceSysctls);
+  return devices
+    .flatMap((device) => settings.map(([name, value]) => `-net/ipv4/conf/${device}/${name} = ${value}\n`))
+    .join('');
+}
+
+/** Whether the machine's systemd and its configuration apply to this node: those of local clusters have namespaces of their own. */
+export function isInMachineNamespace(): boolean {
+  try {
+    return (
+      existsSync('/run/systemd/system') &&
+      readlinkSync('/proc/1/ns/net') === readlinkSync('/proc/self/ns/net')
+    );
+  } catch {
+    return false;
+  }
+}
+
+async function provide(file: string, content: string): Promise<void> {
+  if ((await readFile(file, 'utf8').catch(() => '')) === content) return;
+  await mkdir(dirname(file), { recursive: true });
+  // networkd reads its files as an unprivileged user.
+  replaceWhole(file, content, 0o644);
+}
+
+/** Call before the first interface is created. Rejects when udev or networkd runs and does not answer. */
+export async function claimInterfaces(tag: string): Promise<void> {
+  if (!isInMachineNamespace()) return;
+  await provide(filesOf(tag).networkd, networkdFile(tag));
+  await provide(filesOf(tag).udev, udevRule(tag));
+  await claimBridges(tag, []);
+  // Reload even if the files were there: an agent may have been killed before it did.
+  await reload();
+}
+
+/** Call before one of these bridges is created. */
+export async function claimBridges(tag: string, bridges: readonly string[]): Promise<void> {
+  if (isInMachineNamespace()) await provide(filesOf(tag).sysctl, sysctlFile(tag, bridges));
+}
+
+/** Call after the last interface is gone. */
+export async function releaseInterfaces(tag: string): Promise<void> {
+  const files = Object.values(filesOf(tag)).filter((file) => existsSync(file));
+  if (files.length === 0 || !isInMachineNamespace()) return;
+  for (const file of files) await rm(file, { force: true });
+  await reload();
+}
+
+async function reload(): Promise<void> {
+  await Promise.all([
+    existsSync('/run/udev/control') && mustRun('udevadm', ['control', '--reload']),
+    existsSync('/run/systemd/netif/state') && mustRun('networkctl', ['reload']),
+  ]);
+}
