@@ -16,6 +16,8 @@ interface Rule {
 
 /** The longest path that a file is in counts. Folders that are not named here may import `#libs/model` alone. */
 const rules: Readonly<Record<string, Rule>> = {
+  // Also runs in a browser.
+  'libs/api-client': { isPure: true },
   'libs/images': { libraries: ['concurrency', 'files'] },
   'libs/model': { isPure: true },
   'libs/network': { libraries: ['balancer', 'files'] },

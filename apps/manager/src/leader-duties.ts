@@ -1,5 +1,5 @@
 /** Begins what only the cluster's leader runs when this manager becomes the leader, and ends it when it is not any more. */
-import { Turns } from '#libs/concurrency';
+import { Turns, type Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { RaftNode } from '#libs/raft';
 import type { ReplicatedStore } from '#libs/store';
@@ -11,6 +11,8 @@ export interface Duty {
   /** May take a while in a large cluster. `lost`: it leads no more, and `stop` follows. */
   start(term: number, lost: AbortSignal): void | Promise<void>;
   stop(): void | Promise<void>;
+  /** Shown by `enxame debug loops`. */
+  readonly reconciler?: Reconciler;
 }
 
 export interface LeaderDutiesOptions {
@@ -35,13 +37,28 @@ export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   /** Changes of leadership follow each other: one has ended before the next begins. */
   readonly #turns = new Turns();
+  readonly #duties: Duty[];
   #leads = false;
+  /** The term that the duties were last started in. */
+  #term = 0;
   /** Ends the beginning of duties. */
   #lost = new AbortController();
   #removed = false;
 
   constructor(options: LeaderDutiesOptions) {
     this.#options = options;
+    this.#duties = [...options.duties];
+  }
+
+  /** Adds the loops of the NestJS modules, which load later. They start now if this manager already leads. */
+  add(duties: readonly Duty[]): void {
+    const { stopping, fail } = this.#options;
+    const join = async (): Promise<void> => {
+      this.#duties.push(...duties);
+      const lost = AbortSignal.any([this.#lost.signal, stopping]);
+      for (const duty of duties) if (this.#leads && !lost.aborted) await duty.start(this.#term, lost);
+    };
+    this.#turns.take(join).catch(fail);
   }
 
   /** Follows the Raft group from now on. */
@@ -89,7 +106,8 @@ export class LeaderDuties {
 
   async #take(leads: boolean): Promise<void> {
     if (leads === this.#leads) return;
-    const { duties, raft, leaderStore, leaders, membership, stopping, log } = this.#options;
+    const duties = this.#duties;
+    const { raft, leaderStore, leaders, membership, stopping, log } = this.#options;
     if (!leads) {
       this.#leads = false;
       leaderStore.leadIn(undefined);
@@ -100,6 +118,7 @@ export class LeaderDuties {
     if (!(await this.#caughtUp())) return;
     this.#leads = true;
     const { role, term } = raft.status();
+    this.#term = term;
     this.#lost = new AbortController();
     if (role !== 'leader') this.#lost.abort();
     const lost = AbortSignal.any([this.#lost.signal, stopping]);

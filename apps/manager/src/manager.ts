@@ -4,7 +4,6 @@
  */
 import type { Reconciler } from '#libs/concurrency';
 import { engineVersion } from '#libs/configuration';
-import type { Route } from '#libs/docker-api';
 import { throttled, type Log } from '#libs/log';
 import {
   historyOf,
@@ -33,8 +32,6 @@ import { agentRoutes } from './agent-routes.js';
 import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
-import { backupRoute } from './backup/backup-route.js';
-import { DailyBackup } from './backup/daily-backup.js';
 import { EventPublisher } from './events/event-publisher.js';
 import {
   enterGroup,
@@ -85,6 +82,7 @@ export class Manager {
   readonly #raft: RaftNode;
   readonly #machine: StoreMachine;
   readonly #store: ReplicatedStore;
+  readonly #leaderStore: LeaderStore;
   readonly #keys: RaftSettingsReconciler;
   readonly #leaders: Leaders;
   readonly #latencies = new Latencies(steadyClock);
@@ -92,9 +90,8 @@ export class Manager {
   readonly #membership: Membership;
   readonly #peers: GroupPeers;
   readonly #sessions: SessionServer;
-  readonly #daily: DailyBackup;
   readonly #duties: LeaderDuties;
-  readonly #reconcilers: readonly Reconciler[];
+  readonly #reconcilers: Reconciler[];
   readonly #stopping = new AbortController();
   #rpc: RpcServer | undefined;
   #listener: ApiListener | undefined;
@@ -148,6 +145,7 @@ export class Manager {
     const store = shared(new FeatureGate(replicated, engineVersion));
     this.#store = store;
     const leaderStore = new LeaderStore(store);
+    this.#leaderStore = leaderStore;
     this.#leaders = new Leaders({
       raft: {
         status: () => this.#raft.status(),
@@ -195,7 +193,6 @@ export class Manager {
       clock: steadyClock,
       log,
     });
-    this.#daily = new DailyBackup({ store, config, clock, log });
     const loops = [
       new LeaderLoops({ store: leaderStore, clock, newId, log }),
       new GroupReconciler({ raft: this.#raft, store: leaderStore, clock, log }),
@@ -207,8 +204,8 @@ export class Manager {
         this.#sessions,
         this.#leaderCall(),
         ...loops,
+        // Not a module's loop: it would miss the events from before NestJS has loaded.
         new EventPublisher(store, this.#telemetry),
-        this.#daily,
       ],
       self: { raftId: this.#raftId, address, alone: config.forceNewCluster === true },
       raft: this.#raft,
@@ -304,33 +301,28 @@ export class Manager {
         latencies: this.#latencies.all,
         loops: () => this.#reconcilers.map((reconciler) => reconciler.report()),
         faults: this.#faults,
-      },
-      [
-        ...agentRoutes({
-          membership: this.#membership,
-          leaders: this.#leaders,
-          keys: this.#keys,
-          isRemoved: () => this.#duties.isRemoved,
-          refusal: () => this.#refusal,
+        leaderStore: this.#leaderStore,
+        addDuties: (duties) => {
+          this.#reconcilers.push(...duties.flatMap(({ reconciler }) => reconciler ?? []));
+          this.#duties.add(duties);
+        },
+        snapshot: () => ({
+          nodeId: this.#membership.identity().nodeId,
+          index: this.#machine.view().index,
+          term: this.#raft.status().term,
+          chunks: this.#machine.snapshot(),
         }),
-        this.#backupRoute(),
-        this.#daily.route(),
-      ],
+      },
+      agentRoutes({
+        membership: this.#membership,
+        leaders: this.#leaders,
+        keys: this.#keys,
+        isRemoved: () => this.#duties.isRemoved,
+        refusal: () => this.#refusal,
+      }),
     );
     await this.#listener.listen(this.#config.managerSocket);
     this.#log('info', 'manager started', { socket: this.#config.managerSocket });
-  }
-
-  #backupRoute(): Route {
-    return backupRoute({
-      current: () => this.#leaders.current(),
-      store: this.#store,
-      machine: this.#machine,
-      nodeId: () => this.#membership.identity().nodeId,
-      credentials: () => this.#membership.tls(),
-      term: () => this.#raft.status().term,
-      nowMs: clock.nowMs,
-    });
   }
 
   #engines(): EngineDirectory {

@@ -5,7 +5,9 @@ export {
   peekJsonOf,
   readJson,
   refuseOtherTypes,
+  requestOf,
   requireJsonSize,
+  responseOf,
 } from './api-exchange.js';
 export * from './api-server.js';
 export * from './api-version.js';

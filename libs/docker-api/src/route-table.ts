@@ -2,23 +2,25 @@
 import { EnxameError } from '#libs/model';
 import type { Route } from './contract.js';
 
-export interface RouteTable {
-  find(method: string, path: string): { route: Route; params: Record<string, string> } | undefined;
+type Routed = Pick<Route, 'method' | 'path'>;
+
+export interface RouteTable<R extends Routed = Route> {
+  find(method: string, path: string): { route: R; params: Record<string, string> } | undefined;
   /** True when some method is answered at this path. */
   knows(path: string): boolean;
 }
 
-interface CompiledRoute {
-  route: Route;
+interface CompiledRoute<R extends Routed = Routed> {
+  route: R;
   pattern: RegExp;
   names: string[];
   /** One digit per segment: 0 literal, 1 parameter, 2 parameter with slashes. */
   rank: string;
 }
 
-export function createRouteTable(routes: readonly Route[]): RouteTable {
+export function createRouteTable<R extends Routed>(routes: readonly R[]): RouteTable<R> {
   const compiled = routes.map(compile).sort(bySpecificity);
-  const byMethod = new Map<string, CompiledRoute[]>();
+  const byMethod = new Map<string, CompiledRoute<R>[]>();
   for (const entry of compiled) {
     const list = byMethod.get(entry.route.method) ?? [];
     if (list.some((other) => other.route.path === entry.route.path)) {
@@ -27,7 +29,7 @@ export function createRouteTable(routes: readonly Route[]): RouteTable {
     list.push(entry);
     byMethod.set(entry.route.method, list);
   }
-  function find(method: string, path: string): { route: Route; params: Record<string, string> } | undefined {
+  function find(method: string, path: string): { route: R; params: Record<string, string> } | undefined {
     for (const entry of byMethod.get(method) ?? []) {
       const match = entry.pattern.exec(path);
       if (match !== null) return { route: entry.route, params: paramsOf(entry, match) };
@@ -38,7 +40,7 @@ export function createRouteTable(routes: readonly Route[]): RouteTable {
   return { find, knows: (path) => compiled.some((entry) => entry.pattern.test(path)) };
 }
 
-function compile(route: Route): CompiledRoute {
+function compile<R extends Routed>(route: R): CompiledRoute<R> {
   const names: string[] = [];
   let rank = '';
   const parts = route.path

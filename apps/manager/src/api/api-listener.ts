@@ -1,8 +1,5 @@
-/**
- * The manager's private HTTP server on a unix socket. Streams, take-overs and the engines of other nodes are answered
- * by the Docker API router; everything else by the controllers, through Fastify.
- */
-import { createApiServer, type Exchange, type Route } from '#libs/docker-api';
+/** Starts the NestJS application and serves it on the manager's private unix socket, where every caller is root. */
+import { createApiServer, type Route } from '#libs/docker-api';
 import { listenUnix } from '#libs/files';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
@@ -10,15 +7,19 @@ import { NestFactory } from '@nestjs/core';
 import type { FastifyReply } from 'fastify';
 import { createServer } from 'node:http';
 import { AppModule } from '../app.module.js';
+import type { Duty } from '../leader-duties.js';
+import { CoreModule } from './core.module.js';
 import { ErrorFilter } from './edge/error.filter.js';
 import type { ApiDependencies } from './edge/providers.js';
-import { EngineClient } from './engine/engine-client.js';
 import { EngineProxy } from './engine/engine-proxy.js';
-import { streamRoutes } from './stream-routes.js';
+import { rootAccess } from './routing/access.js';
+import { ApiRouter } from './routing/api-router.js';
+import { leaderLoopsOf, privatePrefix, routesOf } from './routing/declarations.js';
+import { DtoPipe } from './routing/dto.pipe.js';
+import { PermissionGuard } from './routing/permission.guard.js';
 
 const pathParameterLengthMax = 1_024;
 const socketMode = 0o600;
-const privatePrefix = '/_enxame/';
 
 export interface ApiListener {
   /** Opens the socket. */
@@ -28,13 +29,14 @@ export interface ApiListener {
 
 /** `routes` are further private ones, such as the agent's certificate. */
 export async function createApiListener(deps: ApiDependencies, routes: Route[] = []): Promise<ApiListener> {
-  const app = await createApplication(deps);
-  const fastify = app.getHttpAdapter().getInstance();
-  const client = new EngineClient(deps.engines);
-  const engines = new EngineProxy(deps.store, client);
+  const router = new ApiRouter(routesOf(AppModule));
+  const app = await createApplication(deps, router);
+  router.serve(app);
+  deps.addDuties(leaderLoopsOf(AppModule).map((loop) => app.get<Duty>(loop)));
+  const engines = app.get(EngineProxy);
 
   const api = createApiServer({
-    routes: [...streamRoutes(deps, client), ...routes],
+    routes,
     log: (error, what) => deps.log('error', 'request failed', { request: what, error }),
     ...(deps.faults === undefined ? {} : { faults: deps.faults }),
     before: async ({ path }) => {
@@ -42,20 +44,8 @@ export async function createApiListener(deps: ApiDependencies, routes: Route[] =
       if (!path.startsWith(privatePrefix)) await deps.leadership.current();
       return false;
     },
-    fallback: async (exchange) => {
-      if (await engines.answer(exchange)) return true;
-      if (exchange.upgrade) return false;
-      passToControllers(exchange);
-      return true;
-    },
+    fallback: async (exchange) => (await router.answer(exchange, rootAccess)) || engines.answer(exchange),
   });
-
-  /** Controllers are not told the client's API version: a route that depends on it goes to `stream-routes.ts`. */
-  function passToControllers(exchange: Exchange): void {
-    const query = exchange.query.toString();
-    exchange.request.url = query === '' ? exchange.path : `${exchange.path}?${query}`;
-    fastify.routing(exchange.request, exchange.response);
-  }
 
   const server = createServer();
   api.attach(server);
@@ -68,9 +58,10 @@ export async function createApiListener(deps: ApiDependencies, routes: Route[] =
   };
 }
 
-async function createApplication(deps: ApiDependencies): Promise<NestFastifyApplication> {
+async function createApplication(deps: ApiDependencies, router: ApiRouter): Promise<NestFastifyApplication> {
   const adapter = new FastifyAdapter({ routerOptions: { maxParamLength: pathParameterLengthMax } });
-  const app = await NestFactory.create<NestFastifyApplication>(AppModule.with(deps), adapter, {
+  const root = { module: AppModule, imports: [CoreModule.with(deps, router)] };
+  const app = await NestFactory.create<NestFastifyApplication>(root, adapter, {
     logger: false,
     abortOnError: false,
     bodyParser: false,
@@ -90,6 +81,8 @@ async function createApplication(deps: ApiDependencies): Promise<NestFastifyAppl
     return payload;
   });
   app.useGlobalFilters(new ErrorFilter(deps.log));
+  app.useGlobalGuards(new PermissionGuard());
+  app.useGlobalPipes(new DtoPipe());
   await app.init();
   await fastify.ready();
   return app;

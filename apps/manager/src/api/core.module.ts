@@ -4,17 +4,25 @@ import { Module, type DynamicModule } from '@nestjs/common';
 import {
   clockToken,
   configToken,
+  dependenciesToken,
   idSourceToken,
+  leaderStoreToken,
+  logToken,
+  telemetryToken,
   leadershipToken,
   randomToken,
   storeToken,
   type ApiDependencies,
 } from './edge/providers.js';
 import { SelfNode } from './edge/self-node.js';
+import { EngineClient } from './engine/engine-client.js';
+import { EngineProxy } from './engine/engine-proxy.js';
+import { ApiRouter } from './routing/api-router.js';
 
 @Module({})
 export class CoreModule {
-  static with(deps: ApiDependencies): DynamicModule {
+  static with(deps: ApiDependencies, router: ApiRouter): DynamicModule {
+    const client = new EngineClient(deps.engines);
     const providers = [
       { provide: storeToken, useValue: deps.store },
       { provide: configToken, useValue: deps.config },
@@ -23,6 +31,13 @@ export class CoreModule {
       { provide: randomToken, useValue: deps.randomBytes },
       { provide: leadershipToken, useValue: deps.leadership },
       { provide: ExternalSigner, useValue: new ExternalSigner({ tls: () => deps.engines.tls() }) },
+      { provide: leaderStoreToken, useValue: deps.leaderStore },
+      { provide: telemetryToken, useValue: deps.telemetry },
+      { provide: logToken, useValue: deps.log },
+      { provide: dependenciesToken, useValue: deps },
+      { provide: ApiRouter, useValue: router },
+      { provide: EngineClient, useValue: client },
+      { provide: EngineProxy, useValue: new EngineProxy(deps.store, client) },
       SelfNode,
     ];
     return { module: CoreModule, global: true, providers, exports: providers };

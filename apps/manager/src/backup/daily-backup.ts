@@ -2,16 +2,8 @@
  * Backups that the cluster repeats every day. The plan is in the store, so that the next leader goes on with it; the leader
  * has `enxame backup` make them, whose target may hang for as long as it likes.
  */
-import type { Route } from '#libs/docker-api';
 import type { Log } from '#libs/log';
-import {
-  backupMade,
-  describeError,
-  EnxameError,
-  type BackupPlan,
-  type ClusterStore,
-  type NodeConfig,
-} from '#libs/model';
+import { describeError, EnxameError, type BackupPlan, type ClusterStore, type NodeConfig } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -82,34 +74,9 @@ export class DailyBackup {
     ];
     return promisify(execFile)(process.execPath, [program, ...command], { timeout: makeWaitMsMax });
   }
-
-  /** `enxame backup` tells what it has made. */
-  route(): Route {
-    return {
-      method: 'POST',
-      path: backupMade,
-      handler: async (request, response) => {
-        const { to, keep, daily, lastAtMs, lastBytes } = ((await request.json()) ??
-          {}) as Partial<BackupPlan>;
-        if (typeof to !== 'string' || typeof keep !== 'number' || typeof lastAtMs !== 'number') {
-          throw new EnxameError('invalid-argument', 'a backup has at least: to, keep, lastAtMs');
-        }
-        const { store } = this.#options;
-        const before = store.view().cluster?.backup;
-        await keepPlan(store, {
-          to,
-          keep,
-          daily: daily ?? before?.daily ?? false,
-          lastAtMs,
-          ...(lastBytes === undefined ? {} : { lastBytes }),
-        });
-        response.empty(200);
-      },
-    };
-  }
 }
 
-async function keepPlan(store: DailyBackupOptions['store'], backup: BackupPlan): Promise<void> {
+export async function keepPlan(store: DailyBackupOptions['store'], backup: BackupPlan): Promise<void> {
   const { cluster } = store.view();
   if (cluster === undefined) throw new EnxameError('unavailable', 'the cluster is not known yet');
   await store.propose([{ op: 'patch', table: 'clusters', id: cluster.id, fields: { backup } }]);

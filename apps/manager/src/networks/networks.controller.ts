@@ -19,6 +19,7 @@ import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
 import { networkSpecOf } from './network-rules.js';
 import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
+import { Permission } from '../api/routing/index.js';
 
 const filterNames = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 /** How long `docker network rm` waits for containers that may just have ended. */
@@ -32,6 +33,7 @@ export class NetworksController {
   ) {}
 
   @Get()
+  @Permission('viewer')
   list(@Query('filters') text: string | undefined): unknown {
     const filters = parseFilters(text, filterNames);
     const view = this.store.view();
@@ -47,6 +49,7 @@ export class NetworksController {
   }
 
   @Get(':id')
+  @Permission('viewer')
   inspect(@Param('id') reference: string): unknown {
     const view = this.store.view();
     if (reference === hostNetwork || reference === bridgeNetwork)
@@ -55,6 +58,7 @@ export class NetworksController {
   }
 
   @Post('create')
+  @Permission('deployer')
   @HttpCode(201)
   async create(@Body(bodyOf(NetworkCreateDto)) body: NetworkCreateDto): Promise<unknown> {
     const id = this.newId<NetworkId>();
@@ -64,6 +68,7 @@ export class NetworksController {
   }
 
   @Delete(':id')
+  @Permission('deployer')
   @HttpCode(204)
   async remove(@Param('id') reference: string): Promise<void> {
     const network = requireNetwork(this.store.view(), reference);

@@ -26,6 +26,7 @@ import { leadershipToken, storeToken, type Leadership } from '../api/edge/provid
 import { SelfNode } from '../api/edge/self-node.js';
 import { NodeSpecDto } from './node-spec.dto.js';
 import { presentNode, type NodeContext } from './node.presenter.js';
+import { Permission } from '../api/routing/index.js';
 
 const filterNames = ['id', 'label', 'membership', 'name', 'node.label', 'role'];
 
@@ -42,6 +43,7 @@ export class NodesController {
   }
 
   @Get()
+  @Permission('viewer')
   list(@Query('filters') text: string | undefined): unknown {
     const filters = parseFilters(text, filterNames);
     const view = this.store.view();
@@ -57,12 +59,14 @@ export class NodesController {
   }
 
   @Get(':id')
+  @Permission('viewer')
   inspect(@Param('id') id: string): unknown {
     const view = this.store.view();
     return presentNode(findNode(view, id, this.#self.idIn(view)), this.#context(view));
   }
 
   @Post(':id/update')
+  @Permission('admin')
   @HttpCode(200)
   async update(
     @Param('id') id: string,
@@ -81,6 +85,7 @@ export class NodesController {
   }
 
   @Delete(':id')
+  @Permission('admin')
   @HttpCode(200)
   async remove(@Param('id') id: string, @Query() query: Record<string, string>): Promise<void> {
     const force = queryFlag(new URLSearchParams(query), 'force');

@@ -28,6 +28,7 @@ import { presentMeta } from '../api/edge/present.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { checkPayload, checkPayloadUpdate, type PayloadNoun } from './payload-rules.js';
 import { PayloadSpecDto } from './payload-spec.dto.js';
+import { Permission } from '../api/routing/index.js';
 
 type Payload = Readonly<Secret | Config>;
 
@@ -58,6 +59,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
     ) {}
 
     @Get()
+    @Permission('viewer')
     list(@Query('filters') text: string | undefined): unknown[] {
       const filters = parseFilters(text, filterNames);
       const matches = ({ id, spec }: Payload): boolean =>
@@ -69,6 +71,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
     }
 
     @Post('create')
+    @Permission('deployer')
     @HttpCode(201)
     async create(@Body(bodyOf(PayloadSpecDto)) spec: PayloadSpecDto): Promise<unknown> {
       checkPayload(noun, spec);
@@ -84,12 +87,14 @@ function payloadRoutes(noun: PayloadNoun): Type {
     }
 
     @Get(':id')
+    @Permission('viewer')
     inspect(@Param('id') reference: string): unknown {
       return present(noun, this.#find(reference));
     }
 
     /** The store refuses it while a service refers to it. */
     @Delete(':id')
+    @Permission('deployer')
     @HttpCode(204)
     async remove(@Param('id') reference: string): Promise<void> {
       await this.store.propose([
@@ -100,6 +105,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
     }
 
     @Post(':id/update')
+    @Permission('deployer')
     @HttpCode(200)
     async update(
       @Param('id') reference: string,

@@ -1,4 +1,4 @@
-/** `/services`. Logs are streamed beside the framework, see logs/. */
+/** `/services`. Their logs are in logs/. */
 import {
   anyValue,
   findService,
@@ -18,6 +18,7 @@ import { ServiceSpecDto } from './service-spec.dto.js';
 import { hasRuntime } from './runtime-filter.js';
 import { modeOf, ServiceWriter } from './service-writer.js';
 import { presentService } from './service.presenter.js';
+import { Permission } from '../api/routing/index.js';
 
 const filterNames = ['id', 'label', 'mode', 'name', 'runtime'];
 
@@ -33,6 +34,7 @@ export class ServicesController {
   }
 
   @Get()
+  @Permission('viewer')
   list(@Query() query: Record<string, string>): unknown {
     const filters = parseFilters(query['filters'], filterNames);
     const view = this.store.view();
@@ -49,6 +51,7 @@ export class ServicesController {
   }
 
   @Post('create')
+  @Permission('deployer')
   @HttpCode(201)
   async create(
     @Headers('x-registry-auth') auth: string | undefined,
@@ -58,6 +61,7 @@ export class ServicesController {
   }
 
   @Get(':id')
+  @Permission('viewer')
   inspect(@Param('id') id: string, @Query() query: Record<string, string>): unknown {
     const view = this.store.view();
     const insertDefaults = queryFlag(new URLSearchParams(query), 'insertDefaults');
@@ -65,6 +69,7 @@ export class ServicesController {
   }
 
   @Post(':id/update')
+  @Permission('operator')
   @HttpCode(200)
   async update(
     @Param('id') id: string,
@@ -89,6 +94,7 @@ export class ServicesController {
   }
 
   @Delete(':id')
+  @Permission('deployer')
   @HttpCode(200)
   async remove(@Param('id') id: string): Promise<void> {
     await this.#writer.remove(id);

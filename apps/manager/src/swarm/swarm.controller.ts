@@ -1,4 +1,4 @@
-/** `/swarm` where this node is a manager. Coming and leaving are the agent's routes. */
+/** `/swarm` where this node is a manager. The agent handles init, join and leave. */
 import { parseObjectVersion, queryFlag } from '#libs/docker-api';
 import {
   EnxameError,
@@ -19,6 +19,7 @@ import { requireWireGuard } from '../api/edge/wireguard.js';
 import { mergedSpec } from './merged-spec.js';
 import { SwarmSpecDto } from './swarm-spec.dto.js';
 import { presentSwarm, requireCluster } from './swarm.presenter.js';
+import { Permission } from '../api/routing/index.js';
 
 @Controller('swarm')
 export class SwarmController {
@@ -30,23 +31,27 @@ export class SwarmController {
   ) {}
 
   @Get()
+  @Permission('viewer')
   inspect(): unknown {
     return presentSwarm(this.store.view());
   }
 
   /** Empty while autolock is off. */
   @Get('unlockkey')
+  @Permission('admin')
   unlockKey(): unknown {
     return { UnlockKey: requireCluster(this.store.view()).unlockKey ?? '' };
   }
 
   /** Only an unlocked manager comes here; a locked one answers in `lock/storage-keys.ts`. */
   @Post('unlock')
+  @Permission('admin')
   unlock(): never {
     throw new EnxameError('conflict', 'swarm is not locked');
   }
 
   @Post('update')
+  @Permission('admin')
   @HttpCode(200)
   async update(
     @Query() query: Record<string, string>,

@@ -7,6 +7,7 @@ import { listAnswer } from '../api/edge/list-answer.js';
 import { storeToken } from '../api/edge/providers.js';
 import { selectTasks } from './task-filters.js';
 import { presentTask } from './task.presenter.js';
+import { Permission } from '../api/routing/index.js';
 
 @Controller('tasks')
 export class TasksController {
@@ -20,6 +21,7 @@ export class TasksController {
   }
 
   @Get()
+  @Permission('viewer')
   list(@Query('filters') filters: string | undefined): unknown {
     const view = this.store.view();
     const self: NodeId | undefined = this.#self.idIn(view);
@@ -28,6 +30,7 @@ export class TasksController {
   }
 
   @Get(':id')
+  @Permission('viewer')
   inspect(@Param('id') id: string): unknown {
     const view = this.store.view();
     return presentTask(view, findTask(view, id));

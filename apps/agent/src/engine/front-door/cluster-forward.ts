@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EngineIdentity } from './peer.js';
 import type { NodeStatus } from '../../node/node-status.js';
 
-const clusterPath = /^\/(services|tasks|nodes|swarm|secrets|configs)(\/|$)/;
+const clusterPath = /^\/(services|tasks|nodes|swarm|secrets|configs|enxame\/v1)(\/|$)/;
 const containerPath = /^\/containers\/([^/]+)(?:\/|$)/;
 const containerVerbs = new Set(['json', 'create', 'prune']);
 const execPath = /^\/exec\/([^/]+)\//;

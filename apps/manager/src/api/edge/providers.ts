@@ -12,13 +12,20 @@ import type {
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
 import type { Clock } from '../../clock.js';
+import type { Duty } from '../../leader-duties.js';
 
 export const storeToken = Symbol('ClusterStore');
+/** The store for leader loops: it refuses a write that would commit after this manager's term as leader. */
+export const leaderStoreToken = Symbol('LeaderStore');
 export const configToken = Symbol('NodeConfig');
 export const clockToken = Symbol('Clock');
 export const idSourceToken = Symbol('IdSource');
 export const randomToken = Symbol('RandomBytes');
 export const leadershipToken = Symbol('Leadership');
+export const telemetryToken = Symbol('Telemetry');
+export const logToken = Symbol('Log');
+/** All of `ApiDependencies`, for the few parts that have no token of their own. */
+export const dependenciesToken = Symbol('ApiDependencies');
 
 export type RandomBytes = (length: number) => Uint8Array;
 
@@ -42,6 +49,7 @@ export interface EngineDirectory {
 /** All that the API needs from the rest of the manager. */
 export interface ApiDependencies {
   store: ClusterStore;
+  leaderStore: ClusterStore;
   config: NodeConfig;
   clock: Clock;
   newId: IdSource;
@@ -54,6 +62,10 @@ export interface ApiDependencies {
   latencies: SwarmCounts['latencies'];
   /** Last run of each of the leader's loops. */
   loops(): ReconcilerReport[];
+  /** Runs the modules' leader loops whenever this manager leads. */
+  addDuties(duties: readonly Duty[]): void;
+  /** The whole store at this moment, for a backup. */
+  snapshot(): { nodeId: NodeId; index: number; term: number; chunks: Iterable<Uint8Array> };
   /** Every request gets a domain. Default: a fault ends the process. */
   faults?: FaultDomains;
 }

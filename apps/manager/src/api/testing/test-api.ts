@@ -21,6 +21,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createApiListener, type ApiListener } from '../api-listener.js';
 import type { ApiDependencies, EngineDirectory } from '../edge/providers.js';
+import type { Duty } from '../../leader-duties.js';
 
 export const testTimeMs = Date.parse('2026-03-01T12:00:00.250Z');
 
@@ -148,6 +149,7 @@ export async function openTestApi(
   const store = new MemoryStore(objects);
   const telemetry = createTelemetry({});
   await telemetry.start();
+  const duties: Duty[] = [];
   const listener: ApiListener = await createApiListener({
     // As the manager shares it.
     store: sharedBy(more.faults ?? undivided, store),
@@ -169,9 +171,13 @@ export async function openTestApi(
     log: () => undefined,
     latencies: {},
     loops: () => [],
+    leaderStore: store,
+    addDuties: (added) => duties.push(...added),
+    snapshot: () => ({ nodeId: managerId, index: store.view().index, term: 1, chunks: [] }),
     ...more,
   });
   await listener.listen(socketPath);
+  for (const duty of duties) await duty.start(1, new AbortController().signal);
   return {
     store,
     telemetry,
@@ -181,6 +187,7 @@ export async function openTestApi(
       return call({ socketPath, method, path: versioned, headers }, body);
     },
     async close() {
+      for (const duty of duties) await duty.stop();
       await listener.close();
       await telemetry.close();
       rmSync(folder, { recursive: true, force: true });

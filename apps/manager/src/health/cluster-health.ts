@@ -1,7 +1,5 @@
 /** `enxame status`: what every node says of its disk, clock and certificate, and what the store knows of backups. */
-import { queryFlag, type Route } from '#libs/docker-api';
 import {
-  clusterHealth,
   nodeHealth,
   trafficEncryptionOf,
   type ClusterHealth,
@@ -19,10 +17,11 @@ const answerWaitMs = 3_000;
 /** Ports that swallow packets take their time. */
 const checkWaitMs = 9_000;
 
-export function healthRoute(
+export async function gatherHealth(
   { store, clock }: Pick<ApiDependencies, 'store' | 'clock'>,
   client: Pick<EngineClient, 'call'>,
-): Route {
+  probesLinks: boolean,
+): Promise<ClusterHealth> {
   /** A node that is down, silent or of a version that has no such answer tells nothing. */
   async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
     const path = isCheck ? `${nodeHealth}?check=1` : nodeHealth;
@@ -34,35 +33,29 @@ export function healthRoute(
     return { ...health, clockAheadMs: outside(health.nowMs, askedAtMs, clock.nowMs()) };
   }
 
+  const view = store.view();
+  const cluster = requireCluster(view);
+  const { rootCa, backup } = cluster;
+  const all = [...view.nodes.all()];
+  // All nodes probe their paths first: only then each knows which probes have reached it.
+  if (probesLinks) await inTurn(all, (node) => ask(node, true));
+  const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
+    const health = await ask(node);
+    return {
+      id: node.id,
+      hostname: node.description.hostname,
+      address: node.status.address,
+      isManager: node.manager !== undefined,
+      overlayAddress: node.status.dataPathAddress ?? node.status.address,
+      hasWireGuard: node.status.linkKey !== undefined,
+      ...(health === undefined ? {} : { health }),
+    };
+  });
   return {
-    method: 'GET',
-    path: clusterHealth,
-    async handler(request, response) {
-      const view = store.view();
-      const cluster = requireCluster(view);
-      const { rootCa, backup } = cluster;
-      const all = [...view.nodes.all()];
-      // All nodes probe their paths first: only then each knows which probes have reached it.
-      if (queryFlag(request.query, 'check')) await inTurn(all, (node) => ask(node, true));
-      const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
-        const health = await ask(node);
-        return {
-          id: node.id,
-          hostname: node.description.hostname,
-          address: node.status.address,
-          isManager: node.manager !== undefined,
-          overlayAddress: node.status.dataPathAddress ?? node.status.address,
-          hasWireGuard: node.status.linkKey !== undefined,
-          ...(health === undefined ? {} : { health }),
-        };
-      });
-      response.json(200, {
-        rootEndsAtMs: Date.parse(new X509Certificate(rootCa.certificatePem).validTo),
-        ...(backup === undefined ? {} : { backup }),
-        encryption: trafficEncryptionOf(cluster),
-        nodes,
-      } satisfies ClusterHealth);
-    },
+    rootEndsAtMs: Date.parse(new X509Certificate(rootCa.certificatePem).validTo),
+    ...(backup === undefined ? {} : { backup }),
+    encryption: trafficEncryptionOf(cluster),
+    nodes,
   };
 }
 

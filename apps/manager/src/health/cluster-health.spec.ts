@@ -1,15 +1,14 @@
-import { nodeHealth, clusterHealth, type ClusterHealth, type NodeHealth } from '#libs/model';
-import type { ApiRequest, ApiResponse } from '#libs/docker-api';
+import { nodeHealth, type NodeHealth } from '#libs/model';
 import { expect } from 'chai';
 import { managerId, MemoryStore, smallCluster, testTimeMs, workerId } from '../api/testing/test-api.js';
-import { healthRoute } from './health-route.js';
+import { gatherHealth } from './cluster-health.js';
 
 describe('health of all nodes', () => {
   it('has what each node says, its clock compared, and leaves out who is silent', async () => {
     const objects = await smallCluster();
     const disk = { path: '/var/lib/enxame', bytes: 2, freeBytes: 1 };
     const times = [testTimeMs, testTimeMs + 100];
-    const route = healthRoute(
+    const told = await gatherHealth(
       { store: new MemoryStore(objects), clock: { nowMs: () => times.shift() ?? testTimeMs + 100 } },
       {
         async call(id, _method, path) {
@@ -18,13 +17,10 @@ describe('health of all nodes', () => {
           return { status: 200, body: { nowMs: testTimeMs + 5_100, disk } satisfies NodeHealth };
         },
       },
+      false,
     );
-    expect([route.method, route.path]).to.deep.equal(['GET', clusterHealth]);
-    let told: ClusterHealth | undefined;
-    const response = { json: (_status: number, body: unknown) => void (told = body as ClusterHealth) };
-    await route.handler({ query: new URLSearchParams() } as ApiRequest, response as unknown as ApiResponse);
-    expect(told?.rootEndsAtMs).to.be.greaterThan(testTimeMs);
-    expect(told?.nodes).to.deep.equal([
+    expect(told.rootEndsAtMs).to.be.greaterThan(testTimeMs);
+    expect(told.nodes).to.deep.equal([
       {
         id: managerId,
         hostname: 'node-1',

@@ -1,51 +1,53 @@
 /** `GET /services/{id}/logs` and `/tasks/{id}/logs`. */
-import {
-  type ApiRequest,
-  type ApiResponse,
-  findService,
-  findTask,
-  queryFlag,
-  type Route,
-} from '#libs/docker-api';
+import { type ApiRequest, type ApiResponse, findService, findTask, queryFlag } from '#libs/docker-api';
 import { EnxameError, type ClusterStore, type ClusterView, type Task } from '#libs/model';
 import type { Clock } from '../clock.js';
-import type { EngineClient } from '../api/engine/engine-client.js';
+import { EngineClient } from '../api/engine/engine-client.js';
 import { TaskLogStream } from './task-log-stream.js';
+import { Controller, Get, Inject } from '@nestjs/common';
+import { clockToken, storeToken } from '../api/edge/providers.js';
+import { Permission, Raw } from '../api/routing/index.js';
 
-export interface LogDependencies {
+interface LogDependencies {
   store: ClusterStore;
   client: EngineClient;
   clock: Clock;
 }
 
-export function logRoutes(deps: LogDependencies): Route[] {
-  return [
-    {
-      method: 'GET',
-      path: '/services/:id/logs',
-      async handler(request, response) {
-        const service = findService(deps.store.view(), request.params['id'] ?? '');
-        const tty = service.spec.TaskTemplate.ContainerSpec?.TTY === true;
-        await streamLogs(deps, request, response, {
-          tty,
-          tasks: (view) => view.tasksOfService(service.id),
-        });
-      },
-    },
-    {
-      method: 'GET',
-      path: '/tasks/:id/logs',
-      async handler(request, response) {
-        const view = deps.store.view();
-        const { id, revisionId } = findTask(view, request.params['id'] ?? '');
-        const tty = view.revisions.get(revisionId)?.taskTemplate.ContainerSpec?.TTY === true;
-        await streamLogs(deps, request, response, {
-          tty,
-          tasks: (now) => [now.tasks.get(id)].filter((task) => task !== undefined),
-        });
-      },
-    },
-  ];
+@Controller()
+export class LogsController {
+  readonly #deps: LogDependencies;
+
+  constructor(
+    @Inject(storeToken) store: ClusterStore,
+    @Inject(EngineClient) client: EngineClient,
+    @Inject(clockToken) clock: Clock,
+  ) {
+    this.#deps = { store, client, clock };
+  }
+
+  @Get('services/:id/logs')
+  @Raw()
+  @Permission('operator')
+  async ofService(request: ApiRequest, response: ApiResponse): Promise<void> {
+    const service = findService(this.#deps.store.view(), request.params['id'] ?? '');
+    await streamLogs(this.#deps, request, response, {
+      tty: service.spec.TaskTemplate.ContainerSpec?.TTY === true,
+      tasks: (view) => view.tasksOfService(service.id),
+    });
+  }
+
+  @Get('tasks/:id/logs')
+  @Raw()
+  @Permission('operator')
+  async ofTask(request: ApiRequest, response: ApiResponse): Promise<void> {
+    const view = this.#deps.store.view();
+    const task = findTask(view, request.params['id'] ?? '');
+    await streamLogs(this.#deps, request, response, {
+      tty: view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.TTY === true,
+      tasks: (now) => [now.tasks.get(task.id)].filter((each) => each !== undefined),
+    });
+  }
 }
 
 interface Selection {

@@ -1,0 +1,92 @@
+/** What the caller of a request may see and do. Controllers get it with `@Caller()`. */
+import { EnxameError, type ClusterView, type NetworkSpec, type ServiceSpec, type Task } from '#libs/model';
+import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
+import type { FastifyRequest } from 'fastify';
+import type { IncomingMessage } from 'node:http';
+
+/** Each role may do all that the ones before it may. */
+export const roles = ['viewer', 'operator', 'deployer', 'admin'] as const;
+export type Role = (typeof roles)[number];
+
+export const stackLabel = 'com.docker.stack.namespace';
+
+/** The spec of a service, network, secret or config. */
+export interface Named {
+  Name: string;
+  Labels?: Record<string, string>;
+}
+
+export interface Access {
+  /** The caller's token. Absent for the node's own sockets, where every caller is root. */
+  readonly token?: { id: string; name: string };
+  readonly role: Role;
+  /** Absent: the whole cluster. */
+  readonly stacks?: readonly string[];
+  /** Absent: any valid spec is accepted. */
+  readonly policy?: WritePolicy;
+}
+
+/** Checks specs after their defaults are filled in. Every method throws `forbidden` with the reason. */
+export interface WritePolicy {
+  /** For a create or a rollback. */
+  checkService(view: ClusterView, spec: ServiceSpec): void;
+  /** Returns the spec to store: `spec` itself, or `before` scaled or restarted if that is all the caller may do. */
+  admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec;
+  checkNetwork(view: ClusterView, spec: NetworkSpec): void;
+  checkPayload(view: ClusterView, noun: 'secret' | 'config', spec: Named): void;
+}
+
+export const rootAccess: Access = { role: 'admin' };
+
+export function hasRole(access: Access, role: Role): boolean {
+  return roles.indexOf(access.role) >= roles.indexOf(role);
+}
+
+/** An object belongs to the stack in its label or, without that label, to the stack that its name starts with. */
+export function inScope({ stacks }: Access, { Name, Labels }: Named): boolean {
+  if (stacks === undefined) return true;
+  const stack = Labels?.[stackLabel];
+  return stack === undefined ? stacks.some((each) => Name.startsWith(`${each}_`)) : stacks.includes(stack);
+}
+
+export function requireInScope(access: Access, noun: string, spec: Named): void {
+  if (!inScope(access, spec))
+    throw forbidden(
+      access,
+      `is limited to ${describeStacks(access)}, and ${noun} ${spec.Name} is outside it`,
+    );
+}
+
+/** Name and labels of a task's service, also after the service was removed. */
+export function serviceOfTask(view: ClusterView, task: Readonly<Task>): Named {
+  const spec = view.services.get(task.serviceId)?.spec;
+  if (spec !== undefined) return spec;
+  const revision = view.revisions.get(task.revisionId);
+  return { Name: revision?.serviceName ?? '', Labels: revision?.serviceLabels };
+}
+
+export function describeStacks({ stacks = [] }: Access): string {
+  return `${stacks.length === 1 ? 'stack' : 'stacks'} ${stacks.join(', ')}`;
+}
+
+/** `reason` continues the sentence: "token ci (deployer) may not ...". */
+export function forbidden({ token, role }: Access, reason: string): EnxameError {
+  return new EnxameError('forbidden', `permission denied: token ${token?.name ?? ''} (${role}) ${reason}`);
+}
+
+const accessByRequest = new WeakMap<IncomingMessage, Access>();
+
+export function setAccess(request: IncomingMessage, access: Access): void {
+  accessByRequest.set(request, access);
+}
+
+/** Throws for a request that bypassed the router: there is no default caller. */
+export function accessOf(request: IncomingMessage): Access {
+  const access = accessByRequest.get(request);
+  if (access === undefined) throw new Error('this request did not come through the API router');
+  return access;
+}
+
+export const Caller = createParamDecorator((_data: unknown, context: ExecutionContext) =>
+  accessOf(context.switchToHttp().getRequest<FastifyRequest>().raw),
+);

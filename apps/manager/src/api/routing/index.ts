@@ -1,0 +1,4 @@
+/** What a feature's controllers and DTOs import. */
+export * from './access.js';
+export { LeaderLoop, Operation, Permission, Raw } from './decorators.js';
+export { Field, parseQuery } from './field.js';

@@ -1,0 +1,86 @@
+/** Private routes that the agent on this node calls for `docker info`, its metrics and `enxame status`. */
+import type { ReconcilerReport } from '#libs/concurrency';
+import { queryFlag } from '#libs/docker-api';
+import {
+  clusterHealth,
+  describeError,
+  managerLoops,
+  nodeStates,
+  type ClusterHealth,
+  type ClusterView,
+  type SwarmCounts,
+} from '#libs/model';
+import { Controller, Get, Inject, Query } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { EngineClient } from '../api/engine/engine-client.js';
+import { Permission } from '../api/routing/index.js';
+import { presentClusterInfo } from '../swarm/swarm.presenter.js';
+import { gatherHealth } from './cluster-health.js';
+
+const infoWaitMsMax = 1_000;
+
+@Controller()
+export class HealthController {
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(EngineClient) private readonly client: EngineClient,
+  ) {}
+
+  @Get(clusterHealth)
+  @Permission('local')
+  health(@Query() query: Record<string, string>): Promise<ClusterHealth> {
+    return gatherHealth(this.deps, this.client, queryFlag(new URLSearchParams(query), 'check'));
+  }
+
+  @Get('_enxame/counts')
+  @Permission('local')
+  counts(): SwarmCounts {
+    return presentCounts(this.deps.store.view(), this.deps);
+  }
+
+  @Get(managerLoops)
+  @Permission('local')
+  loops(): ReconcilerReport[] {
+    return this.deps.loops();
+  }
+
+  /** Without a leader `docker info` still shows what is known, with the reason why it may be out of date. */
+  @Get('_enxame/info')
+  @Permission('local')
+  async info(): Promise<Record<string, unknown>> {
+    const error = await this.deps.leadership.current(infoWaitMsMax).then(() => undefined, describeError);
+    return { ...presentInfo(this.deps.store.view()), error };
+  }
+}
+
+/** The cluster's part of `GET /info`. */
+function presentInfo(view: ClusterView): Record<string, unknown> {
+  const managers = view.managers();
+  return {
+    nodes: view.nodes.size,
+    managers: managers.length,
+    cluster: presentClusterInfo(view),
+    remoteManagers: managers.map((node) => ({ nodeId: node.id, address: node.manager?.address ?? '' })),
+  };
+}
+
+/** For the metrics of the agent beside this manager. */
+function presentCounts(
+  view: ClusterView,
+  { leadership, latencies = {} }: Pick<ApiDependencies, 'leadership' | 'latencies'>,
+): SwarmCounts {
+  // A state that nothing is in counts 0, as with Swarm: boards show "no data" for what is not there.
+  const nodes: Record<string, number> = Object.fromEntries(nodeStates.map((state) => [state, 0]));
+  for (const { status } of view.nodes.all()) nodes[status.state] = (nodes[status.state] ?? 0) + 1;
+  return {
+    clusterId: view.cluster?.id ?? '',
+    isLeader: leadership.leading,
+    latencies,
+    nodes,
+    tasks: view.taskCounts,
+    services: view.services.size,
+    networks: view.networks.size,
+    secrets: view.secrets.size,
+    configs: view.configs.size,
+  };
+}

@@ -1,0 +1,6 @@
+/** What the agent and `enxame status` ask the manager about the cluster. */
+import { Module } from '@nestjs/common';
+import { HealthController } from './health.controller.js';
+
+@Module({ controllers: [HealthController] })
+export class HealthModule {}

@@ -1,0 +1,124 @@
+/** The typed client of a cluster's API: `/enxame/v1/` by operation name, Docker's routes by path. */
+import { routes, type Operations } from './generated/operations.js';
+import type { Transport, TransportResponse } from './transport.js';
+
+/** The server answered with an error status. The message is the server's. */
+export class ApiError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.name = 'ApiError';
+    this.status = status;
+  }
+}
+
+type QueryValue = string | number | boolean;
+
+export interface RequestOptions {
+  /** An array becomes a repeated parameter. */
+  query?: Record<string, QueryValue | readonly QueryValue[] | undefined>;
+  /** Sent as JSON. */
+  body?: unknown;
+  headers?: Record<string, string>;
+  signal?: AbortSignal;
+}
+
+type NamesWith<Key extends string> = {
+  [Name in keyof Operations]: Key extends keyof Operations[Name] ? Name : never;
+}[keyof Operations];
+type Result<Name extends keyof Operations, Key extends string> = Operations[Name][Key &
+  keyof Operations[Name]];
+type Input<Name extends keyof Operations> = Operations[Name]['request'] & { signal?: AbortSignal };
+/** The argument may be left out if the operation requires nothing. */
+type Arguments<Name extends keyof Operations> = object extends Input<Name> ? [Input<Name>?] : [Input<Name>];
+
+export class ApiClient {
+  readonly #transport: Transport;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** `client.call('removeToken', { params: { name: 'ci' } })` */
+  async call<Name extends NamesWith<'response'>>(
+    name: Name,
+    ...[input]: Arguments<Name>
+  ): Promise<Result<Name, 'response'>> {
+    return jsonOf(await this.#operation(name, input ?? {}));
+  }
+
+  /** Yields the lines of a streaming operation until the server ends it or the signal aborts. */
+  async *stream<Name extends NamesWith<'line'>>(
+    name: Name,
+    ...[input]: Arguments<Name>
+  ): AsyncGenerator<Result<Name, 'line'>, void> {
+    const { body } = await this.#operation(name, input ?? {});
+    const decoder = new TextDecoder();
+    let rest = '';
+    for await (const chunk of body) {
+      const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
+      rest = lines.pop() ?? '';
+      for (const line of lines) yield JSON.parse(line) as Result<Name, 'line'>;
+    }
+  }
+
+  /** Calls any route that returns JSON or nothing, such as Docker's. */
+  async json<T = void>(method: string, path: string, options?: RequestOptions): Promise<T> {
+    return jsonOf(await this.open(method, path, options));
+  }
+
+  /** Calls any route and leaves reading the body to the caller. Throws `ApiError` for a status from 400 up. */
+  async open(method: string, path: string, options: RequestOptions = {}): Promise<TransportResponse> {
+    const { body, headers, query = {}, signal } = options;
+    const response = await this.#transport({
+      method,
+      path: path + queryString(query),
+      headers: { ...(body === undefined ? {} : { 'content-type': 'application/json' }), ...headers },
+      body: body === undefined ? undefined : JSON.stringify(body),
+      signal,
+    });
+    if (response.status < 400) return response;
+    throw new ApiError(
+      response.status,
+      messageOf(await textOf(response)) || `HTTP status ${response.status}`,
+    );
+  }
+
+  #operation(name: keyof Operations, input: object): Promise<TransportResponse> {
+    const { params = {}, ...options } = input as RequestOptions & { params?: Record<string, string> };
+    const [method, pattern] = routes[name];
+    const path = pattern.replace(/\{(\w+)\}/g, (_match, key: string) =>
+      encodeURIComponent(params[key] ?? ''),
+    );
+    return this.open(method, path, options);
+  }
+}
+
+function queryString(query: NonNullable<RequestOptions['query']>): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    [value ?? []].flat().map((each): [string, string] => [name, String(each)]),
+  );
+  return pairs.length === 0 ? '' : `?${new URLSearchParams(pairs).toString()}`;
+}
+
+export async function textOf({ body }: TransportResponse): Promise<string> {
+  const decoder = new TextDecoder();
+  let text = '';
+  for await (const chunk of body) text += decoder.decode(chunk, { stream: true });
+  return text + decoder.decode();
+}
+
+async function jsonOf<T>(response: TransportResponse): Promise<T> {
+  const text = await textOf(response);
+  return (text.trim() === '' ? undefined : JSON.parse(text)) as T;
+}
+
+function messageOf(text: string): string {
+  try {
+    return String((JSON.parse(text) as { message?: unknown }).message ?? text);
+  } catch {
+    // A proxy in between may answer with plain text.
+    return text.trim();
+  }
+}

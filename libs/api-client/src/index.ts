@@ -1,0 +1,3 @@
+export * from './client.js';
+export type * from './generated/operations.js';
+export * from './transport.js';
