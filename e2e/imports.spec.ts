@@ -21,7 +21,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/images': { libraries: ['concurrency', 'files'] },
   'libs/model': { isPure: true },
   'libs/network': { libraries: ['balancer', 'files'] },
-  'libs/orchestrator': { isPure: true },
+  'libs/orchestrator': { libraries: ['template'], isPure: true },
   'libs/pki': { libraries: ['files'] },
   'libs/raft/src/core': { isPure: true },
   'libs/raft/src/transport': { libraries: ['rpc'] },

@@ -7,6 +7,7 @@ import {
   type Change,
   type ClusterView,
   type IdSource,
+  type Mount,
   type NodeId,
   type RevisionId,
   type ServiceId,
@@ -24,6 +25,11 @@ import { measureStored } from './stored.js';
 const sizesDefault = '100x10,100x100,1000x10,1000x100';
 const replicas = 100;
 const replacements = 200;
+
+/** With `PLAN_VOLUMES=1` every service has a named volume. */
+function mountsOf(Source: string): { Mounts?: Mount[] } {
+  return process.env['PLAN_VOLUMES'] === '1' ? { Mounts: [{ Type: 'volume', Source, Target: '/data' }] } : {};
+}
 
 export function benchPlan(): void {
   const sizes = (process.env['PLAN'] ?? sizesDefault).split(',').map((size) => size.split('x').map(Number));
@@ -96,7 +102,10 @@ class PlanningLeader {
     const [id, revisionId] = [name as ServiceId, this.#newId<RevisionId>()];
     const spec: ServiceSpec = {
       Name: name,
-      TaskTemplate: { ContainerSpec: { Image: 'demo:1' }, RestartPolicy: { Condition: 'any', Delay: 0 } },
+      TaskTemplate: {
+        ContainerSpec: { Image: 'demo:1', ...mountsOf(name) },
+        RestartPolicy: { Condition: 'any', Delay: 0 },
+      },
       Mode: { Replicated: { Replicas: count } },
     };
     const revision = { id: revisionId, serviceId: id, serviceName: name, serviceLabels: {} };

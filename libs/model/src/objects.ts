@@ -265,9 +265,11 @@ export interface Task extends ObjectMeta {
   desiredState: DesiredState;
   /**
    * Writer: orchestrator, at creation. A task with desired state `ready` becomes `running` when both gates are open:
-   * the time has come, and the named task has stopped.
+   * the time has come, and the named task has stopped. A task with a writable mount also waits for earlier writers.
    */
   startGate?: { notBeforeMs?: number; afterTask?: TaskId };
+  /** Writer: orchestrator. Explains a wait for an earlier writer that is taking unusually long. */
+  waitsFor?: string | undefined;
   /**
    * Writer: orchestrator, at creation. Why the task exists: rollout failures count only tasks of the rollout, restart
    * attempts only restarts. `drain` is any move off a node that cannot keep its task: drained, lost or no longer fit.

@@ -6,6 +6,7 @@
  */
 import type { Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
+import { isWriter } from './task-data.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
 
 /** A node that is to be emptied is emptied, even if the successor does not come up. SwarmKit waits as long. */
@@ -34,9 +35,12 @@ function mayStop(
 ): boolean {
   const { view, nowMs, fitsInPlaceOf } = board.input;
   if (board.isRunning(incoming) || !board.isRunning(outgoing)) return true;
-  if (incoming.startGate?.afterTask === outgoing.id && incoming.status.state === 'ready') {
+  const waits =
+    incoming.startGate?.afterTask === outgoing.id ||
+    (incoming.desiredState === 'ready' && board.isSingleWriter(incoming) && isWriter(view, outgoing));
+  if (waits && incoming.status.state === 'ready') {
     // A successor that waits out its restart delay would leave the slot empty meanwhile.
-    const { notBeforeMs = nowMs } = incoming.startGate;
+    const { notBeforeMs = nowMs } = incoming.startGate ?? {};
     if (notBeforeMs > nowMs) board.wakeAt(notBeforeMs);
     else return true;
   }

@@ -1,5 +1,7 @@
 /** Decides which tasks should exist: replicated and global services, restarts, rollouts, moves, history. Pure. */
-export { planOrchestration, planService } from './plan.js';
+export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput } from './planning.js';
 export { isRolloutActive } from './rollout-status.js';
+export { StoppingWriters } from './stopping-writers.js';
+export { isWriter } from './task-data.js';
 export { TemplateComparison } from './template.js';

@@ -1,7 +1,7 @@
 /**
  * Tasks of a drained node, or of a node that no longer satisfies the constraints, move, and so do tasks that are cut off.
- * The successor runs before the old task is asked to stop, whatever the service's update order: a move must not be felt.
- * (Docker stops first.)
+ * The successor runs before the old task is asked to stop, so that clients notice nothing. (Docker stops first.) Tasks with a
+ * writable mount are the exception: see `single-writer.ts`.
  */
 import { isWanted } from '#libs/model';
 import type { ServiceBoard } from './service-board.js';

@@ -14,7 +14,9 @@ import { planReplicas } from './replicated.js';
 import { planRestarts } from './restart.js';
 import { planRollout } from './rollout.js';
 import { ServiceBoard } from './service-board.js';
+import { findDepartures, type Departure } from './single-writer.js';
 import { planStartGates } from './start-gates.js';
+import { StoppingWriters } from './stopping-writers.js';
 
 type ServicePlanner = (board: ServiceBoard) => void;
 
@@ -24,11 +26,9 @@ const servicePlanners: readonly ServicePlanner[] = [
   planRestarts,
   planMoves,
   planHandovers,
-  planStartGates,
-  planReaping,
 ];
 
-const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts, planStartGates, planReaping];
+const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts];
 
 /**
  * Everything that should change now. An empty plan means that all is as it should be. `services` are the ones to look at,
@@ -38,11 +38,21 @@ export function planOrchestration(
   input: PlanningInput,
   services: Iterable<ServiceId> = input.view.serviceIds(),
 ): OrchestrationPlan {
-  const plan: OrchestrationPlan = { changes: [], wakes: new Map() };
-  for (const id of services) {
-    const service = input.view.services.get(id);
-    const part = service === undefined ? planOrphans(input.view, id) : planService(input, service);
+  const { view, nowMs } = input;
+  const planned = Array.from(services, (id) => ({ id, board: planTasks(input, id) }));
+  // Start gates come last: a task may have to wait for one that another service stops in this same pass.
+  let found: Departure[] | undefined;
+  const departures = (): Departure[] =>
+    (found ??= findDepartures(
+      view,
+      (input.stoppingWriters ?? StoppingWriters.of(view)).tasks(view),
+      planned.flatMap(({ board }) => board ?? []),
+    ));
+  const plan: OrchestrationPlan = { changes: [], wakes: new Map(), waiting: [] };
+  for (const { id, board } of planned) {
+    const part = board === undefined ? planOrphans(view, id, nowMs) : finishPlan(board, departures);
     for (const change of part.changes) plan.changes.push(change);
+    if (board?.waitsForOtherService) plan.waiting.push(id);
     if (part.wakeAtMs === undefined) continue;
     plan.wakes.set(id, part.wakeAtMs);
     plan.wakeAtMs = Math.min(plan.wakeAtMs ?? part.wakeAtMs, part.wakeAtMs);
@@ -50,15 +60,25 @@ export function planOrchestration(
   return plan;
 }
 
-/** The plan of one service alone. */
-export function planService(input: PlanningInput, service: Readonly<Service>): Plan {
+/** Decides which tasks of a service should exist. Undefined for a service that was removed. */
+function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefined {
+  const service = input.view.services.get(id);
+  if (service === undefined) return undefined;
   const board = new ServiceBoard(input, service);
   for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);
-  const restored = restoredRevision(input.view, service);
+  return board;
+}
+
+function finishPlan(board: ServiceBoard, departures: () => readonly Departure[]): Plan {
+  const { view } = board.input;
+  const { id } = board.service;
+  planStartGates(board, departures);
+  planReaping(board);
+  const restored = restoredRevision(view, view.services.get(id)!);
   const changes = [
     ...(restored === undefined ? [] : [restored]),
     ...board.changes(),
-    ...planUnusedRevisions(input.view, service.id),
+    ...planUnusedRevisions(view, id),
   ];
   return { changes, ...(board.wakeAtMs === undefined ? {} : { wakeAtMs: board.wakeAtMs }) };
 }

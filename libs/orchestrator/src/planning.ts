@@ -1,11 +1,14 @@
 /** Input and output of every planner. */
 import type { Change, ClusterView, IdSource, ServiceId, Task } from '#libs/model';
+import type { StoppingWriters } from './stopping-writers.js';
 
 export interface PlanningInput {
   view: ClusterView;
   /** The leader's clock, milliseconds since the epoch. */
   nowMs: number;
   newId: IdSource;
+  /** Those of `view`. If absent, they are searched for. */
+  stoppingWriters?: StoppingWriters;
   /**
    * The scheduler's answer: could `incoming` run on the node of `outgoing` once that one has left? Stopping a task
    * helps its waiting successor only then.
@@ -22,4 +25,6 @@ export interface Plan {
 export interface OrchestrationPlan extends Plan {
   /** When each service must be planned again, of those that said so. */
   wakes: Map<ServiceId, number>;
+  /** Services that wait for a task of another service to exit. Plan them again after every change. */
+  waiting: ServiceId[];
 }

@@ -7,16 +7,22 @@ import type { Plan } from './planning.js';
 import { restartRules } from './policy.js';
 import { isRolloutActive } from './rollout-status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
+import { mayWriteUntilMs } from './single-writer.js';
 import { nodeAvailability } from './node-availability.js';
 import { hasEnded, isAssigned, isPast } from './task-predicates.js';
 
 export function planReaping(board: ServiceBoard): void {
-  const { view } = board.input;
+  const { view, nowMs } = board.input;
   const limit = historyLimit(board);
   for (const slot of board.sortedSlots()) {
     const past = slot.tasks.filter((task) => isPast(view, task));
     const expendable: Readonly<Task>[] = [];
     for (const task of past) {
+      const writesUntilMs = mayWriteUntilMs(view, task, nowMs);
+      if (writesUntilMs !== undefined) {
+        board.wakeAt(writesUntilMs);
+        continue;
+      }
       const nodeIsGone = task.nodeId !== undefined && nodeAvailability(view, task.nodeId) === 'gone';
       // A task that never had a node has no story to keep: its `pending` would stand in the history for ever.
       const neverRan = !isAssigned(task) && !hasEnded(task);
@@ -48,16 +54,21 @@ function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): b
 }
 
 /** Tasks of a deleted service stop and go; so do its templates. */
-export function planOrphans(view: ClusterView, deleted: ServiceId): Plan {
+export function planOrphans(view: ClusterView, deleted: ServiceId, nowMs: number): Plan {
   const changes: Plan['changes'] = [];
+  let wakeAtMs = Infinity;
   for (const task of view.tasksOfService(deleted)) {
     const removed = { ...task, desiredState: 'remove' } as const;
-    if (isPast(view, removed)) changes.push({ op: 'delete', table: 'tasks', id: task.id });
+    const writesUntilMs = mayWriteUntilMs(view, task, nowMs);
+    wakeAtMs = Math.min(wakeAtMs, writesUntilMs ?? Infinity);
+    if (isPast(view, removed) && writesUntilMs === undefined)
+      changes.push({ op: 'delete', table: 'tasks', id: task.id });
     else if (task.desiredState !== 'remove') {
       changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'remove' } });
     }
   }
-  return { changes: [...changes, ...planUnusedRevisions(view, deleted)] };
+  changes.push(...planUnusedRevisions(view, deleted));
+  return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
 }
 
 /** Templates that neither the service nor a task names. */

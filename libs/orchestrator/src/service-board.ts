@@ -21,6 +21,7 @@ import {
 } from '#libs/model';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
+import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
 
@@ -43,7 +44,7 @@ export interface NewTask {
   nodeId?: NodeId;
   cause: Task['cause'];
   revisionId: RevisionId;
-  /** With a gate the task is prepared and waits; without one it starts as soon as it can. */
+  /** With a gate the task is prepared and waits. Without one it starts as soon as it can, unless it is a single writer. */
   startGate?: Task['startGate'];
 }
 
@@ -53,6 +54,7 @@ export class ServiceBoard {
   readonly isGlobal: boolean;
   readonly isJob: boolean;
   readonly slots = new Map<SlotKey, Slot>();
+  waitsForOtherService = false;
   readonly #taskChanges: Change[] = [];
   readonly #templates: TemplateComparison;
   #service: Readonly<Service>;
@@ -210,6 +212,20 @@ export class ServiceBoard {
     return task.status.state === 'running' && !isLost(this.input.view, task);
   }
 
+  /** True for a task that must not run at the same time as its predecessors. See `single-writer.ts`. */
+  isSingleWriter(task: Pick<Task, 'id' | 'revisionId' | 'slot' | 'nodeId'>): boolean {
+    const { view } = this.input;
+    const revision = view.revisions.get(task.revisionId);
+    // A revision that is restored in this pass cannot be read yet.
+    if (revision !== undefined && !mayHaveData(revision)) return false;
+    const { spec, updateStatus } = this.#service;
+    const isRollback = updateStatus?.state === 'rollback_started';
+    if ((isRollback ? spec.RollbackConfig : spec.UpdateConfig)?.Order === 'start-first') return false;
+    return revision === undefined
+      ? (this.template.ContainerSpec?.Mounts?.length ?? 0) > 0
+      : isWriter(view, task);
+  }
+
   create(made: NewTask): Readonly<Task> {
     const { nowMs, newId } = this.input;
     const draft: Draft<Task> = {
@@ -224,6 +240,7 @@ export class ServiceBoard {
     };
     if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
     if (made.startGate !== undefined) draft.startGate = made.startGate;
+    if (this.isSingleWriter(draft)) draft.desiredState = 'ready';
     this.#taskChanges.push({ op: 'put', table: 'tasks', object: draft });
     const task: Task = extended(draft, { version: 0, createdAtMs: nowMs, updatedAtMs: nowMs });
     this.slotFor(task).tasks.push(task);
@@ -236,11 +253,15 @@ export class ServiceBoard {
       this.patchTask(task, { desiredState });
   }
 
-  patchTask(task: Readonly<Task>, fields: Partial<Pick<Task, 'desiredState' | 'runningAtMs'>>): void {
+  patchTask(
+    task: Readonly<Task>,
+    fields: Partial<Pick<Task, 'desiredState' | 'runningAtMs' | 'waitsFor'>>,
+  ): void {
     this.#taskChanges.push({ op: 'patch', table: 'tasks', id: task.id, fields });
     const { tasks } = this.slotFor(task);
     const at = tasks.findIndex(({ id }) => id === task.id);
-    if (at >= 0) tasks[at] = extended(task, fields);
+    // The time to stop counts from `updatedAtMs`, which the store is about to set.
+    if (at >= 0) tasks[at] = Object.assign({}, task, fields, { updatedAtMs: this.input.nowMs });
   }
 
   deleteTask(task: Readonly<Task>): void {

@@ -1,18 +1,25 @@
-/** Opens the gate of prepared tasks: the time has come, and the task they succeed has stopped. */
-import { isWanted, type Task } from '#libs/model';
+/** Releases tasks that wait with the desired state `ready`: their delay is over, and the tasks they follow have stopped. */
+import { isWanted, taskNameOf, type Task } from '#libs/model';
 import { stopGraceMs } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
+import { findPredecessor, type Departure } from './single-writer.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 
-/** How much longer than its stop grace period a task may take to stop before its successor starts regardless. */
+/**
+ * How much longer than its stop grace period a task may take to stop. After that its successor starts regardless, unless both write
+ * data: then it keeps waiting and reports why.
+ */
 export const stopPatienceMs = 60_000;
 
-export function planStartGates(board: ServiceBoard): void {
+export function planStartGates(board: ServiceBoard, departures: () => readonly Departure[]): void {
   for (const slot of board.sortedSlots()) {
     for (const task of slot.tasks) {
-      if (isLive(task) && task.desiredState === 'ready' && gateIsOpen(board, slot, task)) {
-        board.desire(task, board.goal);
-      }
+      if (!isLive(task) || task.desiredState !== 'ready' || !gateIsOpen(board, slot, task)) continue;
+      if (board.input.view.revisions.get(task.revisionId) === undefined) continue;
+      const writer = board.isSingleWriter(task) ? findPredecessor(board, slot, task, departures) : undefined;
+      if (writer !== undefined) waitFor(board, task, writer);
+      else if (task.waitsFor === undefined) board.desire(task, board.goal);
+      else board.patchTask(task, { desiredState: board.goal, waitsFor: undefined });
     }
   }
 }
@@ -29,12 +36,24 @@ function gateIsOpen(board: ServiceBoard, slot: Slot, task: Readonly<Task>): bool
 }
 
 function hasStopped(board: ServiceBoard, awaited: Readonly<Task>): boolean {
-  const { view, nowMs } = board.input;
-  if (hasEnded(awaited) || isLost(view, awaited)) return true;
+  if (hasEnded(awaited) || isLost(board.input.view, awaited)) return true;
   if (isWanted(awaited)) return false;
-  if (!isAssigned(awaited)) return true;
+  return !isAssigned(awaited) || isOverdue(board, awaited);
+}
+
+function isOverdue(board: ServiceBoard, stopping: Readonly<Task>): boolean {
   const overdueAtMs =
-    awaited.updatedAtMs + stopGraceMs(board.templateOf(awaited.revisionId)) + stopPatienceMs;
-  if (overdueAtMs > nowMs) board.wakeAt(overdueAtMs);
-  return overdueAtMs <= nowMs;
+    stopping.updatedAtMs + stopGraceMs(board.templateOf(stopping.revisionId)) + stopPatienceMs;
+  if (overdueAtMs > board.input.nowMs) board.wakeAt(overdueAtMs);
+  return overdueAtMs <= board.input.nowMs;
+}
+
+function waitFor(board: ServiceBoard, task: Readonly<Task>, writer: Readonly<Task>): void {
+  const { view } = board.input;
+  if (writer.serviceId !== task.serviceId) board.waitsForOtherService = true;
+  if (isWanted(writer) || isLost(view, writer) || !isOverdue(board, writer)) return;
+  const name = taskNameOf(view.revisions.get(writer.revisionId)?.serviceName ?? writer.serviceId, writer);
+  const node = view.nodes.get(writer.nodeId ?? '')?.description.hostname;
+  const waitsFor = `waiting for task ${name} to exit: it writes to the same data and has not stopped. Check node ${node}`;
+  if (task.waitsFor !== waitsFor) board.patchTask(task, { waitsFor });
 }

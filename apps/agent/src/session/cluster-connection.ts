@@ -204,9 +204,10 @@ export class ClusterConnection {
     return this.#session.refusal;
   }
 
-  /** Tells the leader that this node leaves for good. */
-  farewell(): Promise<void> {
-    return this.#session.farewell();
+  /** Tells the leader that this node leaves for good. The leader replaces its tasks right away, so those that write data stop first. */
+  async farewell(): Promise<void> {
+    await this.#worker.stopWriters();
+    await this.#session.farewell();
   }
 
   /** Leaves the cluster's sight; containers and the kernel's network stay as they are. */

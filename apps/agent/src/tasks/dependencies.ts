@@ -2,7 +2,7 @@
 import type { ImageStore } from '#libs/images';
 import type { FaultDomains, ServiceId, TaskId, TaskStatusReport } from '#libs/model';
 import type { NodeNetwork, ServerSocket } from '#libs/network';
-import type { ContainerRuntime } from '#libs/runtime';
+import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { ContainerEngine } from '../engine/containers/index.js';
@@ -30,6 +30,8 @@ export interface TaskDependencies {
   records: { save(record: TaskRecord): void; remove(taskId: TaskId): void };
   /** `isStep`: nobody waits for it, and the next one comes soon. */
   report(report: TaskStatusReport, isStep: boolean): void;
+  /** True while the container of a task that is no longer assigned here still runs and writes to the same data as this one. */
+  hasEarlierWriter(container: ContainerState): boolean;
   /** A container could not be made or started, whoever's fault that is. */
   startFailed(): void;
   /** The task's container and record are gone. */

@@ -89,6 +89,10 @@ export class TaskController {
     return this.#containerId;
   }
 
+  get isRemoved(): boolean {
+    return this.#removed;
+  }
+
   get status(): TaskStatus {
     return this.#status;
   }
@@ -199,6 +203,7 @@ export class TaskController {
     const container = this.#deps.runtime.get(this.#containerId);
     if (!container) return this.#report('failed', 'starting', { error: 'the container is gone' });
     if (container.phase === 'created') {
+      if (this.#deps.hasEarlierWriter(container)) return 'wait';
       // The container's first connection must find its routes and names; a stop does not wait for them.
       const until =
         this.#networkReady && Promise.race([this.#networkReady, untilAborted(this.#abort.signal)]);

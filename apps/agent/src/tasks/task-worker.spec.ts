@@ -66,6 +66,8 @@ describe('tasks of a node', () => {
   let settled: Promise<void>;
   let steps: string[];
   let local: boolean;
+  /** Containers have a writable mount. */
+  let writes: boolean;
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
   let pulled: { reference: string; peers: number }[];
   let worker: TaskWorker;
@@ -82,7 +84,8 @@ describe('tasks of a node', () => {
         check: () => undefined,
         create: async (body, { id = container, name = '' } = {}) => {
           const { Labels: labels, Healthcheck: health } = body as ContainerCreateDto;
-          await runtime.create({ id, name, labels, health } as unknown as ContainerConfig);
+          const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', readOnly: !writes }];
+          await runtime.create({ id, name, labels, health, mounts } as unknown as ContainerConfig);
           return id;
         },
         remove: (id) => runtime.remove(id),
@@ -167,6 +170,7 @@ describe('tasks of a node', () => {
     settled = Promise.resolve();
     steps = [];
     local = true;
+    writes = false;
     pulled = [];
     pull = () => Promise.resolve(image);
     worker = startWorker();
@@ -175,6 +179,32 @@ describe('tasks of a node', () => {
   afterEach(() => {
     worker.close();
     rmSync(folder, { recursive: true });
+  });
+
+  it('starts a writer only after a forgotten task on the same data has exited', async () => {
+    writes = true;
+    assign(taskOf('running'));
+    await running();
+    let letStop = (): void => undefined;
+    const stopping = new Promise<void>((resolve) => (letStop = resolve));
+    const stop = runtime.stop.bind(runtime);
+    runtime.stop = (id) => stopping.then(() => stop(id));
+    assign(taskOf('running', 't2'));
+    await until('starting', () => last()?.state === 'starting');
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(runtime.get(containerIdOf('t2' as TaskId))?.phase).to.equal('created');
+    letStop();
+    await until('the successor runs', () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running');
+  });
+
+  it('stops its writers before the node leaves, and starts no other task', async () => {
+    writes = true;
+    assign(taskOf('running'));
+    await running();
+    await worker.stopWriters();
+    assign(taskOf('running'), taskOf('running', 't2'));
+    expect(runtime.list().map(({ phase }) => phase)).to.deep.equal(['exited']);
+    expect(last()?.state).to.equal('running');
   });
 
   it('goes through every state to running', async () => {

@@ -8,9 +8,10 @@ import type { TaskDependencies } from './dependencies.js';
 import { isPluginTask, PluginTask } from './plugin-task.js';
 import { containerIdOf, TaskController } from './task-controller.js';
 import type { TaskRecords } from './task-records.js';
+import { writablePathsOf } from './writable-data.js';
 
 export interface TaskWorkerOptions
-  extends Omit<TaskDependencies, 'records' | 'gone' | 'faulted' | 'runtime'> {
+  extends Omit<TaskDependencies, 'records' | 'gone' | 'faulted' | 'hasEarlierWriter' | 'runtime'> {
   runtime: ContainerRuntime;
   records: TaskRecords;
 }
@@ -29,13 +30,17 @@ export class TaskWorker {
   /** Statuses from an earlier run of the agent, until their tasks are assigned again. */
   readonly #known = new Map<TaskId, TaskStatus>();
   readonly #unwatch: (() => void)[] = [];
+  /** Containers that wait for an earlier writer to exit. */
+  readonly #blocked = new Set<string>();
   #orphansLookedFor = false;
+  #isClosed = false;
 
   constructor(options: TaskWorkerOptions) {
     this.#options = options;
     this.#deps = {
       ...options,
       gone: (taskId) => this.#gone(taskId),
+      hasEarlierWriter: (container) => this.#hasEarlierWriter(container),
       faulted: (taskId) => this.#succeed(taskId),
     };
   }
@@ -54,8 +59,26 @@ export class TaskWorker {
 
   /** Lets go of all tasks; their containers keep running. */
   close(): void {
+    this.#isClosed = true;
     for (const unwatch of this.#unwatch.splice(0)) unwatch();
     for (const controller of this.#controllers.values()) controller.close();
+  }
+
+  /** Closes the worker and stops the containers of tasks that write data, so that replacements on other nodes can start safely. */
+  async stopWriters(): Promise<void> {
+    const { runtime, log } = this.#options;
+    this.close();
+    const writers = runtime
+      .list()
+      .filter((container) => container.phase === 'running' && taskLabel in container.config.labels)
+      .filter((container) => writablePathsOf(container).length > 0);
+    await Promise.all(
+      writers.map(({ config: { id } }) =>
+        runtime
+          .stop(id, {})
+          .catch((error: unknown) => log('warn', 'stopping a container failed', { container: id, error })),
+      ),
+    );
   }
 
   /** Brings the controllers to the node's assignment as it is now. */
@@ -63,6 +86,7 @@ export class TaskWorker {
     tasks: ReadonlyMap<string, TaskItem>;
     revisions: ReadonlyMap<string, RevisionItem>;
   }): void {
+    if (this.#isClosed) return;
     for (const task of assignment.tasks.values()) {
       const revision = assignment.revisions.get(task.revisionId);
       const controller = this.#controllers.get(task.id);
@@ -139,7 +163,25 @@ export class TaskWorker {
     }
   }
 
+  /** The leader orders the tasks it knows. It may have forgotten one while this node was down, and that one is still stopping here. */
+  #hasEarlierWriter(container: ContainerState): boolean {
+    const paths = writablePathsOf(container);
+    if (paths.length === 0) return false;
+    for (const other of this.#controllers.values()) {
+      if (!(other instanceof TaskController) || !other.isRemoved) continue;
+      const earlier = this.#options.runtime.get(other.containerId);
+      if (earlier?.phase !== 'running' || !writablePathsOf(earlier).some((path) => paths.includes(path)))
+        continue;
+      this.#blocked.add(container.config.id);
+      return true;
+    }
+    return false;
+  }
+
   #gone(taskId: TaskId): void {
+    const blocked = [...this.#blocked];
+    this.#blocked.clear();
+    for (const id of blocked) this.#byContainer.get(id)?.kick('an earlier task is gone');
     const controller = this.#controllers.get(taskId);
     if (!controller) return;
     this.#controllers.delete(taskId);

@@ -11,6 +11,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
+import { StoppingWriters } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
 import { isUneventful } from './uneventful.js';
@@ -22,10 +23,12 @@ export interface Scope {
   nodesHaveLeft: boolean;
   /** The load of every node in the view that is planned on. */
   loads: NodeLoads;
+  stoppingWriters: StoppingWriters;
 }
 
 export class Agenda {
   readonly #loads = new NodeLoads();
+  readonly #stoppingWriters = new StoppingWriters();
   /** Those due now, the longest first. */
   readonly #changed = new Set<ServiceId>();
   /** Of them, those that go first: what is mended or updated does not wait for all that is still to be made. */
@@ -49,11 +52,13 @@ export class Agenda {
     for (const id of view.serviceIds()) this.#changed.add(id);
     for (const service of view.services.all()) if (isGlobal(service)) this.#globals.add(service.id);
     yield* this.#loads.measureInSteps(view);
+    yield* this.#stoppingWriters.findInSteps(view);
   }
 
   /** `view` shows the store after the changes. */
   follow(view: ClusterView, changes: readonly AppliedChange[]): void {
     this.#loads.follow(view, changes);
+    this.#stoppingWriters.follow(view, changes);
     for (const change of changes) this.#note(view, change);
   }
 
@@ -88,7 +93,12 @@ export class Agenda {
       }
     }
     if (longest !== undefined) services.add(longest);
-    return { services: [...services].sort(), nodesHaveLeft: this.#nodesHaveLeft, loads: this.#loads };
+    return {
+      services: [...services].sort(),
+      nodesHaveLeft: this.#nodesHaveLeft,
+      loads: this.#loads,
+      stoppingWriters: this.#stoppingWriters,
+    };
   }
 
   /** Some of what was due has been left for another pass. */

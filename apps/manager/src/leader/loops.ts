@@ -42,7 +42,13 @@ export interface LeaderLoop {
 export const leaderLoops: readonly LeaderLoop[] = [
   {
     name: 'orchestrator',
-    plan: (input) => planOrchestration({ ...input, fitsInPlaceOf }, input.scope.services),
+    plan: ({ scope: { services, stoppingWriters }, ...input }) => {
+      const { changes, wakes, waiting } = planOrchestration(
+        { ...input, fitsInPlaceOf, stoppingWriters },
+        services,
+      );
+      return { changes, wakes, refused: waiting };
+    },
   },
   {
     name: 'allocator',

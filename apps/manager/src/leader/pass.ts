@@ -20,7 +20,7 @@ export function planPass(
   const plan: PassPlan = { changes: [], wakes: new Map(), refused: [], failedLoop: false };
   const { loads } = input.scope;
   const followed: { before: ClusterView; applied: readonly AppliedChange[] }[] = [];
-  let { view } = input;
+  let { view, scope } = input;
   let wanted: Change[] = [];
   try {
     for (const loop of loops) {
@@ -29,10 +29,12 @@ export function planPass(
         followed.push({ before: view, applied });
         loads.follow(state, applied);
         view = state;
+        if (applied.some((change) => deletesTaskOfMissingNode(state, change)))
+          scope = { ...scope, nodesHaveLeft: true };
         wanted = [];
       }
       try {
-        const part = loop.plan({ ...input, view });
+        const part = loop.plan({ ...input, view, scope });
         for (const [id, atMs] of part.wakes ?? []) plan.wakes.set(id, atMs);
         plan.refused.push(...(part.refused ?? []));
         wanted = part.changes;
@@ -47,6 +49,12 @@ export function planPass(
   }
   plan.changes = foldChanges(input.view, plan.changes);
   return plan;
+}
+
+/** A writer's task outlives its removed node for a while, and holds the node's addresses until it is deleted. */
+function deletesTaskOfMissingNode(view: ClusterView, change: AppliedChange): boolean {
+  if (change.table !== 'tasks' || change.after !== undefined) return false;
+  return change.before?.nodeId !== undefined && view.nodes.get(change.before.nodeId) === undefined;
 }
 
 function inverse(applied: readonly AppliedChange[]): AppliedChange[] {

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import type { NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
+import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
 import { World } from './testing/world.js';
@@ -81,6 +81,8 @@ class Stage {
         return world.patchNode(id, { spec: { ...node.spec, Availability: verb } });
       case 'dies':
         return world.killNode(id);
+      case 'silent':
+        return world.agents.disconnect(world.view, id);
       case 'down':
         return world.declareDown(id);
       case 'returns':
@@ -103,6 +105,8 @@ class Stage {
       const image = this.world.view.revisions.get(after.revisionId)?.taskTemplate.ContainerSpec?.Image;
       this.#say(`${name} made (${after.cause}, ${image}), wanted ${after.desiredState}`);
     } else if (before.desiredState !== after.desiredState) this.#say(`${name} wanted ${after.desiredState}`);
+    if (after.waitsFor !== undefined && after.waitsFor !== before?.waitsFor)
+      this.#say(`${name}: ${after.waitsFor.replace(/\.\w{25}/, '')}`);
     const { state, error } = after.status;
     const told = ['ready', 'running', 'complete', 'shutdown', 'failed', 'rejected'];
     if (before?.status.state !== state && told.includes(state)) {
@@ -165,7 +169,12 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
   const replicas = option('replicas');
   if (replicas !== undefined) spec.Mode = { Replicated: { Replicas: Number(replicas) } };
   const image = option('image');
-  if (image !== undefined) spec.TaskTemplate.ContainerSpec = { Image: image };
+  if (image !== undefined)
+    spec.TaskTemplate.ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Image: image };
+  const Mounts = options
+    .get('mount')
+    ?.map((Source): Mount => ({ Type: Source.startsWith('/') ? 'bind' : 'volume', Source, Target: '/data' }));
+  if (Mounts !== undefined) Object.assign(spec.TaskTemplate.ContainerSpec ?? {}, { Mounts });
   const memory = option('memory');
   if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
   const constraints = options.get('constraint');

@@ -1,4 +1,12 @@
-import { isTerminal, type NodeId, type ServiceId, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import {
+  isJob,
+  isTerminal,
+  type Mount,
+  type NodeId,
+  type ServiceId,
+  type ServiceSpec,
+  type UpdateConfig,
+} from '#libs/model';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import { allCheckers, serving } from './testing/checkers.js';
@@ -53,7 +61,13 @@ function drawSpec(random: SeededRandom, name: string): ServiceSpec {
 }
 
 function withImage(spec: ServiceSpec, image: string): ServiceSpec {
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { Image: image } } };
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...spec.TaskTemplate,
+      ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, Image: image },
+    },
+  };
 }
 
 /** Applies one random action of users, machines or programs. */
@@ -130,7 +144,89 @@ function expectConverged(world: World): void {
   }
 }
 
+/** A service of any mode on data that other services use too. */
+function drawWriter(random: SeededRandom, name: string): ServiceSpec {
+  const spec = drawSpec(random, name);
+  const mount = random.pick<Mount>([
+    { Type: 'bind', Source: '/srv/data', Target: '/data' },
+    { Type: 'volume', Source: 'data', Target: '/data' },
+    { Type: 'volume', Source: 'data-{{.Task.Slot}}', Target: '/data' },
+  ]);
+  const job = random.pick([{ ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 2 } }, { GlobalJob: {} }]);
+  return {
+    ...spec,
+    ...(random.chance(0.2) ? { Mode: job } : {}),
+    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { Image: 'demo:1', Mounts: [mount] } },
+    UpdateConfig: { ...spec.UpdateConfig, Order: random.chance(0.15) ? 'start-first' : 'stop-first' },
+  };
+}
+
+/** Applies one of the actions by which a task follows another and that `disturb` lacks. */
+function disturbWriters(world: World, random: SeededRandom, version: number): void {
+  const node = random.pick([...world.view.nodes.all()]);
+  const service = random.pick([...world.view.services.all()]);
+  const { id, spec } = service;
+  switch (random.below(7)) {
+    case 0:
+      world.removeService(id);
+      world.createService({ ...spec, Name: `w${version}` });
+      return;
+    case 1:
+      if (spec.Mode?.Replicated === undefined) return;
+      world.updateService(id, { ...spec, Mode: { Replicated: { Replicas: 0 } } });
+      return world.updateService(id, spec);
+    case 2: {
+      const Placement = { Constraints: [`node.hostname${random.pick(['==', '!='])}${node.id}`] };
+      return world.updateService(id, { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } });
+    }
+    case 3:
+      if (service.previousSpec !== undefined) world.updateService(id, service.previousSpec);
+      return;
+    case 4:
+      world.agents.disconnect(world.view, node.id);
+      world.declareDown(node.id);
+      world.runFor(random.below(5000));
+      return world.reviveNode(node.id);
+    case 5:
+      if (world.view.nodes.size < 3) return;
+      world.agents.disconnect(world.view, node.id);
+      world.commit([{ op: 'delete', table: 'nodes', id: node.id }]);
+      return world.settle();
+    case 6:
+      // Longer than the leader waits for a task without data to stop.
+      return world.runFor(90_000);
+  }
+}
+
 describe('the control plane in a seeded simulation', () => {
+  it('never runs two writers, by whichever path one task follows another', function () {
+    this.timeout(120_000);
+    for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {
+      const random = new SeededRandom(seed);
+      const world = worldFor(random, 4);
+      if (seed % 2 === 0)
+        world.loseRest = (changes) => (random.chance(0.3) ? random.below(changes) : changes);
+      try {
+        let version = 2;
+        for (; version < 30; version++) {
+          while (world.view.services.size < 2)
+            world.createService(drawWriter(random, `d${version}-${world.view.services.size}`));
+          (random.chance(0.5) ? disturb : disturbWriters)(world, random, version);
+          world.runFor(random.below(8000));
+        }
+        for (const { id, spec } of world.view.services.all()) {
+          if (isJob(spec)) world.removeService(id);
+          else world.updateService(id, { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement: {} } });
+        }
+        heal(world, version);
+        world.runFor(10 * 60_000);
+        expectConverged(world);
+      } catch (cause) {
+        throw new Error(`seed ${seed}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+      }
+    }
+  });
+
   it('keeps its promises through failures and converges when they end', function () {
     this.timeout(60_000);
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {

@@ -15,6 +15,7 @@ import {
   type NodeId,
   type TaskId,
 } from '#libs/model';
+import { isWriter } from '#libs/orchestrator';
 import type { CertifiedIdentity } from '#libs/pki';
 import {
   hostOf,
@@ -420,6 +421,9 @@ export class SessionServer {
 
   #endRemoved(nodeId: NodeId): void {
     const live = this.#sessions.get(nodeId);
+    // Replacements start on other nodes, so this node must stop the tasks that write data.
+    const view = this.#options.store.view();
+    for (const task of view.tasksOfNode(nodeId)) if (isWriter(view, task)) this.#forget(nodeId, task.id);
     live?.stream.end(new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`));
     this.#nodes.forget(nodeId);
   }

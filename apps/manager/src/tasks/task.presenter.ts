@@ -2,6 +2,7 @@
 import { rfc3339Nano } from '#libs/docker-api';
 import {
   extended,
+  isWanted,
   shownGenericResources,
   shownTaskSpec,
   type ClusterView,
@@ -33,11 +34,13 @@ export function presentTask(view: ClusterView, task: Readonly<Task>): Record<str
 
 function presentStatus(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
   const { status } = task;
+  // `docker service ps` has no other column for a warning.
+  const error = status.error ?? (isWanted(task) ? task.waitsFor : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
     State: status.state,
     Message: status.message,
-    ...(status.error === undefined ? {} : { Err: status.error }),
+    ...(error === undefined ? {} : { Err: error }),
     ...(status.container === undefined
       ? {}
       : {

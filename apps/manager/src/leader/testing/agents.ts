@@ -56,6 +56,12 @@ export class Agents {
     }
   }
 
+  /** The node is cut off: it reports nothing, but its containers keep running. */
+  disconnect(view: ClusterView, id: NodeId): void {
+    this.#dead.add(id);
+    for (const task of view.tasksOfNode(id)) this.#steps.delete(task.id);
+  }
+
   revive(id: NodeId): void {
     this.#dead.delete(id);
   }
@@ -115,7 +121,7 @@ export class Agents {
         return { afterMs, to: behaviour === 'bad' ? 'rejected' : 'ready' };
       }
       case 'ready':
-        return task.desiredState === 'running' ? { afterMs: 0, to: 'starting' } : undefined;
+        return task.desiredState === 'ready' ? undefined : { afterMs: 0, to: 'starting' };
       case 'starting':
         return { afterMs: this.#times.startMs(), to: behaviour === 'crash' ? 'failed' : 'running' };
       case 'running':

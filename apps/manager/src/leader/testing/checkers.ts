@@ -1,5 +1,5 @@
 /** Invariants of the tables, whatever happens. Each checker throws with the sentence that was broken. */
-import { isTerminal, taskStateOrder, type Change, type ClusterView, type Task } from '#libs/model';
+import { isTerminal, isWanted, taskStateOrder, type Change, type ClusterView, type Task } from '#libs/model';
 
 export type Checker = (before: ClusterView, after: ClusterView, changes: readonly Change[]) => void;
 
@@ -78,10 +78,50 @@ export const slotsStaySmall: Checker = (_before, after) => {
     const wanted = new Map<string, Readonly<Task>[]>();
     for (const task of after.tasksOfService(service.id)) {
       if (task.desiredState !== 'ready' && task.desiredState !== 'running') continue;
-      const key = service.spec.Mode?.Global === undefined ? String(task.slot) : String(task.nodeId);
+      const { Global, GlobalJob } = service.spec.Mode ?? {};
+      const key = String((Global ?? GlobalJob) === undefined ? task.slot : task.nodeId);
       wanted.set(key, [...(wanted.get(key) ?? []), task]);
     }
     for (const tasks of wanted.values()) if (tasks.length > 3) broken('a slot piles up tasks', tasks);
+  }
+};
+
+/**
+ * When a task with a writable mount is allowed to start, no earlier task on that data may still run, unless its node is down or the service
+ * asks for start-first. Earlier tasks are those of its slot, and stopping ones that nothing in their own slot replaces.
+ */
+export const neverTwoWriters: Checker = (before, after) => {
+  const mountsOf = (task: Readonly<Task>): (string | undefined)[] =>
+    (after.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Mounts ?? [])
+      .filter(({ ReadOnly }) => ReadOnly !== true)
+      .map(({ Source }) => Source?.replace('{{.Task.Slot}}', String(task.slot || task.nodeId)));
+  const share = (a: Readonly<Task>, b: Readonly<Task>): boolean =>
+    mountsOf(a).some((source) => mountsOf(b).includes(source));
+  const slotOf = ({ serviceId, slot, nodeId }: Readonly<Task>): string => {
+    const mode = after.services.get(serviceId)?.spec.Mode;
+    return `${serviceId} ${(mode?.Global ?? mode?.GlobalJob) ? nodeId : slot}`;
+  };
+  const isReleased = (task: Readonly<Task> | undefined): boolean =>
+    task?.desiredState === 'running' || task?.desiredState === 'complete';
+  const isStopping = (task: Readonly<Task>): boolean =>
+    !isWanted(task) || after.services.get(task.serviceId) === undefined;
+  const tasks = [...after.tasks.all()];
+  for (const task of tasks) {
+    if (!isReleased(task) || isReleased(before.tasks.get(task.id))) continue;
+    const service = after.services.get(task.serviceId);
+    const isRollback = service?.updateStatus?.state === 'rollback_started';
+    if (service?.spec[isRollback ? 'RollbackConfig' : 'UpdateConfig']?.Order === 'start-first') continue;
+    for (const other of tasks) {
+      if (other === task || !holdsPlace(other) || other.desiredState === 'ready' || !share(task, other))
+        continue;
+      const state = after.nodes.get(other.nodeId ?? '')?.status.state;
+      if (state === undefined || (state === 'down' && holdsPlace(task))) continue;
+      const isReplaced = tasks.some(
+        (next) => !isStopping(next) && slotOf(next) === slotOf(other) && share(next, other),
+      );
+      if (slotOf(other) === slotOf(task) || (isStopping(other) && !isReplaced))
+        broken('two tasks write to the same data', { task, other });
+    }
   }
 };
 
@@ -92,6 +132,7 @@ export const allCheckers: readonly Checker[] = [
   addressesAreUnique,
   templatesAreThere,
   slotsStaySmall,
+  neverTwoWriters,
 ];
 
 function holdsPlace(task: Readonly<Task>): boolean {

@@ -1,0 +1,108 @@
+/**
+ * Never two writers: unless its service asks for start-first, a task with a writable mount starts only after its predecessors have
+ * exited or their nodes are down. Every such task is created with the desired state `ready`, whichever planner creates it, and only the
+ * start gate releases it. So the rule holds on every path by which one task follows another.
+ *
+ * A task's predecessors are the other writers of its slot, and stopping writers of the same data that no task of their own slot takes
+ * over from: those of a removed service, of a slot that was scaled away, or of a node that a global service has left.
+ */
+import { isWanted, type ClusterView, type Task } from '#libs/model';
+import { nodeAvailability } from './node-availability.js';
+import { stopGraceMs } from './policy.js';
+import type { ServiceBoard, Slot } from './service-board.js';
+import { isStoppingWriter } from './stopping-writers.js';
+import { dataMountsOf, isWriter, writeSameData } from './task-data.js';
+import { hasEnded, isAssigned, isLive } from './task-predicates.js';
+
+/** Time for a removed node to hear of its removal, and for SIGKILL to work. */
+const removalMarginMs = 5_000;
+
+/** A stopping writer. */
+export interface Departure {
+  task: Readonly<Task>;
+  /** All tasks of its slot. */
+  slotTasks(): readonly Readonly<Task>[];
+}
+
+/** `boards`: the services planned in this pass. They know of stops that the store does not have yet. */
+export function findDepartures(
+  view: ClusterView,
+  stored: readonly Readonly<Task>[],
+  boards: readonly ServiceBoard[],
+): Departure[] {
+  const planned = new Set(boards.map(({ service }) => service.id));
+  const found: Departure[] = stored
+    .filter(({ serviceId }) => !planned.has(serviceId))
+    .map((task) => ({ task, slotTasks: () => storedSlotOf(view, task) }));
+  for (const board of boards) {
+    for (const { tasks } of board.sortedSlots())
+      for (const task of tasks)
+        if (!isWanted(task) && isStoppingWriter(view, task)) found.push({ task, slotTasks: () => tasks });
+  }
+  return found.sort((a, b) => (a.task.id < b.task.id ? -1 : 1));
+}
+
+function storedSlotOf(view: ClusterView, task: Readonly<Task>): readonly Readonly<Task>[] {
+  const service = view.services.get(task.serviceId);
+  if (service === undefined) return [];
+  const isGlobal = (service.spec.Mode?.Global ?? service.spec.Mode?.GlobalJob) !== undefined;
+  return view
+    .tasksOfService(service.id)
+    .filter((other) => (isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot));
+}
+
+/** A task that must exit before this one may start, if there is one. */
+export function findPredecessor(
+  board: ServiceBoard,
+  slot: Slot,
+  task: Readonly<Task>,
+  departures: () => readonly Departure[],
+): Readonly<Task> | undefined {
+  const { view } = board.input;
+  const inSlot = slot.tasks.find(
+    (other) => other.id !== task.id && mayWrite(board, other, task) && isWriter(view, other),
+  );
+  if (inSlot !== undefined) return inSlot;
+  const own = dataMountsOf(view, task);
+  return departures().find(({ task: other, slotTasks }) => {
+    const shared = dataMountsOf(view, other).filter((mount) => writeSameData([mount], own));
+    if (shared.length === 0 || !mayWrite(board, other, task)) return false;
+    // That wait ends when the task is placed. Skipping the search keeps many lost tasks cheap.
+    if (nodeAvailability(view, other.nodeId!) === 'down') return true;
+    const taken = slotTasks()
+      .filter(isWanted)
+      .flatMap((next) => dataMountsOf(view, next));
+    return shared.some((mount) => !writeSameData([mount], taken));
+  })?.task;
+}
+
+function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonly<Task>): boolean {
+  const { view, nowMs } = board.input;
+  if (hasEnded(other) || other.desiredState === 'ready') return false;
+  if (!isAssigned(other) || other.nodeId === undefined) return isLive(other);
+  switch (nodeAvailability(view, other.nodeId)) {
+    case 'down':
+      // The node may be back, with the old task still running, by the time the successor has found a node.
+      return !isAssigned(successor);
+    case 'gone': {
+      const untilMs = mayWriteUntilMs(view, other, nowMs);
+      if (untilMs !== undefined) board.wakeAt(untilMs);
+      return untilMs !== undefined;
+    }
+    default:
+      return true;
+  }
+}
+
+/**
+ * A node that is removed while it runs stops its writers, but can no longer report their exit. They count as running until their stop
+ * grace period is over. Returns undefined after that, and for all other tasks.
+ */
+export function mayWriteUntilMs(view: ClusterView, task: Readonly<Task>, nowMs: number): number | undefined {
+  if (hasEnded(task) || task.nodeId === undefined || view.nodes.get(task.nodeId) !== undefined)
+    return undefined;
+  if (!isAssigned(task) || !isWriter(view, task)) return undefined;
+  const graceMs = stopGraceMs(view.revisions.get(task.revisionId)?.taskTemplate);
+  const untilMs = (isWanted(task) ? nowMs : task.updatedAtMs) + graceMs + removalMarginMs;
+  return untilMs > nowMs ? untilMs : undefined;
+}

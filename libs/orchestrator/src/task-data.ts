@@ -1,0 +1,131 @@
+/** The data that a task mounts and that outlives it: named volumes, host directories and remote file systems. */
+import { remembered, taskNameOf, type ClusterView, type Mount, type Revision, type Task } from '#libs/model';
+import { expandTemplate, type TemplateContext } from '#libs/template';
+
+export interface DataMount {
+  /** `volume:NAME`, `bind:/PATH/` or `device:DEVICE/`. */
+  key: string;
+  isWritable: boolean;
+  /** Name of a volume whose files are on the node's own disk. Absent for other mounts, and for names that depend on the node or the task. */
+  localVolume?: string;
+}
+
+interface RevisionData {
+  mounts: readonly Mount[];
+  /** Absent if a source is a template, so that it differs from task to task. */
+  fixed?: readonly DataMount[];
+}
+
+type TaskIdentity = Pick<Task, 'id' | 'revisionId' | 'slot' | 'nodeId'>;
+
+/** Stands for the node in an expanded template. No volume name can contain it. */
+const anyNode = '<node>';
+const none: readonly DataMount[] = [];
+
+const dataOfRevision = remembered((revision: Readonly<Revision>): RevisionData => {
+  const spec = revision.taskTemplate.ContainerSpec;
+  const mounts = [...(spec?.Mounts ?? []), ...mountsOfLabel(spec?.Labels?.['com.enxame.host-config'])];
+  const isTemplated = mounts.some((mount) => `${mount.Source}${deviceOf(mount)}`.includes('{{'));
+  return isTemplated ? { mounts } : { mounts, fixed: mounts.flatMap((mount) => describe(mount, String)) };
+});
+
+export function dataMountsOf(view: ClusterView, task: TaskIdentity): readonly DataMount[] {
+  const revision = view.revisions.get(task.revisionId);
+  if (revision === undefined) return none;
+  const { mounts, fixed } = dataOfRevision(revision);
+  if (fixed !== undefined) return fixed;
+  const context = contextOf(revision, task);
+  return mounts.flatMap((mount) => describe(mount, (text) => expandOrKeep(text, context)));
+}
+
+/** False if no task of the revision can have data. Costs one look-up. */
+export function mayHaveData(revision: Readonly<Revision>): boolean {
+  return dataOfRevision(revision).fixed?.length !== 0;
+}
+
+export function isWriter(view: ClusterView, task: TaskIdentity): boolean {
+  return dataMountsOf(view, task).some(({ isWritable }) => isWritable);
+}
+
+/** True if both can write to the same files. A volume name counts on every node: it may be backed by shared storage. */
+export function writeSameData(ones: readonly DataMount[], others: readonly DataMount[]): boolean {
+  return ones.some(
+    (one) => one.isWritable && others.some((other) => other.isWritable && overlap(one.key, other.key)),
+  );
+}
+
+function overlap(a: string, b: string): boolean {
+  return a === b || (a.endsWith('/') && b.startsWith(a)) || (b.endsWith('/') && a.startsWith(b));
+}
+
+function describe(mount: Mount, expand: (text: string) => string): DataMount[] {
+  const isWritable = mount.ReadOnly !== true;
+  const source = expand(mount.Source ?? '');
+  // A socket, such as Docker's, holds no data.
+  if (mount.Type === 'bind')
+    return source.endsWith('.sock') ? [] : [{ key: `bind:${directory(source)}`, isWritable }];
+  if (mount.Type === 'tmpfs' || mount.Type === 'image') return [];
+  const { Name: driver, Options: options } = mount.VolumeOptions?.DriverConfig ?? {};
+  if (options?.['type'] === 'tmpfs') return [];
+  const device = expand(deviceOf(mount));
+  const isBind = /(^|,)r?bind(,|$)/.test(options?.['o'] ?? '');
+  const found: DataMount[] = [];
+  if (device !== '') found.push({ key: `${isBind ? 'bind' : 'device'}:${directory(device)}`, isWritable });
+  if (source === '') return found;
+  const isLocal =
+    (driver || 'local') === 'local' &&
+    device === '' &&
+    !source.includes(anyNode) &&
+    !/\.Task\.(ID|Name)/.test(mount.Source ?? '');
+  return [...found, { key: `volume:${source}`, isWritable, ...(isLocal ? { localVolume: source } : {}) }];
+}
+
+function deviceOf(mount: Mount): string {
+  return mount.VolumeOptions?.DriverConfig?.Options?.['device'] ?? '';
+}
+
+function directory(path: string): string {
+  return `${path}/`.replace(/\/(\.?\/)+/g, '/');
+}
+
+/** The node is left out: a task may not have one yet, and treating all nodes alike errs towards waiting. */
+function contextOf(revision: Readonly<Revision>, task: TaskIdentity): TemplateContext {
+  const { serviceId: id, serviceName: name, serviceLabels: labels } = revision;
+  return {
+    service: { id, name, labels },
+    node: { id: anyNode, hostname: anyNode, os: anyNode, architecture: anyNode },
+    task: {
+      id: task.id,
+      name: taskNameOf(name, task),
+      slot: task.slot === 0 ? anyNode : String(task.slot),
+    },
+  };
+}
+
+/** The task's node rejects a template that fails, and reports why. */
+function expandOrKeep(text: string, context: TemplateContext): string {
+  try {
+    return text.includes('{{') ? expandTemplate(text, context) : text;
+  } catch {
+    return text;
+  }
+}
+
+/** `Binds` and `Mounts` of the label that carries a `HostConfig`. The task's node rejects a label that is invalid. */
+function mountsOfLabel(label: string | undefined): Mount[] {
+  if (label === undefined) return [];
+  try {
+    const { Binds, Mounts } = JSON.parse(label) as { Binds?: string[]; Mounts?: Mount[] };
+    const binds = (Binds ?? []).flatMap((bind): Mount[] => {
+      const [Source = '', Target, mode = ''] = bind.split(':');
+      const Type = Source.startsWith('/') ? 'bind' : 'volume';
+      return Target === undefined ? [] : [{ Type, Source, Target, ReadOnly: mode.split(',').includes('ro') }];
+    });
+    const mounts = [...binds, ...(Mounts ?? [])];
+    // Throws for fields of the wrong type now, instead of in a later plan.
+    for (const mount of mounts) describe(mount, (text) => text.trim());
+    return mounts;
+  } catch {
+    return [];
+  }
+}
