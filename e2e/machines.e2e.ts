@@ -180,6 +180,9 @@ describe('machines as people have them', function () {
     await Promise.all(machines.map((machine) => machine.pullPlug()));
     await Promise.all(machines.map((machine) => machine.boot()));
     await allIsThere();
+    await cluster
+      .machine(1)
+      .until('docker service ps --no-trunc web | grep "because the machine restarted"', 60_000);
     expect(await cluster.machine(2).sh('systemctl is-active enxame systemd-udevd ufw docker')).to.equal(
       'active\nactive\nactive\nactive',
     );

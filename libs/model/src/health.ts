@@ -1,6 +1,7 @@
 /** Health of the nodes beyond Docker's API, for `enxame status`. */
 import type { NodeId } from './ids.js';
 import type { BackupPlan } from './objects.js';
+import type { TaskState } from './task-state.js';
 import type { TrafficEncryption } from './traffic-encryption.js';
 
 /** Route of one node's health, for its machine and for the cluster's managers. */
@@ -10,6 +11,9 @@ export const clusterHealth = '/_enxame/cluster-health';
 
 /** Route of what a manager's loops did last, for its own machine. */
 export const managerLoops = '/_enxame/loops';
+
+/** The error of a container that was running when its machine lost power or crashed. */
+export const machineRestarted = 'the container stopped because the machine restarted';
 
 export interface NodeHealth {
   nowMs: number;
@@ -49,6 +53,8 @@ export interface ClusterHealth {
   /** Of traffic between the nodes. Absent, as two fields of nodes are: from a manager of an earlier version. */
   encryption?: TrafficEncryption;
   nodes: GatheredHealth[];
+  /** Absent from a manager of an earlier version. */
+  services?: ServiceHealth[];
 }
 
 export interface GatheredHealth {
@@ -59,6 +65,39 @@ export interface GatheredHealth {
   /** Address that its overlay traffic goes to. */
   overlayAddress?: string;
   hasWireGuard?: boolean;
+  /** Why it did not answer. `stopped`: the machine refuses the connection. `unreachable`: the machine is silent, too. */
+  silence?: 'stopped' | 'unreachable';
   /** Absent: no answer. `clockAheadMs`: the clock's offset beyond what the round trip explains; negative: behind. */
   health?: NodeHealth & { clockAheadMs: number };
+}
+
+/** What a service's tasks show beyond the number that are running. */
+export interface ServiceHealth {
+  name: string;
+  /** Replicas that exited with code 0 and will not be restarted. */
+  completed: number;
+  /** Replicas that failed and will not be restarted. */
+  abandoned: number;
+  /** Some replica has exited several times in the last minutes, although it may be running right now. */
+  isCrashLooping: boolean;
+  /** The node that runs all of several replicas, although another node could take one. */
+  onlyNode?: string;
+  /** The most recent task that ended when it should not have, and one that has not started yet. */
+  tasks: TaskTrouble[];
+}
+
+export interface TaskTrouble {
+  /** `web.2` */
+  name: string;
+  state: TaskState;
+  /** How long it has been in this state. */
+  sinceMs: number;
+  node?: { id: NodeId; hostname: string };
+  error?: string;
+  containerId?: string;
+  lastLogLine?: string;
+  /** The last run of the health check, if it failed. */
+  healthCheck?: { exitCode: number; output: string };
+  /** For a task that no node accepts: the reasons of the first few nodes. */
+  refusals?: { hostname: string; reason: string }[];
 }

@@ -1,5 +1,12 @@
 /** Facts that `enxame status` judges. */
-import type { BackupPlan, LinkFault, NodeHealth, TrafficEncryption } from '#libs/model';
+import type {
+  BackupPlan,
+  GatheredHealth,
+  LinkFault,
+  NodeHealth,
+  ServiceHealth,
+  TrafficEncryption,
+} from '#libs/model';
 
 export interface ClusterFacts {
   kind: 'cluster';
@@ -33,6 +40,7 @@ export interface NodeFacts {
   isPublic?: true;
   /** The node's kernel has no WireGuard, so its links are not encrypted. */
   lacksWireGuard?: true;
+  silence?: NonNullable<GatheredHealth['silence']>;
   /** Absent: it did not answer. */
   health?: NodeHealth & { clockAheadMs: number };
 }
@@ -52,6 +60,10 @@ export interface ServiceFacts {
   wanted: number;
   updateState?: string;
   updateMessage?: string;
+  isJob?: true;
+  isGlobal?: true;
+  /** Absent if the manager runs an earlier version. */
+  health?: ServiceHealth;
 }
 
 /** A node as it sees itself: a worker, one that is in no cluster, or one that waits for its cluster. */

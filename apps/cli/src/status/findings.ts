@@ -6,7 +6,7 @@ import { localHealth, membership, noNode, warnings } from './findings/local-node
 import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
 import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
-import { serviceStates } from './findings/services.js';
+import { replicasOnOneNode, serviceStates } from './findings/services.js';
 
 export type { Finding };
 
@@ -21,6 +21,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   encryption,
   versions,
   serviceStates,
+  replicasOnOneNode,
   rootCertificate,
   backupAge,
   warnings,

@@ -7,6 +7,7 @@ import {
   type ClusterHealth,
   type GatheredHealth,
   type NodeHealth,
+  type ServiceHealth,
 } from '#libs/model';
 import { existsSync, readdirSync } from 'node:fs';
 import { callEngine, readEngine } from '../dev/engine-client.js';
@@ -134,13 +135,14 @@ async function readCluster(
     blocked = blockedIn((await ask<ClusterHealth>(`${clusterHealth}?check=1`)) ?? gathered);
   const { backup, rootEndsAtMs, encryption = 'off' } = gathered;
   const byId = new Map(gathered.nodes.map((node) => [node.id as string, node]));
+  const byName = new Map(gathered.services?.map((service) => [service.name, service]));
   return {
     kind: 'cluster',
     nowMs: Date.parse(info.SystemTime),
     nodes: (
       nodes?.map((node) => nodeFacts(node, byId.get(node.ID))) ?? gathered.nodes.map(withoutLeader)
     ).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
-    services: (services ?? []).filter(({ Spec }) => !isJob(Spec.Mode)).map(serviceFacts),
+    services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the leader is not responding' } : {}),
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,
@@ -170,10 +172,13 @@ function nodeFacts(node: ShownNode, gathered: GatheredHealth | undefined): NodeF
   };
 }
 
-function linkFacts(node: GatheredHealth | undefined): Pick<NodeFacts, 'isPublic' | 'lacksWireGuard'> {
+function linkFacts(
+  node: GatheredHealth | undefined,
+): Pick<NodeFacts, 'isPublic' | 'lacksWireGuard' | 'silence'> {
   return {
     ...(isPublicAddress(node?.overlayAddress ?? '') ? { isPublic: true } : {}),
     ...(node?.hasWireGuard === false ? { lacksWireGuard: true } : {}),
+    ...(node?.silence === undefined ? {} : { silence: node.silence }),
   };
 }
 
@@ -197,13 +202,16 @@ export function productVersionIn(engineVersion: string): string {
   return engineVersion.split('+enxame.')[1] ?? engineVersion;
 }
 
-function isJob(mode: Record<string, unknown> = {}): boolean {
-  return 'ReplicatedJob' in mode || 'GlobalJob' in mode;
-}
-
-function serviceFacts({ Spec, ServiceStatus, UpdateStatus }: ShownService): ServiceFacts {
+function serviceFacts(
+  { Spec, ServiceStatus, UpdateStatus }: ShownService,
+  health: ServiceHealth | undefined,
+): ServiceFacts {
+  const { Mode: mode = {} } = Spec;
   return {
     name: Spec.Name,
+    ...('ReplicatedJob' in mode || 'GlobalJob' in mode ? { isJob: true } : {}),
+    ...('Global' in mode ? { isGlobal: true } : {}),
+    ...(health === undefined ? {} : { health }),
     running: ServiceStatus.RunningTasks,
     wanted: ServiceStatus.DesiredTasks,
     ...(UpdateStatus === undefined ? {} : { updateState: UpdateStatus.State }),

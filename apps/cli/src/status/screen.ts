@@ -1,4 +1,5 @@
 /** The output of `enxame status` and `enxame check`. Pure. */
+import { stripVTControlCharacters } from 'node:util';
 import { size, span } from './amounts.js';
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
 import { connectivityFindings, type Finding } from './findings.js';
@@ -49,9 +50,14 @@ export function checkLines({ tested, silent, findings }: CheckResult): string[] 
 export function findingLines({ what, details = [], commands }: Finding): string[] {
   return [
     `  ${what}`,
-    ...details.map((line) => `    ${line}`),
+    ...details.map((line) => `    ${printable(line)}`),
     ...commands.map((command) => `      ${command}`),
   ];
+}
+
+/** Details quote the output of containers, which must not control the user's terminal. */
+function printable(text: string): string {
+  return stripVTControlCharacters(text).replace(/\p{Cc}+/gu, ' ');
 }
 
 function head({ nodes, leaderFault }: ClusterFacts): string {

@@ -6,7 +6,7 @@ import { findingsOf } from './findings.js';
 import { blockedPorts } from './findings/network.js';
 import { productVersionIn } from './read-facts.js';
 import { screenOf } from './screen.js';
-import { chosenSocket } from './status.js';
+import { chosenSocket, sshLogin } from './status.js';
 
 const nowMs = Date.parse('2026-03-01T12:00:00Z');
 const dayMs = 24 * 3_600_000;
@@ -97,10 +97,30 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     { ...withNodes(manager(1), silent(manager(2)), silent(manager(3))), leaderFault: 'no leader' },
     [
       [
-        '! The cluster has lost quorum: 1 of 3 managers are reachable and 2 are needed. Containers keep running, but nothing can be changed.',
+        '! The cluster has lost quorum: 1 of 3 managers are reachable and 2 are needed.',
         'ssh root@10.0.1.12 systemctl restart enxame',
         'ssh root@10.0.1.13 systemctl restart enxame',
-        'docker swarm init --force-new-cluster   # only if the other managers are permanently lost',
+        'docker swarm init --force-new-cluster   # on this manager, only if the others are permanently lost',
+      ],
+    ],
+  ],
+  [
+    'a machine that is off, and one whose service is stopped',
+    withNodes(
+      manager(1),
+      silent(node(2, { state: 'down', silence: 'unreachable' })),
+      silent(node(3, { state: 'down', silence: 'stopped' })),
+    ),
+    [
+      [
+        '! Node m2 is down: the machine does not respond. It is off, or its network or a firewall blocks it.',
+        'ping 10.0.1.12   # power on m2 or fix its network; Enxame starts at boot',
+        'docker node rm --force m2   # if it is permanently lost',
+      ],
+      [
+        '! Node m3 is down: the machine is up, but Enxame is not running on it.',
+        'ssh root@10.0.1.13 systemctl restart enxame',
+        'docker node rm --force m3   # if it is permanently lost',
       ],
     ],
   ],
@@ -340,6 +360,14 @@ describe('enxame status', () => {
       ).to.deep.equal(found);
     });
   }
+
+  it('suggests commands for the user who runs it', () => {
+    const login = sshLogin({ USER: 'root', SUDO_USER: 'ana' });
+    const [finding] = findingsOf(withNodes(manager(1, { health: withDisk(0) })), login);
+    expect(finding?.commands).to.deep.equal(['ssh -t ana@10.0.1.11 sudo docker image prune -a']);
+    expect(findingsOf(none, login)[0]?.commands).to.deep.equal(['sudo systemctl start enxame']);
+    expect(screenOf(alone, [], login)).to.contain('ssh -t ana@10.0.1.11 sudo enxame status');
+  });
 
   it('shows the cluster on one screen', () => {
     const facts = { ...well, services: [{ name: 'web', running: 2, wanted: 3 }] };

@@ -58,7 +58,12 @@ function inventoryOf(facts: Facts): { nodes: object[]; services: object[] } {
       diskBytes: health?.disk.bytes ?? null,
       diskFreeBytes: health?.disk.freeBytes ?? null,
     })),
-    services: facts.services.map(({ name, running, wanted }) => ({ name, running, desired: wanted })),
+    services: facts.services.map(({ name, running, wanted, health }) => ({
+      name,
+      running,
+      desired: wanted,
+      completed: health?.completed ?? 0,
+    })),
   };
 }
 

@@ -11,6 +11,7 @@ describe('health of all nodes', () => {
     const told = await gatherHealth(
       { store: new MemoryStore(objects), clock: { nowMs: () => times.shift() ?? testTimeMs + 100 } },
       {
+        open: () => Promise.reject(new Error('no task has a log')),
         async call(id, _method, path) {
           expect(path).to.equal(nodeHealth);
           if (id === workerId) throw new Error('away');

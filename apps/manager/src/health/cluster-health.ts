@@ -1,4 +1,4 @@
-/** `enxame status`: what every node says of its disk, clock and certificate, and what the store knows of backups. */
+/** `enxame status`: each node's disk, clock and certificate, why services are not running, and the last backup. */
 import {
   nodeHealth,
   trafficEncryptionOf,
@@ -11,6 +11,9 @@ import { X509Certificate } from 'node:crypto';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import type { EngineClient } from '../api/engine/engine-client.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
+import { serviceHealth } from './service-health.js';
+import { probeSilentNode } from './silent-node.js';
+import { addEvidence } from './task-evidence.js';
 
 const askedAtOnce = 32;
 const answerWaitMs = 3_000;
@@ -19,7 +22,7 @@ const checkWaitMs = 9_000;
 
 export async function gatherHealth(
   { store, clock }: Pick<ApiDependencies, 'store' | 'clock'>,
-  client: Pick<EngineClient, 'call'>,
+  client: Pick<EngineClient, 'call' | 'open'>,
   probesLinks: boolean,
 ): Promise<ClusterHealth> {
   /** A node that is down, silent or of a version that has no such answer tells nothing. */
@@ -51,11 +54,23 @@ export async function gatherHealth(
       ...(health === undefined ? {} : { health }),
     };
   });
+  const services = [...view.services.all()].map((service) => serviceHealth(view, service, clock.nowMs()));
+  // One round of each, so that a large outage does not delay the report.
+  const troubled = services.flatMap(({ tasks }) => tasks).filter(({ containerId }) => containerId);
+  const silent = nodes.filter(({ health }) => health === undefined);
+  await Promise.all([
+    ...troubled.slice(0, askedAtOnce).map((task) => addEvidence(client, task)),
+    ...silent.slice(0, askedAtOnce).map(async (node) => {
+      const silence = await probeSilentNode(view.nodes.get(node.id)!);
+      if (silence !== undefined) node.silence = silence;
+    }),
+  ]);
   return {
     rootEndsAtMs: Date.parse(new X509Certificate(rootCa.certificatePem).validTo),
     ...(backup === undefined ? {} : { backup }),
     encryption: trafficEncryptionOf(cluster),
     nodes,
+    services,
   };
 }
 

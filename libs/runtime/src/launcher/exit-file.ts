@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { EnxameError } from '#libs/model';
+import { EnxameError, machineRestarted } from '#libs/model';
 import type { ContainerExit } from '../contract.js';
 
 const killedExitCode = 137;
@@ -14,13 +14,16 @@ export async function readExitFile(path: string): Promise<ContainerExit | undefi
   }
 }
 
-/** The end of a container whose shim was killed: the kernel has killed it, too, and nobody saw when. */
-export function lostExit(): ContainerExit {
+/** The exit of a container whose shim disappeared without recording one. The real time of the exit is unknown. */
+export function lostExit(cause: 'shim killed' | 'machine restarted' = 'shim killed'): ContainerExit {
   return {
     exitCode: killedExitCode,
     signal: 9,
     oomKilled: false,
     finishedAtMs: Date.now(),
-    error: 'the keeper of the container was killed, and the container with it',
+    error:
+      cause === 'shim killed'
+        ? 'the container stopped because its shim process was killed'
+        : machineRestarted,
   };
 }

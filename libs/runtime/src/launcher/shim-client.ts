@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { EnxameError } from '#libs/model';
@@ -121,7 +122,11 @@ class SocketShimClient implements ShimClient {
   async wait(): Promise<ContainerExit> {
     const frame = await this.#ask(frameTypes.wait);
     if (frame?.type === frameTypes.exit) return readExit(new PayloadReader(frame.payload));
-    return (await readExitFile(this.#options.exitPath)) ?? lostExit();
+    const { exitPath, socketPath } = this.#options;
+    // A killed shim leaves its socket file behind. The file is under /run, so a reboot removes it.
+    return (
+      (await readExitFile(exitPath)) ?? lostExit(existsSync(socketPath) ? 'shim killed' : 'machine restarted')
+    );
   }
 
   async attach(options: { stdin: boolean }): Promise<AttachSession> {

@@ -229,7 +229,8 @@ describe('shim', () => {
     if (status.phase !== 'running') throw new Error(status.phase);
     const waiting = shim.wait();
     process.kill(status.shimPid, 'SIGKILL');
-    expect(await waiting).to.deep.include({ exitCode: 137, signal: 9 });
+    const error = 'the container stopped because its shim process was killed';
+    expect(await waiting).to.deep.include({ exitCode: 137, signal: 9, error });
     await eventually('the container is gone', async () =>
       stat(`/proc/${pid}`).then(
         () => false,

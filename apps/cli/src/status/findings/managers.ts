@@ -1,7 +1,7 @@
 /** Checks of the managers as a group. */
 import type { ClusterFacts } from '../facts.js';
-import { advice, onNode, problem, type Found } from './finding.js';
-import { isSchedulable } from './nodes.js';
+import { advice, listed, problem, type Found } from './finding.js';
+import { isSchedulable, revive } from './nodes.js';
 
 export function quorum({ nodes, leaderFault }: ClusterFacts): Found[] {
   if (leaderFault === undefined) return [];
@@ -9,15 +9,18 @@ export function quorum({ nodes, leaderFault }: ClusterFacts): Found[] {
   const needed = Math.floor(managers.length / 2) + 1;
   const silent = managers.filter(({ health }) => health === undefined);
   const up = managers.length - silent.length;
-  const restarts = silent.map((node) => onNode(node, 'systemctl restart enxame'));
+  const restarts = silent.map(revive);
   if (up >= needed) return [problem(`The cluster has no leader at the moment: ${leaderFault}`, ...restarts)];
-  return [
-    problem(
-      `The cluster has lost quorum: ${up} of ${managers.length} managers are reachable and ${needed} are needed. Containers keep running, but nothing can be changed.`,
-      ...restarts,
-      'docker swarm init --force-new-cluster   # only if the other managers are permanently lost',
-    ),
+  const lost = problem(
+    `The cluster has lost quorum: ${up} of ${managers.length} managers are reachable and ${needed} are needed.`,
+    ...restarts,
+    'docker swarm init --force-new-cluster   # on this manager, only if the others are permanently lost',
+  );
+  const details = [
+    'Containers keep running, but nothing can be changed and failed tasks are not replaced.',
+    `Not responding: ${listed(silent.map(({ name }) => name))}. The cluster recovers by itself once ${needed} managers are up.`,
   ];
+  return [{ ...lost, details }];
 }
 
 export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {

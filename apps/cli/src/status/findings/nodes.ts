@@ -17,6 +17,18 @@ export function isSchedulable({ state, availability }: NodeFacts): boolean {
   return state === 'ready' && availability === 'active';
 }
 
+const silences = {
+  stopped: 'the machine is up, but Enxame is not running on it.',
+  unreachable: 'the machine does not respond. It is off, or its network or a firewall blocks it.',
+};
+
+/** The first step to bring back a node that does not answer. */
+export function revive(node: NodeFacts): string | RemoteCommand {
+  return node.silence === 'unreachable'
+    ? `ping ${node.address}   # power on ${node.name} or fix its network; Enxame starts at boot`
+    : onNode(node, 'systemctl restart enxame');
+}
+
 export function nodeStates({ nodes, leaderFault }: ClusterFacts): Found[] {
   // Without a leader the states are unknown, and the quorum check names the silent managers.
   return leaderFault === undefined ? nodes.flatMap(stateOf) : [];
@@ -28,8 +40,8 @@ function stateOf(node: NodeFacts): Found[] {
     const demote = node.role === 'worker' ? '' : `docker node demote ${name} && `;
     return [
       problem(
-        `Node ${name} is ${state}${because(message)}`,
-        onNode(node, 'systemctl restart enxame'),
+        `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
+        revive(node),
         `${demote}docker node rm --force ${name}   # if it is permanently lost`,
       ),
     ];

@@ -1,22 +1,103 @@
-/** Checks of services. */
+/** Checks of services and jobs. */
+import type { TaskTrouble } from '#libs/model';
+import { span } from '../amounts.js';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
-import { because, problem, type Found } from './finding.js';
+import { advice, because, problem, type Found } from './finding.js';
 
 export function serviceStates({ services }: ClusterFacts): Found[] {
-  return services.flatMap(stateOf);
+  return services.flatMap((service) => {
+    const what = service.isJob ? jobProblem(service) : serviceProblem(service);
+    if (what === undefined) return [];
+    const details = (service.health?.tasks ?? []).flatMap(taskLines);
+    return [{ ...problem(what, ...commandsFor(service)), ...(details.length === 0 ? {} : { details }) }];
+  });
 }
 
-function stateOf({ name, running, wanted, updateState, updateMessage }: ServiceFacts): Found[] {
-  const tasks = `docker service ps --no-trunc ${name}`;
-  if (updateState === 'paused' || updateState === 'rollback_paused') {
-    return [
-      problem(
-        `The update of service ${name} is paused${because(updateMessage)}`,
-        tasks,
-        `docker service rollback ${name}`,
-      ),
-    ];
+export function replicasOnOneNode({ services }: ClusterFacts): Found[] {
+  return services.flatMap(({ name, running, health }) =>
+    health?.onlyNode === undefined
+      ? []
+      : advice(
+          `All ${running} replicas of service ${name} run on ${health.onlyNode}, so it goes down if that node fails.`,
+          `docker service update --force ${name}   # spreads them with a rolling update`,
+        ),
+  );
+}
+
+function isPaused({ updateState }: ServiceFacts): boolean {
+  return updateState === 'paused' || updateState === 'rollback_paused';
+}
+
+function serviceProblem(service: ServiceFacts): string | undefined {
+  const { name, running, wanted, updateState, updateMessage, health } = service;
+  const { completed = 0, abandoned = 0, isCrashLooping = false } = health ?? {};
+  if (isPaused(service)) return `The update of service ${name} is paused${because(updateMessage)}`;
+  if (updateState === 'updating' || updateState === 'rollback_started') {
+    // An update whose next task fits on no node never ends by itself.
+    return isUnplaceable(service)
+      ? `The update of service ${name} is waiting for a suitable node.`
+      : undefined;
   }
-  if (running >= wanted || updateState === 'updating' || updateState === 'rollback_started') return [];
-  return [problem(`Service ${name} has ${running}/${wanted} replicas running.`, tasks)];
+  // Docker's count for a global service leaves out the replicas that have ended.
+  const expected = service.isGlobal ? wanted + abandoned : wanted - completed;
+  const replicas = `Service ${name} has ${running}/${expected} replicas running`;
+  if (abandoned > 0) return `${replicas}: ${abandoned} failed and will not be restarted.`;
+  if (isCrashLooping) return `${replicas} and keeps restarting.`;
+  return running < expected ? `${replicas}.` : undefined;
+}
+
+function jobProblem(job: ServiceFacts): string | undefined {
+  const { abandoned = 0, isCrashLooping = false } = job.health ?? {};
+  if (abandoned > 0)
+    return `Job ${job.name} failed: ${abandoned} of its tasks failed and will not be retried.`;
+  if (isCrashLooping) return `Job ${job.name} keeps failing.`;
+  return isUnplaceable(job) ? `Job ${job.name} is waiting for a suitable node.` : undefined;
+}
+
+/** A rolling update frees resources as it goes, so a short wait is normal. */
+const placementWaitMs = 10_000;
+
+function isUnplaceable({ health }: ServiceFacts): boolean {
+  return (
+    health?.tasks.some(({ refusals, sinceMs }) => refusals !== undefined && sinceMs >= placementWaitMs) ===
+    true
+  );
+}
+
+function commandsFor(service: ServiceFacts): string[] {
+  const { name, health } = service;
+  const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
+  return [
+    `docker service ps --no-trunc ${name}`,
+    ...(hasLogs ? [`docker service logs --tail 20 ${name}`] : []),
+    ...(isPaused(service) ? [`docker service rollback ${name}`] : []),
+    ...(health?.abandoned ? [`docker service update --force ${name}   # runs it again`] : []),
+  ];
+}
+
+function taskLines(task: TaskTrouble): string[] {
+  const { healthCheck, lastLogLine, refusals = [] } = task;
+  return [
+    `Task ${task.name} ${taskState(task)}`,
+    ...refusals.map(({ hostname, reason }) => `  ${hostname}: ${reason}`),
+    ...(healthCheck === undefined
+      ? []
+      : [`Health check exited with code ${healthCheck.exitCode}${because(healthCheck.output)}`]),
+    ...(lastLogLine === undefined ? [] : [`Last log line: ${lastLogLine}`]),
+  ];
+}
+
+function taskState({ state, node, sinceMs, error = '' }: TaskTrouble): string {
+  const where = node === undefined ? '' : ` on ${node.hostname}`;
+  const when = `${where} ${span(sinceMs)} ago`;
+  if (state === 'complete') return `exited with code 0${when}. A service's command must keep running.`;
+  if (state === 'rejected') return `could not start${when}${because(error)}`;
+  if (state === 'pending' && error) return `cannot be scheduled: ${error}`;
+  if (state !== 'failed') return `has been in state "${state}"${where} for ${span(sinceMs)}.`;
+  // These two texts are Docker's.
+  const [, code, reason] = /^task: non-zero exit \((-?\d+)\)(?:: (.*))?$/s.exec(error) ?? [];
+  if (reason === 'dockerexec: unhealthy container') return `was stopped${when} because it was unhealthy.`;
+  return code === undefined
+    ? `failed${when}${because(error)}`
+    : `exited with code ${code}${when}${because(reason)}`;
 }

@@ -1,0 +1,139 @@
+import type { NodeId, ServiceHealth, TaskTrouble } from '#libs/model';
+import { expect } from 'chai';
+import type { ClusterFacts, ServiceFacts } from '../facts.js';
+import { findingLines } from '../screen.js';
+import { forLogin } from './finding.js';
+import { replicasOnOneNode, serviceStates } from './services.js';
+
+const task = (fields: Partial<TaskTrouble>): TaskTrouble => ({
+  name: 'web.1',
+  state: 'failed',
+  sinceMs: 12_000,
+  node: { id: 'n2' as NodeId, hostname: 'm2' },
+  ...fields,
+});
+const unplaced = task({
+  state: 'pending',
+  error: 'no suitable node',
+  refusals: [{ hostname: 'm1', reason: 'its state is down' }],
+});
+
+/** The lines of the findings, without their commands. */
+function shown(service: Partial<ServiceFacts>, health: Partial<ServiceHealth>): string[] {
+  const whole = { name: 'web', completed: 0, abandoned: 0, isCrashLooping: false, tasks: [], ...health };
+  const facts = {
+    services: [{ name: 'web', running: 0, wanted: 1, health: whole, ...service }],
+  } as ClusterFacts;
+  return forLogin([...serviceStates(facts), ...replicasOnOneNode(facts)], 'root')
+    .flatMap((finding) => findingLines({ ...finding, commands: [] }))
+    .map((line) => line.trim());
+}
+
+const down = 'Service web has 0/1 replicas running.';
+const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][] = [
+  [
+    'a crash, without the control characters in its log',
+    {},
+    {
+      tasks: [task({ error: 'task: non-zero exit (3)', lastLogLine: '\u001b[31mno\rdatabase\u001b[0m' })],
+    },
+    [down, 'Task web.1 exited with code 3 on m2 12 seconds ago.', 'Last log line: no database'],
+  ],
+  [
+    'a task that ran out of memory',
+    {},
+    { tasks: [task({ error: 'task: non-zero exit (137): out of memory' })] },
+    [down, 'Task web.1 exited with code 137 on m2 12 seconds ago: out of memory'],
+  ],
+  [
+    'a failing health check',
+    {},
+    {
+      tasks: [
+        task({
+          error: 'task: non-zero exit (143): dockerexec: unhealthy container',
+          healthCheck: { exitCode: 1, output: '503' },
+        }),
+      ],
+    },
+    [
+      down,
+      'Task web.1 was stopped on m2 12 seconds ago because it was unhealthy.',
+      'Health check exited with code 1: 503',
+    ],
+  ],
+  [
+    'a missing image',
+    {},
+    { tasks: [task({ state: 'rejected', error: 'No such image: shop:9' })] },
+    [down, 'Task web.1 could not start on m2 12 seconds ago: No such image: shop:9'],
+  ],
+  [
+    'a task that fits nowhere',
+    {},
+    { tasks: [unplaced] },
+    [down, 'Task web.1 cannot be scheduled: no suitable node', 'm1: its state is down'],
+  ],
+  [
+    'a slow start',
+    {},
+    { tasks: [task({ state: 'preparing' })] },
+    [down, 'Task web.1 has been in state "preparing" on m2 for 12 seconds.'],
+  ],
+  [
+    'a crash loop between two crashes',
+    { running: 1 },
+    { isCrashLooping: true },
+    ['Service web has 1/1 replicas running and keeps restarting.'],
+  ],
+  ['a one-time task that completed', {}, { completed: 1 }, []],
+  [
+    'a one-time task that failed',
+    {},
+    { abandoned: 1 },
+    ['Service web has 0/1 replicas running: 1 failed and will not be restarted.'],
+  ],
+  [
+    'a global service that failed on one node',
+    { isGlobal: true, running: 2, wanted: 2 },
+    { abandoned: 1 },
+    ['Service web has 2/3 replicas running: 1 failed and will not be restarted.'],
+  ],
+  ['a job that completed', { isJob: true }, { completed: 1 }, []],
+  ['a job that is starting', { isJob: true }, { tasks: [task({ state: 'preparing' })] }, []],
+  [
+    'a job that failed',
+    { isJob: true },
+    { abandoned: 1 },
+    ['Job web failed: 1 of its tasks failed and will not be retried.'],
+  ],
+  ['a job that is retried', { isJob: true }, { isCrashLooping: true }, ['Job web keeps failing.']],
+  [
+    'an update that has just begun to wait',
+    { updateState: 'updating' },
+    { tasks: [{ ...unplaced, sinceMs: 500 }] },
+    [],
+  ],
+  [
+    'an update that is stuck',
+    { updateState: 'updating' },
+    { tasks: [unplaced] },
+    [
+      'The update of service web is waiting for a suitable node.',
+      'Task web.1 cannot be scheduled: no suitable node',
+      'm1: its state is down',
+    ],
+  ],
+  [
+    'replicas on one node',
+    { running: 3, wanted: 3 },
+    { onlyNode: 'm1' },
+    ['All 3 replicas of service web run on m1, so it goes down if that node fails.'],
+  ],
+];
+
+describe('status findings for services', () => {
+  for (const [what, service, health, lines] of cases) {
+    it(`judges ${what}`, () => expect(shown(service, health)).to.deep.equal(lines));
+  }
+});

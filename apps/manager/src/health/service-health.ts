@@ -1,0 +1,150 @@
+/** Works out from a service's tasks why it is not running, for `enxame status`. Pure. */
+import {
+  isJob,
+  isTerminal,
+  isWanted,
+  machineRestarted,
+  type ClusterView,
+  type Node,
+  type Service,
+  type ServiceHealth,
+  type Task,
+  type TaskTrouble,
+} from '#libs/model';
+import { whyNodeRefuses } from '#libs/scheduler';
+
+/** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
+const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000 };
+/** Explaining a node costs a pass over its tasks. */
+const nodesExplainedMax = 10;
+
+/** The tasks of one replica, oldest first. */
+type Slot = Readonly<Task>[];
+
+export function serviceHealth(view: ClusterView, service: Readonly<Service>, nowMs: number): ServiceHealth {
+  const slots = slotsOf(view, service);
+  const live = slots.flatMap((slot) => slot.filter(isLive));
+  const finished = slots.filter((slot) => !willRun(slot));
+  const completed = new Set(finished.filter((slot) => slot.at(-1)?.status.state === 'complete'));
+  const abandoned = finished.filter((slot) => isAbandoned(view, service, slot.at(-1)!));
+  const looping = slots.filter((slot) => willRun(slot) && isCrashLooping(service, slot, nowMs));
+  // A paused start-first update leaves the old task running next to the one that failed.
+  const isPaused = service.updateStatus?.state.endsWith('paused') === true;
+  const down = slots.filter((slot) => willRun(slot) && (isPaused || !slot.some(isUp)));
+  const exit = [...abandoned, ...looping, ...down]
+    .flatMap((slot) => lastExit(service, slot) ?? [])
+    .sort((a, b) => b.status.atMs - a.status.atMs)[0];
+  const unplaced = live.find(({ status }) => status.state === 'pending' && status.error);
+  // The next attempt after a failure adds nothing to the failure itself.
+  const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
+  const onlyNode = onlyNodeOf(view, service, live);
+  return {
+    name: service.spec.Name,
+    completed: completed.size,
+    abandoned: abandoned.length,
+    isCrashLooping: looping.length > 0,
+    ...(onlyNode === undefined ? {} : { onlyNode }),
+    tasks: [exit, waiting].flatMap((task) => (task ? [troubleOf(view, service, task, nowMs)] : [])),
+  };
+}
+
+const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
+const isUp = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+const hasFailed = ({ status }: Readonly<Task>): boolean =>
+  status.state === 'failed' || status.state === 'rejected';
+const hasExited = (task: Readonly<Task>): boolean => hasFailed(task) || task.status.state === 'complete';
+
+/** An ended task that is still wanted is waiting for its restart, unless it has completed a job. */
+function willRun(slot: Slot): boolean {
+  return slot.some(
+    (task) => isWanted(task) && !(task.desiredState === 'complete' && task.status.state === 'complete'),
+  );
+}
+
+function isGlobal({ spec }: Readonly<Service>): boolean {
+  return spec.Mode?.Global !== undefined || spec.Mode?.GlobalJob !== undefined;
+}
+
+function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
+  const slots = new Map<string | number | undefined, Slot>();
+  for (const task of view.tasksOfService(service.id)) {
+    // Each run of a job has its own revision, and only the current run counts.
+    if (task.desiredState === 'remove' || (isJob(service.spec) && task.revisionId !== service.revisionId))
+      continue;
+    const key = isGlobal(service) ? task.nodeId : task.slot;
+    const slot = slots.get(key);
+    if (slot === undefined) slots.set(key, [task]);
+    else slot.push(task);
+  }
+  return [...slots.values()].map((slot) => slot.sort((a, b) => a.createdAtMs - b.createdAtMs));
+}
+
+function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readonly<Task>): boolean {
+  if (!hasFailed(last) || last.revisionId !== service.revisionId) return false;
+  if (service.spec.Mode?.Global === undefined) return true;
+  // A global service is not meant to run on a node that is down, drained or excluded by a constraint.
+  const node = last.nodeId === undefined ? undefined : view.nodes.get(last.nodeId);
+  return node !== undefined && whyNodeRefuses(view, last, node) === undefined;
+}
+
+function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): boolean {
+  const agesMs = slot
+    .filter((task) => task.revisionId === service.revisionId && hasExited(task))
+    .filter(({ status }) => !status.error?.includes(machineRestarted))
+    .map(({ status }) => nowMs - status.atMs)
+    .filter((ageMs) => ageMs < crashLoop.windowMs);
+  return agesMs.length >= crashLoop.exits && Math.min(...agesMs) < crashLoop.recoveredAfterMs;
+}
+
+/** Undefined if the last task to end was stopped on purpose or belongs to an earlier revision. */
+function lastExit(service: Readonly<Service>, slot: Slot): Readonly<Task> | undefined {
+  const last = slot.findLast(
+    (task) => task.revisionId === service.revisionId && isTerminal(task.status.state),
+  );
+  return last !== undefined && hasExited(last) ? last : undefined;
+}
+
+function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): string | undefined {
+  const [first] = live;
+  if (first?.nodeId === undefined || live.length < 2 || isGlobal(service) || isJob(service.spec))
+    return undefined;
+  if (!live.every((task) => isUp(task) && task.nodeId === first.nodeId)) return undefined;
+  // Moving a replica would separate it from its data.
+  if (service.spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type }) => Type === 'volume'))
+    return undefined;
+  const others = firstNodes(view).filter(({ id }) => id !== first.nodeId);
+  const canSpread = others.some((node) => whyNodeRefuses(view, first, node) === undefined);
+  return canSpread ? view.nodes.get(first.nodeId)?.description.hostname : undefined;
+}
+
+function firstNodes(view: ClusterView): Readonly<Node>[] {
+  const nodes = [];
+  for (const node of view.nodes.all()) if (nodes.push(node) === nodesExplainedMax) break;
+  return nodes.sort((a, b) =>
+    a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true }),
+  );
+}
+
+function troubleOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  task: Readonly<Task>,
+  nowMs: number,
+): TaskTrouble {
+  const { state, atMs, error, container } = task.status;
+  const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
+  const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
+  const refusals = candidates.flatMap((candidate) => {
+    const reason = whyNodeRefuses(view, task, candidate);
+    return reason === undefined ? [] : [{ hostname: candidate.description.hostname, reason }];
+  });
+  return {
+    name: isGlobal(service) ? service.spec.Name : `${service.spec.Name}.${task.slot}`,
+    state,
+    sinceMs: Math.max(nowMs - atMs, 0),
+    ...(node === undefined ? {} : { node: { id: node.id, hostname: node.description.hostname } }),
+    ...(error ? { error } : {}),
+    ...(container === undefined ? {} : { containerId: container.id }),
+    ...(refusals.length === 0 ? {} : { refusals }),
+  };
+}

@@ -1,0 +1,54 @@
+/** Why one node cannot take a task, with names and amounts, for `enxame status`. */
+import { satisfiesConstraints, type ClusterView, type Node, type Task } from '#libs/model';
+import { hasFree } from './claims.js';
+import { demandOf, type Demand } from './demand.js';
+import { refusingFilter } from './filters.js';
+import type { NodeLoad } from './node-load.js';
+import { NodeLoads } from './node-loads.js';
+
+/** By filter name. A filter without an entry is explained by its own text. */
+const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => string>> = {
+  ready: (_, { node }) =>
+    node.status.state === 'ready'
+      ? `its availability is ${node.spec.Availability}`
+      : `its state is ${node.status.state}`,
+  starts: (_, { node }) => `it cannot start containers: ${node.status.message}`,
+  resources: missingResources,
+  plugins: ({ volumePlugins }) => `it lacks a volume plugin (needed: ${volumePlugins.join(', ')})`,
+  constraints: ({ constraints }, { node }) =>
+    `it does not satisfy ${constraints.filter((one) => !satisfiesConstraints(node, [one])).join(', ')}`,
+  platform: (_, { node: { description } }) =>
+    `the image does not support ${description.platform.os}/${description.platform.architecture}`,
+  'encrypted networks': () => 'it has no WireGuard, which an encrypted network needs',
+  'host port': ({ hostPorts }, { hostPortsInUse }) =>
+    `another task uses host port ${hostPorts.filter((port) => hostPortsInUse.has(port)).join(', ')}`,
+  'max replicas': ({ maxReplicasPerNode }) => `it has reached the limit of ${maxReplicasPerNode} per node`,
+};
+
+/** Undefined if the node can take the task. Costs one pass over the node's tasks. */
+export function whyNodeRefuses(
+  view: ClusterView,
+  task: Readonly<Task>,
+  node: Readonly<Node>,
+): string | undefined {
+  const demand = demandOf(view, task);
+  if (demand === undefined) return 'the service no longer exists';
+  const load = NodeLoads.measureWithout(view, node, task.id);
+  const filter = refusingFilter(demand, load);
+  return filter && (reasons[filter.name]?.(demand, load) ?? filter.explain(1));
+}
+
+function missingResources(demand: Demand, load: NodeLoad): string {
+  const cpus = (nanos: number): number => Math.max(Math.floor(nanos / 1e6), 0) / 1e3;
+  const mib = (bytes: number): string => `${Math.max(Math.floor(bytes / 2 ** 20), 0)} MiB`;
+  const missing = [...demand.genericResources]
+    .filter((wanted) => !hasFree(load, new Map([wanted])))
+    .map(([kind]) => `not enough free ${kind}`);
+  if (demand.nanoCpus > Math.max(load.freeNanoCpus, 0))
+    missing.push(`the task reserves ${cpus(demand.nanoCpus)} CPUs, ${cpus(load.freeNanoCpus)} available`);
+  if (demand.memoryBytes > Math.max(load.freeMemoryBytes, 0))
+    missing.push(
+      `the task reserves ${mib(demand.memoryBytes)} of memory, ${mib(load.freeMemoryBytes)} available`,
+    );
+  return missing.join('; ');
+}
