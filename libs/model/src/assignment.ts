@@ -170,7 +170,14 @@ export interface PayloadItem {
   isTemplate: boolean;
 }
 
+/** An item of a feature, whose own type extends this one. Its kind is `FEATURE/NOUN`. */
+export interface FeatureItem {
+  kind: `${string}/${string}`;
+  id: string;
+}
+
 export type AssignmentItem =
+  | FeatureItem
   | TaskItem
   | RevisionItem
   | NetworkItem

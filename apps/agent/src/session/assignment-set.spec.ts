@@ -2,7 +2,8 @@ import type { AssignmentItem, NodeId, SettingsItem, TaskId, TaskItem } from '#li
 import type { NetworkProgram } from '#libs/network';
 import { expect } from 'chai';
 import { AssignmentSet } from './assignment-set.js';
-import { NetworkSync } from './network-sync.js';
+import { Consumers } from './consumers.js';
+import { networkConsumer } from './network-consumer.js';
 
 const settings: SettingsItem = { kind: 'settings', id: 'settings', dataPathPort: 4789, addressPools: [] };
 const peer = (id: string): AssignmentItem => ({
@@ -51,20 +52,24 @@ describe('assignment set', () => {
   });
 });
 
-describe('network sync', () => {
-  const deliver = (set: AssignmentSet, sync: NetworkSync, generation: number, put: AssignmentItem[]): void =>
-    sync.update(set, set.apply({ generation, complete: generation === 1, put, changes: [], remove: [] }));
+describe('the network as a consumer', () => {
+  const deliver = (set: AssignmentSet, sync: Consumers, generation: number, put: AssignmentItem[]): void =>
+    sync.update(set.apply({ generation, complete: generation === 1, put, changes: [], remove: [] }));
 
   it('acknowledges a generation only when everything up to it is in the kernel', async () => {
     const waiting: { program: NetworkProgram; done: () => void }[] = [];
     const applied: number[] = [];
-    const sync = new NetworkSync({
-      network: { apply: (program) => new Promise((done) => waiting.push({ program, done })) },
-      self: 'a' as NodeId,
+    const set = new AssignmentSet();
+    const network = networkConsumer(
+      { apply: (program) => new Promise((done) => waiting.push({ program, done })) },
+      'a' as NodeId,
+    );
+    const sync = new Consumers({
+      set,
+      consumers: [network],
       applied: (generation) => applied.push(generation),
       log: () => undefined,
     });
-    const set = new AssignmentSet();
     deliver(set, sync, 1, [settings, peer('a')]);
     // A task changes nothing of the network: no new program, but the one under way has to be done first.
     deliver(set, sync, 2, [task('t1')]);
@@ -72,7 +77,7 @@ describe('network sync', () => {
     await new Promise<void>((resolve) => setImmediate(resolve));
     expect(applied).to.deep.equal([]);
     waiting[0]?.done();
-    await sync.settled();
+    await sync.settled(network);
     await new Promise<void>((resolve) => setImmediate(resolve));
     expect(applied).to.deep.equal([1, 2]);
     sync.close();
@@ -82,24 +87,28 @@ describe('network sync', () => {
     let refuse = true;
     const applied: number[] = [];
     const programs: number[] = [];
-    const sync = new NetworkSync({
-      network: {
+    const set = new AssignmentSet();
+    const network = networkConsumer(
+      {
         apply: async (program) => {
           programs.push(program.generation);
           if (refuse) throw new Error('no');
         },
       },
-      self: 'a' as NodeId,
+      'a' as NodeId,
+    );
+    const sync = new Consumers({
+      set,
+      consumers: [network],
       applied: (generation) => applied.push(generation),
       log: () => undefined,
     });
-    const set = new AssignmentSet();
     deliver(set, sync, 1, [settings, peer('a')]);
-    await sync.settled();
+    await sync.settled(network);
     expect(applied).to.deep.equal([]);
     refuse = false;
     deliver(set, sync, 2, [task('t1')]);
-    await sync.settled();
+    await sync.settled(network);
     await new Promise<void>((resolve) => setImmediate(resolve));
     expect(programs).to.deep.equal([1, 2]);
     expect(applied).to.deep.equal([2]);

@@ -1,43 +1,20 @@
-/** Assignments of this node, as the leader has told them: one keyed set. */
+/** This node's assignments as the leader has sent them: items by kind and id. */
 import {
   EnxameError,
+  withChange,
   type AssignmentDelta,
   type AssignmentItem,
   type AssignmentKind,
-  type AttachmentItem,
-  type BalanceItem,
-  type NetworkItem,
-  type PayloadItem,
-  type PeerItem,
-  type RevisionItem,
-  type SettingsItem,
-  type TaskItem,
-  withChange,
+  type FeatureItem,
 } from '#libs/model';
 
-interface Tables {
-  task: Map<string, TaskItem>;
-  revision: Map<string, RevisionItem>;
-  network: Map<string, NetworkItem>;
-  peer: Map<string, PeerItem>;
-  balance: Map<string, BalanceItem>;
-  attachment: Map<string, AttachmentItem>;
-  settings: Map<string, SettingsItem>;
-  secret: Map<string, PayloadItem>;
-  config: Map<string, PayloadItem>;
-}
-
-export const assignmentKinds = [
-  'task',
-  'revision',
-  'network',
-  'peer',
-  'balance',
-  'attachment',
-  'settings',
-  'secret',
-  'config',
-] as const satisfies readonly AssignmentKind[];
+type SwarmKind = Exclude<AssignmentKind, FeatureItem['kind']>;
+type ItemOf<Kind, Item = AssignmentItem> = Item extends { kind: infer Its }
+  ? Kind extends Its
+    ? Item
+    : never
+  : never;
+type Tables = { [Kind in SwarmKind]: Map<string, ItemOf<Kind>> };
 
 function emptyTables(): Tables {
   return {
@@ -55,6 +32,8 @@ function emptyTables(): Tables {
 
 export class AssignmentSet {
   #tables = emptyTables();
+  /** Swarm's kinds and all others that have arrived, including those that nothing here consumes. */
+  #byKind = byKind(this.#tables);
   #generation = 0;
 
   get generation(): number {
@@ -65,9 +44,14 @@ export class AssignmentSet {
     return this.#tables;
   }
 
+  /** The items of a feature's kind, by id. */
+  items<Item extends FeatureItem>(kind: Item['kind']): ReadonlyMap<string, Item> {
+    return this.#tableOf(kind) as Map<string, Item>;
+  }
+
   /**
-   * Takes a message and returns the kinds it changed. A complete one replaces everything. `failed-precondition` for a
-   * generation that is not newer than the last: it comes from a leader that no longer leads.
+   * Applies a message and returns the kinds it changed. A complete message replaces everything. Throws `failed-precondition` for
+   * a generation that is not newer than the last one: it comes from a former leader.
    */
   apply(delta: AssignmentDelta): ReadonlySet<AssignmentKind> {
     if (delta.generation <= this.#generation) {
@@ -77,54 +61,32 @@ export class AssignmentSet {
       );
     }
     this.#generation = delta.generation;
+    const changed = new Set(delta.complete ? this.#byKind.keys() : []);
     if (delta.complete) {
       this.#tables = emptyTables();
-      for (const item of delta.put) this.#put(item);
-      return new Set(assignmentKinds);
+      this.#byKind = byKind(this.#tables);
     }
-    const changed = new Set<AssignmentKind>();
-    for (const item of delta.put) {
-      this.#put(item);
-      changed.add(item.kind);
-    }
-    for (const change of delta.changes) {
-      this.#put(withChange(this.#tables[change.kind].get(change.id), change));
-      changed.add(change.kind);
-    }
-    for (const { kind, id } of delta.remove) {
-      this.#tables[kind].delete(id);
+    const changing = (kind: AssignmentKind): Map<string, AssignmentItem> => {
       changed.add(kind);
+      return this.#tableOf(kind);
+    };
+    for (const item of delta.put) changing(item.kind).set(item.id, item);
+    if (delta.complete) return changed;
+    for (const change of delta.changes) {
+      const table = changing(change.kind);
+      table.set(change.id, withChange(table.get(change.id), change));
     }
+    for (const { kind, id } of delta.remove) changing(kind).delete(id);
     return changed;
   }
 
-  #put(item: AssignmentItem): void {
-    switch (item.kind) {
-      case 'task':
-        this.#tables.task.set(item.id, item);
-        break;
-      case 'revision':
-        this.#tables.revision.set(item.id, item);
-        break;
-      case 'network':
-        this.#tables.network.set(item.id, item);
-        break;
-      case 'peer':
-        this.#tables.peer.set(item.id, item);
-        break;
-      case 'balance':
-        this.#tables.balance.set(item.id, item);
-        break;
-      case 'attachment':
-        this.#tables.attachment.set(item.id, item);
-        break;
-      case 'settings':
-        this.#tables.settings.set(item.id, item);
-        break;
-      case 'secret':
-      case 'config':
-        this.#tables[item.kind].set(item.id, item);
-        break;
-    }
+  #tableOf(kind: AssignmentKind): Map<string, AssignmentItem> {
+    let table = this.#byKind.get(kind);
+    if (table === undefined) this.#byKind.set(kind, (table = new Map()));
+    return table;
   }
+}
+
+function byKind(tables: Tables): Map<AssignmentKind, Map<string, AssignmentItem>> {
+  return new Map(Object.entries(tables) as [AssignmentKind, Map<string, AssignmentItem>][]);
 }

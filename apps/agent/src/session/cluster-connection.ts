@@ -23,7 +23,8 @@ import { TaskWorker } from '../tasks/task-worker.js';
 import { availableParallelism } from 'node:os';
 import { AssignmentSet } from './assignment-set.js';
 import type { FollowedCluster } from './followed-cluster.js';
-import { NetworkSync } from './network-sync.js';
+import { Consumers, type Consumer } from './consumers.js';
+import { networkConsumer } from './network-consumer.js';
 import { SessionClient, type NodeStanding } from './session-client.js';
 
 export interface ClusterConnectionOptions {
@@ -56,7 +57,7 @@ const otherKeyAfterMs = 8_000;
 export class ClusterConnection {
   readonly #options: ClusterConnectionOptions;
   readonly #set = new AssignmentSet();
-  readonly #sync: NetworkSync;
+  readonly #consumers: Consumers;
   readonly #worker: TaskWorker;
   readonly #starts: StartHealth;
   readonly #plugins: PluginWatch;
@@ -69,12 +70,8 @@ export class ClusterConnection {
     this.#options = options;
     const { config, identity, description, runtime, images, network, log, faults } = options;
     const { nodeId } = identity.identity.identity;
-    this.#sync = new NetworkSync({
-      network,
-      self: nodeId,
-      applied: (generation) => this.#session.applied(generation),
-      log,
-    });
+    const kernelNetwork = networkConsumer(network, nodeId);
+    const networkSettled = (): Promise<void> => this.#consumers.settled(kernelNetwork);
     this.#starts = new StartHealth({
       probe: () => runtime.probeStart(),
       changed: () => this.#session.startFaultChanged(),
@@ -98,7 +95,7 @@ export class ClusterConnection {
       plugins: options.servicePlugins,
       serverSockets: readServerSockets,
       cluster: options.cluster,
-      networkSettled: () => this.#sync.settled(),
+      networkSettled,
       isBalanced: (serviceId) => {
         const endpoint = this.#set.tables.balance.get(serviceId)?.endpoint;
         return endpoint !== undefined && endpoint.ports.length + endpoint.virtualIps.length > 0;
@@ -125,21 +122,12 @@ export class ClusterConnection {
         (config.dataPathAddress ?? config.address).includes(':') ? ipv4Address() : undefined,
       learnLinks: (links) => network.learnLinks(links),
       describe: () => this.#plugins.added(description),
-      appliedGeneration: () => this.#sync.generation,
+      appliedGeneration: () => this.#set.generation,
       statuses: () => this.#worker.reports(),
       images: () => imageEntries(images),
       claims: () => options.attachments.claims(),
       startFault: () => this.#starts.fault,
-      onAssignment: (delta) => {
-        const changed = this.#set.apply(delta);
-        this.#sync.update(this.#set, changed);
-        if (changed.has('attachment')) {
-          options.attachments.take(this.#set.tables.attachment, this.#sync.settled());
-        }
-        if (changed.has('task') || changed.has('revision')) {
-          this.#worker.assign({ tasks: this.#set.tables.task, revisions: this.#set.tables.revision });
-        }
-      },
+      onAssignment: (delta) => this.#consumers.update(this.#set.apply(delta)),
       onStanding: (standing) => options.onStanding(standing),
       onUnknownTasks: (taskIds) => taskIds.forEach((taskId) => this.#worker.forget(taskId)),
       onConnection: (connected) => {
@@ -151,6 +139,21 @@ export class ClusterConnection {
       fraction: () => options.fraction(),
       log,
     });
+    const consumers: Consumer[] = [
+      kernelNetwork,
+      {
+        name: 'attached containers',
+        kinds: ['attachment'],
+        apply: ({ tables }) => options.attachments.take(tables.attachment, networkSettled()),
+      },
+      {
+        name: 'tasks',
+        kinds: ['task', 'revision'],
+        apply: ({ tables }) => this.#worker.assign({ tasks: tables.task, revisions: tables.revision }),
+      },
+    ];
+    const applied = (generation: number): void => this.#session.applied(generation);
+    this.#consumers = new Consumers({ set: this.#set, consumers, applied, log });
     this.#stats = new StatsSampler({
       nodeId,
       runtime,
@@ -221,7 +224,7 @@ export class ClusterConnection {
     this.#session.stop();
     clearInterval(this.#keysTimer);
     this.#worker.close();
-    this.#sync.close();
+    this.#consumers.close();
   }
 }
 

@@ -10,7 +10,6 @@ import type {
 import type { LearnedLinks } from '#libs/network';
 import type { session } from '#libs/rpc';
 import type { FoundNetwork } from '../node/cluster-access.js';
-import { assignmentKinds } from './assignment-set.js';
 
 export type AgentBody = NonNullable<session.AgentMessage['body']>;
 
@@ -25,10 +24,10 @@ export function assignmentOf(parts: readonly session.Assignment[]): AssignmentDe
   return {
     generation: parts.at(-1)?.generation ?? 0,
     complete: parts.at(-1)?.complete ?? false,
-    put: put.filter(({ kind }) => isKnownKind(kind)),
+    put,
     changes,
     remove: parts.flatMap(({ remove }) =>
-      remove.flatMap(({ kind, id }) => (isKnownKind(kind) ? [{ kind, id }] : [])),
+      remove.map(({ kind, id }) => ({ kind: kind as AssignmentKind, id })),
     ),
   };
 }
@@ -42,11 +41,6 @@ export function linksOf(items: readonly session.Item[], self: NodeId): LearnedLi
   const known = items.map((item) => JSON.parse(item.body.toString('utf8')) as AssignmentItem);
   const settings = known.find((item) => item.kind === 'settings');
   return settings && { self, settings, peers: known.filter((item) => item.kind === 'peer') };
-}
-
-/** A newer leader may know kinds that this agent does not. */
-function isKnownKind(kind: string): kind is AssignmentKind {
-  return (assignmentKinds as readonly string[]).includes(kind);
 }
 
 export function networkOf(answer: session.NetworkAnswer): FoundNetwork | undefined {

@@ -156,7 +156,7 @@ export function networkItem(view: ClusterView, id: string): NetworkItem | undefi
 }
 
 /** Undefined until its address is decided. */
-function attachmentItem(view: ClusterView, id: string): AttachmentItem | undefined {
+export function attachmentItem(view: ClusterView, id: string): AttachmentItem | undefined {
   const attachment = view.attachments.get(id);
   if (attachment === undefined) return undefined;
   const { nodeId, networkId, names, address, error } = attachment;
@@ -200,46 +200,12 @@ function relayOf(view: Pick<ClusterView, 'managers'>): NodeId | undefined {
   return managers.toSorted((a, b) => a.index - b.index)[0]?.id;
 }
 
-/** The shared item of one key as it is now. Undefined when there is none. */
-export function sharedItem(view: ClusterView, kind: AssignmentKind, id: string): AssignmentItem | undefined {
-  switch (kind) {
-    case 'settings':
-      return settingsItem(view);
-    case 'network':
-      return networkItem(view, id);
-    case 'peer': {
-      const node = view.nodes.get(id);
-      return node && peerItem(node);
-    }
-    case 'balance': {
-      const service = view.services.get(id);
-      return service && balanceItem(view, service);
-    }
-    case 'attachment':
-      return attachmentItem(view, id);
-    case 'task':
-    case 'revision':
-    case 'secret':
-    case 'config':
-      return undefined;
-  }
-}
-
 /** What a node needs to reach the managers by encrypted links. Empty where none are wanted. */
 export function managerLinks(view: ClusterView, node: Readonly<Node>): AssignmentItem[] {
   const settings = trafficEncryptionOf(view.cluster) === 'off' ? undefined : settingsItem(view);
   if (settings === undefined) return [];
   const nodes = new Map([node, ...view.managers()].map((each) => [each.id, each]));
   return [settings, ...[...nodes.values()].flatMap((each) => peerItem(each) ?? [])];
-}
-
-/** Of all items that may be the same for several nodes. */
-export function* sharedKeys(view: ClusterView): Generator<[AssignmentKind, string], void> {
-  yield ['settings', 'settings'];
-  for (const { id } of view.networks.all()) yield ['network', id];
-  for (const { id } of view.nodes.all()) yield ['peer', id];
-  for (const { id } of view.services.all()) yield ['balance', id];
-  for (const { id } of view.attachments.all()) yield ['attachment', id];
 }
 
 /** True for a task that its node is told of. A global one has its node from birth; it is the node's once the scheduler agrees. */

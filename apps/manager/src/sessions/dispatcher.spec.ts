@@ -11,9 +11,10 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { keyOf, sharedItem, splitKey, type ItemKey } from './assignment-items.js';
+import { keyOf, splitKey, type ItemKey } from './assignment-items.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
-import { ownItems, plainTask } from './testing/example-cluster.js';
+import type { ItemKind } from './item-kinds.js';
+import { sharedItem, ownItems, plainTask } from './testing/example-cluster.js';
 import { MemoryStore } from './testing/memory-store.js';
 import { firstChanges, neededBy, nodes, reach, step } from './testing/changing-cluster.js';
 
@@ -94,6 +95,26 @@ class Follower {
   }
 }
 
+/** A feature's kind with an item for every task, for an audience that nodes enter and leave. */
+const notes: ItemKind = {
+  kind: 'zoo/note',
+  ids: (view) => Array.from(view.tasks.all(), ({ id }) => id),
+  build(view, id) {
+    const task = view.tasks.get(id);
+    return (
+      task && {
+        kind: 'zoo/note',
+        id,
+        version: task.version,
+      }
+    );
+  },
+  onChange({ table, id }, _view, rebuild) {
+    if (table === 'tasks') rebuild(id);
+  },
+  audience: ({ index, version }) => (index + version) % 2 === 0,
+};
+
 function expectedOf(store: MemoryStore, nodeId: NodeId): AssignmentItem[] {
   const view = store.view();
   const shared = [...neededBy(view, nodeId)].map((key) => {
@@ -101,7 +122,11 @@ function expectedOf(store: MemoryStore, nodeId: NodeId): AssignmentItem[] {
     return sharedItem(view, kind as AssignmentItem['kind'], id) as AssignmentItem;
   });
   const own = ownItems(view, nodeId, ({ desiredState }) => desiredState);
-  const items = new Map<ItemKey, AssignmentItem>([...shared, ...own].map((item) => [keyOf(item), item]));
+  const ids = notes.audience!(view.nodes.get(nodeId)!) ? [...notes.ids(view)] : [];
+  const noted = ids.map((id) => notes.build(view, id)!);
+  const items = new Map<ItemKey, AssignmentItem>(
+    [...shared, ...own, ...noted].map((item) => [keyOf(item), item]),
+  );
   const sorted = [...items].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, item]) => item);
   return JSON.parse(JSON.stringify(sorted)) as AssignmentItem[];
 }
@@ -129,7 +154,7 @@ async function newCluster(topicEntriesMax: number) {
   const lead = async (): Promise<Dispatcher> => {
     const options = { store, clock: { nowMs: () => 1 }, log: () => undefined };
     const limits = { reach, topicEntriesMax };
-    const leader = new Dispatcher({ ...options, gateWaitMsMax: () => 1e9, limits });
+    const leader = new Dispatcher({ ...options, gateWaitMsMax: () => 1e9, limits, featureKinds: [notes] });
     await leader.start(++term, new AbortController().signal);
     return leader;
   };

@@ -16,20 +16,17 @@ import {
   type StoreEvent,
   type Task,
   type TaskId,
-  trafficEncryptionOf,
 } from '#libs/model';
 import type { Clock } from '../clock.js';
 import { deriveInParts, type Derivation } from '../derive-in-parts.js';
 import {
-  isEndpoint,
   isTold,
   itemsOfTask,
   mayBalanceTo,
-  sharedItem,
-  sharedKeys,
   type ItemKey,
   type ShownDesiredState,
 } from './assignment-items.js';
+import { swarmItemKinds, type ItemKind } from './item-kinds.js';
 import { Neighbours } from './neighbours.js';
 import { NodeFeed, type FeedOptions, type Sources } from './node-feed.js';
 import { NodeNeeds, type NeedsListener, type Topic } from './node-needs.js';
@@ -81,15 +78,13 @@ function isAwaitedReplacement({ cause, status }: Readonly<Task>): boolean {
   return (cause === 'restart' || cause === 'drain') && compareTaskStates(status.state, 'running') < 0;
 }
 
-function isListed(view: ClusterView, task: Readonly<Task> | undefined): boolean {
-  return task?.nodeId !== undefined && isEndpoint(task, view.nodes.get(task.nodeId));
-}
-
 export interface DispatcherOptions {
   store: ClusterStore;
   clock: Clock;
   log: Log;
   gateWaitMsMax: () => number;
+  /** Features' kinds of items. Read each time this manager becomes the leader. */
+  featureKinds?: readonly ItemKind[];
   /** Smaller ones are for tests. */
   limits?: {
     /** How many nodes on each side are a node's neighbours. */
@@ -114,7 +109,10 @@ export class Dispatcher {
   #round: NodeFeed[] = [];
   /** Topics with something new. */
   readonly #dueTopics = new Set<Topic>();
-  readonly #dirtyShared = new Map<ItemKey, { kind: AssignmentKind; id: string }>();
+  readonly #dirtyShared = new Map<ItemKey, { of: ItemKind; id: string }>();
+  readonly #featureKinds: readonly ItemKind[];
+  #kinds: { of: ItemKind; rebuild: (id: string) => void }[] = [];
+  #kindWatches: (() => void)[] = [];
   readonly #leaving = new Set<TaskId>();
   #sources: Sources;
   #generation = 0;
@@ -132,6 +130,7 @@ export class Dispatcher {
     this.#log = options.log;
     this.#gate = new RemovalGate({ waitMsMax: options.gateWaitMsMax });
     this.#limits = options.limits ?? {};
+    this.#featureKinds = options.featureKinds ?? [];
     this.#sources = this.#newSources();
   }
 
@@ -142,6 +141,17 @@ export class Dispatcher {
   async start(term: number, lost: AbortSignal): Promise<void> {
     this.#generation = firstGeneration(term);
     this.#sources = this.#newSources();
+    this.#kinds = [...swarmItemKinds, ...this.#featureKinds].map((of) => ({
+      of,
+      rebuild: (id) => this.#dirtyShared.set(`${of.kind}:${id}`, { of, id }),
+    }));
+    this.#kindWatches = this.#kinds.flatMap(
+      ({ of, rebuild }) =>
+        of.watch?.((id) => {
+          rebuild(id);
+          this.#schedule();
+        }) ?? [],
+    );
     const derivation: Derivation = {
       begin: (view) => this.#begin(view),
       follow: (event, view) => this.#note(event, view),
@@ -153,7 +163,7 @@ export class Dispatcher {
   }
 
   *#begin(view: ClusterView): Generator<void, void> {
-    const { needs, items } = this.#sources;
+    const { needs } = this.#sources;
     for (const node of view.nodes.all()) yield needs.node(undefined, node);
     for (const network of view.networks.all()) yield needs.network(undefined, network);
     for (const task of view.tasks.all()) {
@@ -163,17 +173,23 @@ export class Dispatcher {
       yield;
     }
     for (const attachment of view.attachments.all()) yield needs.attachment(undefined, attachment);
-    for (const [kind, id] of sharedKeys(view)) {
-      const item = sharedItem(view, kind, id);
-      if (item?.kind === 'balance') needs.service(item.id, item);
-      items.set(`${kind}:${id}`, item);
-      yield;
-    }
+    for (const { of } of this.#kinds) for (const id of of.ids(view)) yield void this.#build(view, of, id);
+  }
+
+  /** False: the item is as it was. */
+  #build(view: ClusterView, of: ItemKind, id: string): boolean {
+    const { needs, items } = this.#sources;
+    const { kind } = of;
+    const item = of.build(view, id);
+    if (kind === 'balance') needs.service(id as ServiceId, item?.kind === 'balance' ? item : undefined);
+    if (of.audience !== undefined) needs.featureItem(kind, id, item !== undefined);
+    return items.set(`${kind}:${id}`, item);
   }
 
   stop(): void {
     this.#unwatch?.();
     this.#unwatch = undefined;
+    for (const unwatch of this.#kindWatches.splice(0)) unwatch();
     clearTimeout(this.#restTimer);
     clearTimeout(this.#taskTimer);
     this.#feeds.clear();
@@ -244,7 +260,7 @@ export class Dispatcher {
   #newSources(): Sources {
     const { reach, topicEntriesMax } = this.#limits;
     const items = new SharedItems();
-    const needs = new NodeNeeds(this.#listener(), new Neighbours(reach));
+    const needs = new NodeNeeds(this.#listener(), new Neighbours(reach), this.#featureKinds);
     return { items, needs, topics: new Topics(needs, items, topicEntriesMax) };
   }
 
@@ -278,53 +294,17 @@ export class Dispatcher {
 
   #noteChange(change: AppliedChange, view: ClusterView): void {
     const { needs } = this.#sources;
-    switch (change.table) {
-      case 'clusters':
-        this.#markShared('settings', 'settings');
-        if (trafficEncryptionOf(change.before) !== trafficEncryptionOf(change.after))
-          for (const { id } of view.networks.all()) this.#markShared('network', id);
-        break;
-      case 'networks':
-        needs.network(change.before, change.after);
-        this.#markShared('network', change.id);
-        // Blocks of addresses come and go with tasks; the settings have subnets alone.
-        if (change.before?.spec !== change.after?.spec || change.before?.subnet !== change.after?.subnet)
-          this.#markShared('settings', 'settings');
-        break;
-      case 'services':
-        this.#markShared('balance', change.id);
-        break;
-      case 'attachments':
-        needs.attachment(change.before, change.after);
-        this.#markShared('attachment', change.id);
-        break;
-      case 'revisions':
-      case 'secrets':
-      case 'configs':
-        // Revisions and payloads go with the tasks that need them, and what a node sees of them never changes.
-        break;
-      case 'nodes':
-        needs.node(change.before, change.after);
-        this.#markShared('peer', change.id);
-        // One of the managers is the others' relay.
-        if ((change.after ?? change.before)?.manager) this.#markShared('settings', 'settings');
-        if (mayBalanceTo(change.before) !== mayBalanceTo(change.after)) {
-          for (const task of view.tasksOfNode(change.id)) {
-            this.#markShared('balance', task.serviceId);
-          }
-        }
-        break;
-      case 'tasks':
-        this.#noteTask(change.before, change.after, view);
-        break;
-    }
+    for (const { of, rebuild } of this.#kinds) of.onChange?.(change, view, rebuild);
+    if (change.table === 'tasks') this.#noteTask(change.before, change.after, view);
+    else if (change.table === 'nodes') needs.node(change.before, change.after);
+    else if (change.table === 'networks') needs.network(change.before, change.after);
+    else if (change.table === 'attachments') needs.attachment(change.before, change.after);
   }
 
   #noteTask(before: Readonly<Task> | undefined, after: Readonly<Task> | undefined, view: ClusterView): void {
     const task = after ?? before;
     if (!task) return;
     this.#sources.needs.task(before, after, view);
-    if (isListed(view, before) || isListed(view, after)) this.#markShared('balance', task.serviceId);
     if (!isShownAlike(before, after, this.#shown)) this.#markOwn(task);
     if (after && mustLeaveFirst(after)) {
       if (!this.#gate.knows(after.id)) this.#leaving.add(after.id);
@@ -332,10 +312,6 @@ export class Dispatcher {
       this.#leaving.delete(task.id);
       this.#gate.forget(task.id);
     }
-  }
-
-  #markShared(kind: AssignmentKind, id: string): void {
-    this.#dirtyShared.set(`${kind}:${id}`, { kind, id });
   }
 
   #markOwn(task: Readonly<Task> | undefined): void {
@@ -427,13 +403,11 @@ export class Dispatcher {
 
   /** Brings shared items up to date and notes for the nodes that need them what changed. `isWanted`: those that cannot wait. */
   #refreshShared(view: ClusterView, isWanted?: (kind: AssignmentKind) => boolean): void {
-    const { needs, items } = this.#sources;
-    for (const [key, { kind, id }] of this.#dirtyShared) {
-      if (isWanted?.(kind) === false) continue;
+    const { needs } = this.#sources;
+    for (const [key, { of, id }] of this.#dirtyShared) {
+      if (isWanted?.(of.kind) === false) continue;
       this.#dirtyShared.delete(key);
-      const item = sharedItem(view, kind, id);
-      if (kind === 'balance') needs.service(id as ServiceId, item?.kind === 'balance' ? item : undefined);
-      if (!items.set(key, item)) continue;
+      if (!this.#build(view, of, id)) continue;
       for (const topic of needs.topicsWith(key)) this.#tell(topic, key, true);
       this.#markDue(needs.singlesWith(key), (feed) => feed.single(key));
     }

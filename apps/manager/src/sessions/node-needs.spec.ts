@@ -2,11 +2,11 @@ import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
 import { applyChanges, StoreState } from '#libs/store';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { keyOf, sharedItem, type ItemKey } from './assignment-items.js';
+import { keyOf, type ItemKey } from './assignment-items.js';
 import { Neighbours } from './neighbours.js';
 import { NodeNeeds } from './node-needs.js';
 import { firstChanges, neededBy, reach, services, step } from './testing/changing-cluster.js';
-import { sharedItems } from './testing/example-cluster.js';
+import { sharedItem, sharedItems } from './testing/example-cluster.js';
 
 const noListener = { gained() {}, lost() {}, joined() {}, left() {}, single() {} };
 

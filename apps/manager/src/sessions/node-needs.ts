@@ -17,20 +17,22 @@ import type {
   TaskId,
 } from '#libs/model';
 import { isTold, isUnconfined, splitKey, type ItemKey } from './assignment-items.js';
+import type { ItemKind } from './item-kinds.js';
 import type { Neighbours } from './neighbours.js';
 import { NodeGroups } from './node-groups.js';
 
 /**
  * What every node needs; all peers, which nodes with published tasks need; all there is, for nodes with tasks on their own network,
- * since those may ask for any service; and what the nodes of one network need. No other topic has what is told to everyone.
+ * since those may ask for any service; what the nodes of one network need; and the items of one feature's kind. No other topic has what is told to everyone.
  */
-export type Topic = 'everyone' | 'published:' | 'unconfined:' | `network:${string}`;
+export type Topic = 'everyone' | 'published:' | 'unconfined:' | `network:${string}` | `kind:${string}`;
 
 /** Nodes that all others meet: managers, and those with tasks whose ports are published on every node. */
 const published = 'published:';
 /** Nodes with tasks on the node's own network. */
 const unconfined = 'unconfined:';
 const onNetwork = (id: string): `network:${string}` => `network:${id}`;
+const audienceOf = (kind: string): `kind:${string}` => `kind:${kind}`;
 const runsService = (id: string): string => `service:${id}`;
 
 function isTopic(group: string): group is Topic {
@@ -73,7 +75,13 @@ export class NodeNeeds {
   /** How many published services each network leads to. */
   readonly #entries = new Map<NetworkId, number>();
 
-  constructor(listener: NeedsListener, neighbours: Neighbours) {
+  readonly #featureKinds: readonly ItemKind[];
+  /** Keys of the existing items, by feature kind. */
+  readonly #featureItems: ReadonlyMap<string, Set<ItemKey>>;
+
+  constructor(listener: NeedsListener, neighbours: Neighbours, featureKinds: readonly ItemKind[] = []) {
+    this.#featureKinds = [...featureKinds];
+    this.#featureItems = new Map(featureKinds.map(({ kind }) => [kind, new Set()]));
     this.#listener = listener;
     this.#neighbours = neighbours;
   }
@@ -81,6 +89,7 @@ export class NodeNeeds {
   needs(nodeId: NodeId, key: ItemKey): boolean {
     const { kind, id } = splitKey(key);
     const isIn = (group: string): boolean => this.#groups.has(group, nodeId);
+    if (this.#featureItems.has(kind)) return isIn(audienceOf(kind));
     if (this.#isForAll(kind, id) || isIn(unconfined)) return true;
     switch (kind) {
       case 'network':
@@ -113,6 +122,7 @@ export class NodeNeeds {
 
   isIn(topic: Topic, key: ItemKey): boolean {
     const { kind, id } = splitKey(key);
+    if (this.#featureItems.has(kind) || topic.startsWith('kind:')) return topic === audienceOf(kind);
     if (topic === 'everyone' || this.#isForAll(kind, id))
       return topic === 'everyone' && this.#isForAll(kind, id);
     if (topic === unconfined) return true;
@@ -133,6 +143,7 @@ export class NodeNeeds {
   /** Keys of a topic's items; undefined: all that are not told to everyone. */
   contentsOf(topic: Topic): ItemKey[] | undefined {
     if (topic === unconfined) return undefined;
+    if (topic.startsWith('kind:')) return [...(this.#featureItems.get(splitKey(topic).id) ?? [])];
     const keys = (kind: AssignmentKind, ids: Iterable<string> = []): ItemKey[] =>
       Array.from(ids, (id): ItemKey => `${kind}:${id}`);
     if (topic === 'everyone')
@@ -154,6 +165,7 @@ export class NodeNeeds {
 
   topicsWith(key: ItemKey): Topic[] {
     const { kind, id } = splitKey(key);
+    if (this.#featureItems.has(kind)) return [audienceOf(kind)];
     if (this.#isForAll(kind, id)) return ['everyone'];
     switch (kind) {
       case 'network':
@@ -211,6 +223,17 @@ export class NodeNeeds {
     if (before === undefined) this.#neighbours.add(node.id, node.index, tell);
     if (after === undefined) this.#neighbours.remove(node.id, tell);
     if (before?.manager === undefined && after?.manager !== undefined) this.#enter(published, node.id);
+    for (const each of this.#featureKinds) {
+      const [was, is] = [before, after].map((one) => one !== undefined && each.audience?.(one) === true);
+      if (is && !was) this.#enter(audienceOf(each.kind), node.id);
+      if (was && !is) this.#leave(audienceOf(each.kind), node.id);
+    }
+  }
+
+  featureItem(kind: AssignmentKind, id: string, exists: boolean): void {
+    const keys = this.#featureItems.get(kind);
+    if (exists) keys?.add(`${kind}:${id}`);
+    else keys?.delete(`${kind}:${id}`);
   }
 
   /** The network of services that name none is on every node, so that no task waits for it to be made. */

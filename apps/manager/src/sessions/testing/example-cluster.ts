@@ -15,7 +15,8 @@ import type {
   TaskState,
 } from '#libs/model';
 import type { PlainObjects } from '#libs/store';
-import { itemsOfTask, keyOf, sharedItem, sharedKeys, type ShownDesiredState } from '../assignment-items.js';
+import { itemsOfTask, keyOf, type ShownDesiredState } from '../assignment-items.js';
+import { swarmItemKinds } from '../item-kinds.js';
 
 export const ingress = 'net1' as NetworkId;
 export const web = 'svc1' as ServiceId;
@@ -112,5 +113,9 @@ export function ownItems(view: ClusterView, nodeId: NodeId, shown: ShownDesiredS
 }
 
 export function sharedItems(view: ClusterView): AssignmentItem[] {
-  return [...sharedKeys(view)].flatMap(([kind, id]) => sharedItem(view, kind, id) ?? []);
+  return swarmItemKinds.flatMap((kind) => [...kind.ids(view)].flatMap((id) => kind.build(view, id) ?? []));
+}
+
+export function sharedItem(view: ClusterView, kind: string, id: string): AssignmentItem | undefined {
+  return swarmItemKinds.find((each) => each.kind === kind)?.build(view, id);
 }

@@ -1,0 +1,77 @@
+/**
+ * Hands each assignment to the parts of the agent that act on it, and acknowledges its generation once all of them have
+ * applied it. The leader relies on that before it stops a task: no part of this node may still send traffic there.
+ */
+import type { AssignmentKind } from '#libs/model';
+import type { Log } from '#libs/log';
+import type { AssignmentSet } from './assignment-set.js';
+
+export interface Consumer {
+  /** For the log: "applying the assignment to NAME failed". */
+  name: string;
+  kinds: readonly AssignmentKind[];
+  /** Called after every change of one of its kinds, also while an earlier call runs. If it rejects, it is called again. */
+  apply(set: AssignmentSet): void | Promise<void>;
+}
+
+export interface ConsumersOptions {
+  set: AssignmentSet;
+  /** Called in this order. */
+  consumers: readonly Consumer[];
+  applied(generation: number): void;
+  log: Log;
+  retryDelayMs?: number;
+}
+
+export class Consumers {
+  readonly #options: ConsumersOptions;
+  /** Each consumer's newest call. Resolves with whether it succeeded. */
+  readonly #attempts = new Map<Consumer, Promise<boolean>>();
+  readonly #failing = new Set<Consumer>();
+  #retry: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(options: ConsumersOptions) {
+    this.#options = options;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#retry);
+  }
+
+  /** Resolves when the consumer has tried everything it was given so far. */
+  async settled(consumer: Consumer): Promise<void> {
+    await this.#attempts.get(consumer);
+  }
+
+  /** Call after each change of the set. */
+  update(changed: ReadonlySet<AssignmentKind>): void {
+    const { set, consumers, applied } = this.#options;
+    const { generation } = set;
+    for (const consumer of consumers) {
+      if (this.#failing.delete(consumer) || consumer.kinds.some((kind) => changed.has(kind)))
+        this.#call(consumer);
+    }
+    void Promise.all(this.#attempts.values()).then((outcomes) => {
+      if (!outcomes.includes(false)) applied(generation);
+    });
+  }
+
+  #call(consumer: Consumer): void {
+    const { set, log, retryDelayMs = 1000 } = this.#options;
+    const { generation } = set;
+    const attempt: Promise<boolean> = Promise.resolve(consumer.apply(set)).then(
+      () => true,
+      (error: unknown) => {
+        log('error', `applying the assignment to ${consumer.name} failed; retrying`, { generation, error });
+        if (this.#isClosed || this.#attempts.get(consumer) !== attempt) return false;
+        this.#failing.add(consumer);
+        clearTimeout(this.#retry);
+        this.#retry = setTimeout(() => this.update(new Set()), retryDelayMs);
+        return false;
+      },
+    );
+    this.#attempts.set(consumer, attempt);
+  }
+}
