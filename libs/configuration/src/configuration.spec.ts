@@ -84,7 +84,7 @@ describe('configuration of the machine`s node', () => {
       ["{'debug': true}", '1:2: not JSON: invalid symbol'],
       ['["debug"]', '1:1: must hold an object'],
       ['{"debug": true,\n "debug": false}', '2:2: debug is there already, at '],
-      ['{"hosts": ["tcp://0.0.0.0:2375"]}', '1:2: hosts opens tcp://0.0.0.0:2375 to everybody'],
+      ['{"hosts": ["tcp://0.0.0.0:2375"]}', '1:2: hosts opens tcp://0.0.0.0:2375 without authentication'],
       ['{"seccomp-profile": "/absent"}', 'cannot read /absent'],
     ];
     for (const [text, words] of wrong) {
@@ -179,6 +179,28 @@ describe('configuration of the machine`s node', () => {
       const open = nodeOf('{"hosts": ["tcp://0.0.0.0"], "tls": false}').config;
       expect(open.apiListeners).to.deep.equal([{ kind: 'tcp', address: '0.0.0.0', port: 2375 }]);
       expect(open.apiSocket).to.equal('/run/enxame/node/api.sock');
+    });
+
+    const server = { certificate: '/etc/docker/cert.pem', key: '/etc/docker/key.pem' };
+    const mutual = { port: 2376, tls: { ...server, clientAuthority: '/etc/docker/ca.pem' } };
+    const asDockerd: [settings: string, listener: object][] = [
+      ['"tls": true', mutual],
+      ['"tlsverify": true', mutual],
+      ['"tls": false, "tlsverify": true', mutual],
+      ['"tlsverify": false', { port: 2376, tls: server }],
+      ['"tls": true, "tlsverify": false', { port: 2376, tls: server }],
+      ['"tls": false, "tlsverify": false', { port: 2376, tls: server }],
+      ['"tls": false', { port: 2375 }],
+    ];
+    for (const [settings, listener] of asDockerd) {
+      it(`reads ${settings} as dockerd does`, () => {
+        const { config } = nodeOf(`{"hosts": ["tcp://0.0.0.0"], ${settings}}`);
+        expect(config.apiListeners).to.deep.equal([{ kind: 'tcp', address: '0.0.0.0', ...listener }]);
+      });
+    }
+
+    it('does not take a host name that starts with 127 for loopback', () => {
+      expect(() => nodeOf('{"hosts": ["tcp://127.example.com"]}')).to.throw('without authentication');
     });
 
     it('gives containers their defaults in the words of their requests', () => {

@@ -213,17 +213,13 @@ const portWithTls = 2376;
 const portWithoutTls = 2375;
 
 function tcpListener(host: string, settings: Settings): ApiListener {
-  const verifies = settings.tlsverify === true;
-  const hasTls = verifies || settings.tls === true;
+  // dockerd's rules: any `tlsverify` turns TLS on, and an absent one takes the value of `tls`.
+  const hasTls = settings.tlsverify !== undefined || settings.tls === true;
+  const verifies = hasTls && settings.tlsverify !== false;
   const [, name = '', port] = /^tcp:\/\/(\[.*\]|[^:]*)(?::(\d+))?$/.exec(host) ?? [];
   const address = name.replace(/^\[(.*)\]$/, '$1') || '127.0.0.1';
-  if (
-    !hasTls &&
-    settings.tls !== false &&
-    settings.tlsverify !== false &&
-    !/^(127\.|::1$|localhost$)/.test(address)
-  ) {
-    const words = `opens ${host} to everybody who reaches it, who is root then: set "tlsverify": true with tlscacert, tlscert and tlskey (or "tls": false, if this is meant)`;
+  if (!hasTls && settings.tls !== false && !/^(127(\.\d+){3}|::1|localhost)$/.test(address)) {
+    const words = `opens ${host} without authentication, which gives root to anyone who can reach it: set "tlsverify": true with tlscacert, tlscert and tlskey (or "tls": false if you mean it)`;
     throw new SettingsFault({ setting: 'hosts', words });
   }
   const files = {

@@ -163,8 +163,16 @@ export const settings = {
   ),
   hosts: works(hosts, 'where the API answers; `unix:///run/docker.sock`', exclusive),
   group: works(text, 'who may use the unix sockets, beside root; `docker`'),
-  tls: works(flag, 'TLS at `tcp://`; false allows an open port beyond loopback without it', exclusive),
-  tlsverify: works(flag, 'TLS at `tcp://`, for clients with a certificate of `tlscacert` alone', exclusive),
+  tls: works(
+    flag,
+    'TLS with client certificates on `tcp://`; false allows a plain port beyond loopback',
+    exclusive,
+  ),
+  tlsverify: works(
+    flag,
+    'turns TLS on; true requires a client certificate signed by `tlscacert`, false admits anyone',
+    exclusive,
+  ),
   tlscacert: works(path, 'the authority of clients; `/etc/docker/ca.pem`', exclusive),
   tlscert: works(path, "the API's certificate; `/etc/docker/cert.pem`", exclusive),
   tlskey: works(path, 'and its key; `/etc/docker/key.pem`', exclusive),
