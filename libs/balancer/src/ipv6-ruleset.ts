@@ -5,9 +5,11 @@
 import { keys, networkSets, setOf } from './element-set.js';
 import type { Ipv6Program } from './program.js';
 import { translations } from './translations.js';
-import { tableName, withoutRedirects, type Ruleset } from './ruleset.js';
+import { masquerade, tableName, withoutRedirects, type Ruleset } from './ruleset.js';
 
-function fixedChains(container: string, bridges: readonly string[]): string {
+function fixedChains(program: Ipv6Program): string {
+  const { bridges } = program;
+  const container = `"${program.containerPrefix}*"`;
   const published = 'fib daddr type local ip6 daddr != fe80::/10 meta l4proto . th dport';
   return `${withoutRedirects(bridges, 'icmpv6 type nd-redirect')}
   chain guard {
@@ -57,7 +59,7 @@ function fixedChains(container: string, bridges: readonly string[]): string {
     type nat hook postrouting priority 95; policy accept;
     # A container that meets itself behind a published port would answer itself directly and never be translated back.
     ip6 saddr . ip6 daddr @hairpin masquerade
-    ip6 saddr @masked_subnets ip6 daddr != @subnets oifname != ${container} masquerade
+    ${masquerade(`ip6 saddr @masked_subnets ip6 daddr != @subnets oifname != ${container}`, program)}
   }
 `;
 }
@@ -74,7 +76,7 @@ export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
   const hairpin = [...backends].map((address) => `${address} . ${address}`);
   return {
     table: `ip6 ${tableName(program.tag)}`,
-    fixed: fixedChains(`"${program.containerPrefix}*"`, program.bridges),
+    fixed: fixedChains(program),
     chains,
     sets: new Map([
       ...networkSets('ipv6_addr', program.networks),

@@ -107,4 +107,5 @@ export interface Ipv6Program {
   publishedPorts: readonly PublishedPort[];
   /** As in `BalancerProgram`. */
   localBackends: readonly string[];
+  dataPathPort: number;
 }

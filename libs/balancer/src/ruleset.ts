@@ -208,6 +208,8 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
   chain from_container {
     ip saddr . ip daddr @same_network accept
     ct status dnat ct original ip daddr != @vips accept
+    # Nodes before 0.3.0 do not filter by source port: see overlay_guard.
+    udp dport ${program.dataPathPort} ip daddr @peers drop
     # Nobody but a container has these addresses: the way out would lead to nobody.
     ip daddr @exclusive_subnets jump refuse
     # Connecting ends at once with ENETUNREACH, as where a container has no default route.
@@ -228,9 +230,21 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     # Another node as the client may be passed on to a task of its own, where its own address arriving from outside
     # is refused as forged, and where the reply would be delivered to itself without coming back here.
     ip saddr @peers oifname ${overlay} ip daddr @subnets snat to ${program.address}
-    ct mark ${inside} ip saddr @masked_subnets ${[overlay, ...inner].map((device) => `oifname != ${device}`).join(' ')} masquerade
+    ${masquerade(`ct mark ${inside} ip saddr @masked_subnets ${[overlay, ...inner].map((device) => `oifname != ${device}`).join(' ')}`, program)}
   }
 ${establishedFlows(program, translated)}`;
+}
+
+/** The kernel sends VXLAN from its ephemeral port range, never from these. */
+const containerSourcePorts = '512-1023';
+
+/**
+ * Rules that give outgoing packets of containers the node's address. Those for the overlay's port also get a source port
+ * by which other nodes tell them from this node's own, on whichever of their addresses they arrive.
+ */
+export function masquerade(match: string, { dataPathPort }: Pick<BalancerProgram, 'dataPathPort'>): string {
+  return `${match} udp dport ${dataPathPort} masquerade to :${containerSourcePorts}
+    ${match} masquerade`;
 }
 
 /** `family`: of the addresses at which the nodes reach each other. */
@@ -242,6 +256,8 @@ export function overlayGuard(
   chain overlay_guard {
     type filter hook input priority filter; policy accept;
     udp dport ${program.dataPathPort} ${family} saddr != @peers drop
+    # Containers send with their node's address, but from these ports.
+    udp dport ${program.dataPathPort} udp sport ${containerSourcePorts} drop
   }${encryptedAlone(family, program)}`;
 }
 

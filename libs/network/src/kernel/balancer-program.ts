@@ -158,12 +158,13 @@ export function ipv6ProgramOf(
   },
   { networks, endpoints }: LocalProgram,
   program: Pick<NetworkProgram, 'networks'>,
-  balancer: Pick<BalancerProgram, 'virtualAddresses' | 'localBackends'>,
+  balancer: Pick<BalancerProgram, 'virtualAddresses' | 'localBackends' | 'dataPathPort'>,
 ): Ipv6Program {
   const overlays = program.networks.filter(({ ipv6Subnet }) => ipv6Subnet !== undefined);
   return {
     tag,
     containerPrefix: containerPrefix(tag),
+    dataPathPort: balancer.dataPathPort,
     bridges: bridgesOf(networks),
     networks: [
       ...overlays.flatMap((network) => {

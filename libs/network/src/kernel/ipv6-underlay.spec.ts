@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
-import { portsProgram, TestWorld, type TestNode } from './testing/test-world.js';
+import { eventually, portsProgram, TestWorld, type TestNode } from './testing/test-world.js';
 
 const network = 'net1' as NetworkId;
 const addresses = ['2001:db8::1', '2001:db8::2'];
@@ -139,5 +139,23 @@ add rule ip6 enxame_six0-underlay seen udp dport 4789 ip6 saddr ${addresses[1]} 
     await runCommand('ip', ['netns', 'exec', client, process.execPath, '-e', stranger]);
     expect(await world.ask(asker, task.address, 80)).to.match(/^web1/);
     expect(await drops()).to.match(/::9 counter packets 0 .*::2 counter packets [1-9]/);
+  });
+
+  it('takes no overlay packets of containers', async () => {
+    const inNode = (args: string[], input?: string): Promise<string> =>
+      mustRun('ip', ['netns', 'exec', nodes[1]!.namespace, ...args], input);
+    // 8 bytes of UDP and 6 of text: no packet of the overlay is that short.
+    const count = `add table ip6 seen
+add chain ip6 seen input { type filter hook input priority 10; }
+add rule ip6 seen input udp dport 4789 udp length 14 counter
+add rule ip6 seen input udp dport 4790 counter\n`;
+    await inNode(['nft', '-f', '-'], count);
+    const send = [4789, 4790].map((port) => `echo hello > /dev/udp/${addresses[1]}/${port}`).join('; ');
+    await mustRun('ip', ['netns', 'exec', asker, 'bash', '-c', send]);
+    const seen = await eventually('the datagram to the open port', async () => {
+      const listed = await inNode(['nft', 'list', 'table', 'ip6', 'seen']);
+      return listed.includes('4790 counter packets 1') ? listed : undefined;
+    });
+    expect(seen).to.include('14 counter packets 0');
   });
 });
