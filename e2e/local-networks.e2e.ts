@@ -89,6 +89,50 @@ describe('networks and ports of docker run', function () {
     ).to.include('Network is unreachable');
   });
 
+  it('makes a bridge network one LAN', async () => {
+    await docker('network', 'create', '--subnet', '10.179.0.0/24', 'lan');
+    const onLan = ['--network', 'lan', '--cap-add', 'NET_ADMIN'];
+    const serve = [
+      '--ip',
+      '10.179.0.10',
+      '-p',
+      '18079:80',
+      '--sysctl',
+      'net.ipv4.icmp_echo_ignore_broadcasts=0',
+    ];
+    const server = [...onLan, ...serve, busyboxImage, 'httpd', '-f', '-h', '/srv'];
+    const neighbour = (script: string): Promise<string> =>
+      docker('run', '--rm', ...onLan, busyboxImage, 'sh', '-ec', script);
+    await docker('run', '-d', '--name', 'router', ...server);
+    await docker(
+      'exec',
+      'router',
+      'sh',
+      '-c',
+      'ip addr add 10.179.0.200/24 dev eth0; ip addr add 192.0.2.1/32 dev lo',
+    );
+    expect(await neighbour('ip -o -4 addr show eth0; ip route'))
+      .to.match(/inet 10\.179\.0\.\d+\/24 brd 10\.179\.0\.255/)
+      .and.include('default via 10.179.0.1 ');
+    const targets = ['10.179.0.255', '224.0.0.1', '10.179.0.200', '192.0.2.1'];
+    const pings = targets.map((address) => `ping -c 1 -w 10 ${address}`);
+    const replies = await neighbour(['ip route add 192.0.2.0/24 via 10.179.0.10', ...pings].join('; '));
+    expect(replies.match(/bytes from [\d.]+/g)?.map((line) => line.split(' ')[2])).to.deep.equal([
+      '10.179.0.10',
+      '10.179.0.10',
+      '10.179.0.200',
+      '192.0.2.1',
+    ]);
+    const published = 'timeout 10 wget -q -O - http://10.179.0.1:18079/of-the-image';
+    expect(await docker('exec', 'router', 'sh', '-c', published), 'its own port').to.equal('from the image');
+    expect(await neighbour('nslookup 10.179.0.10')).to.include('router.lan');
+    await docker('rm', '-f', 'router');
+    await docker('run', '-d', '--name', 'router', ...server);
+    expect(await neighbour(published), 'the next container with that address').to.equal('from the image');
+    await docker('rm', '-f', 'router');
+    await docker('network', 'rm', 'lan');
+  });
+
   it('has one network of a name, whether it is the node’s or the cluster’s', async () => {
     await docker('network', 'create', '-d', 'overlay', 'wide');
     for (const [driver, name] of [

@@ -80,7 +80,7 @@ describe('kinds of networks', function () {
     await docker('network', 'create', '--ipv6', 'any');
     expect(
       await docker('run', '--rm', '--network', 'any', busyboxImage, 'ip', '-6', 'addr', 'show', 'eth0'),
-    ).to.match(/inet6 fd[0-9a-f:]+\/128 scope global/);
+    ).to.match(/inet6 fd[0-9a-f:]+\/64 scope global/);
     await docker('network', 'connect', '--ip6', 'fd07::77', 'six', await docker('run', '-d', ...sleeper));
     expect(await docker('exec', 'guest', 'ping', '-6', '-c', '1', '-W', '10', 'fd07::77')).to.include(
       '1 packets received',

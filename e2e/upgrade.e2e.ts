@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { eventually, readProcessFile, run, TestCluster, type ApiNode } from './harness/cluster.js';
+import { busyboxImage, loadBusybox } from './harness/busybox-image.js';
 import { earlierVersion, install, ownTree } from './harness/earlier-version.js';
 import { LoadClient } from './harness/load.js';
 
@@ -31,6 +32,11 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')]);
     await cluster.serveDemo('web', { port, replicas: 6 });
     await cluster.docker(['run', '-d', '--name', 'alone', 'enxame/demo:1'], { node: 2 });
+    await cluster.docker(['network', 'create', '--subnet', '10.78.0.0/24', 'old'], { node: 2 });
+    await cluster.docker(
+      ['run', '-d', '--name', 'before', '--network', 'old', '--ip', '10.78.0.10', 'enxame/demo:1'],
+      { node: 2 },
+    );
     running = await containers();
   });
   after(async () => {
@@ -124,6 +130,29 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await cluster.scale('web', 7);
     await cluster.scale('web', 6);
     running = await containers();
+  });
+
+  it('keeps old and new containers of a bridge network in touch', async () => {
+    const docker = (...args: string[]): Promise<string> => cluster.docker(args, { node: 2 });
+    await loadBusybox(cluster, 2);
+    await docker(
+      'run',
+      '-d',
+      '--name',
+      'after',
+      '--network',
+      'old',
+      busyboxImage,
+      'httpd',
+      '-f',
+      '-h',
+      '/srv',
+    );
+    const get = ['timeout', '10', 'wget', '-q', '-O', '-'];
+    expect(await docker('exec', 'after', ...get, 'http://before:8080/json')).to.include('"version"');
+    const inOld = ['run', '--rm', '--network', 'container:before', busyboxImage];
+    expect(await docker(...inOld, ...get, 'http://after/of-the-image')).to.equal('from the image');
+    await docker('rm', '-f', 'after');
   });
 
   it('sends no tasks to a node that cannot start containers, until it can again', async () => {

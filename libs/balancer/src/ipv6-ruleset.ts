@@ -4,21 +4,25 @@
  */
 import { keys, networkSets, setOf } from './element-set.js';
 import type { Ipv6Program } from './program.js';
+import { switchedForwarding, switchedInput, switchedSets } from './switched-networks.js';
 import { translations } from './translations.js';
 import { masquerade, tableName, withoutRedirects, type Ruleset } from './ruleset.js';
 
 function fixedChains(program: Ipv6Program): string {
-  const { bridges } = program;
   const container = `"${program.containerPrefix}*"`;
+  const bridges = [`${program.bridgePrefix}*`, ...program.bridges].map((name) => `"${name}"`);
+  const outwards = [container, ...bridges.slice(1)].map((name) => `oifname != ${name}`).join(' ');
   const published = 'fib daddr type local ip6 daddr != fe80::/10 meta l4proto . th dport';
-  return `${withoutRedirects(bridges, 'icmpv6 type nd-redirect')}
+  return `${withoutRedirects(program.bridges, 'icmpv6 type nd-redirect')}
   chain guard {
     type filter hook prerouting priority raw; policy accept;
     # A container may only send from an address that is routed to a container, or is of its own link.
-    ${[container, ...bridges.map((name) => `"${name}"`)]
-      .map((name) => `iifname ${name} ip6 saddr != fe80::/10 fib saddr oifname != ${name} drop`)
+    ${bridges
+      .map((name) => `iifname ${name} ip6 saddr != fe80::/10 fib saddr oifname != ${name} notrack`)
       .join('\n    ')}
+    iifname ${container} iifname != ${bridges[0]} ip6 saddr != fe80::/10 fib saddr oifname != ${container} drop
   }
+${switchedInput('ip6', bridges)}
   chain balance_incoming {
     type nat hook prerouting priority -105; policy accept;
     ip6 saddr @subnets ip6 daddr vmap @virtual_addresses
@@ -41,6 +45,7 @@ function fixedChains(program: Ipv6Program): string {
   chain isolation {
     type filter hook forward priority filter; policy accept;
     ct state established,related accept
+    ${switchedForwarding(bridges)}
     ip6 saddr @subnets jump from_container
     ip6 daddr @subnets jump from_outside
   }
@@ -59,7 +64,9 @@ function fixedChains(program: Ipv6Program): string {
     type nat hook postrouting priority 95; policy accept;
     # A container that meets itself behind a published port would answer itself directly and never be translated back.
     ip6 saddr . ip6 daddr @hairpin masquerade
-    ${masquerade(`ip6 saddr @masked_subnets ip6 daddr != @subnets oifname != ${container}`, program)}
+    # The same goes for a client on its own bridge.
+    ct status dnat ip6 saddr @switched_subnets ip6 daddr @subnets masquerade
+    ${masquerade(`ip6 saddr @masked_subnets ip6 daddr != @subnets ${outwards}`, program)}
   }
 `;
 }
@@ -80,6 +87,7 @@ export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
     chains,
     sets: new Map([
       ...networkSets('ipv6_addr', program.networks),
+      ...switchedSets('ipv6_addr', program.networks),
       ...published,
       ['virtual_addresses', virtual],
       ['hairpin', setOf('ipv6_addr . ipv6_addr', keys(hairpin))],

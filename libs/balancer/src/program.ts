@@ -17,6 +17,8 @@ export interface BalancedNetwork {
   keepsSource?: boolean;
   /** The node's other networks, or those beyond its routers, may use the same addresses. */
   overlapsHost?: boolean;
+  /** The bridge on which its containers reach each other directly. Absent: the node routes between them. */
+  switchedBy?: string;
 }
 
 /** Another node. Its frames come with its own MAC address, which is how replies find the way back through it. */
@@ -82,7 +84,7 @@ export interface BalancerProgram {
   /** The device by which encrypted packets come, and the numbers of the networks that have no others. Absent: there is none. */
   encrypted?: { device: string; vnis: readonly number[]; links?: NodeLinks };
   /** Prefixes of this node's interface names. */
-  devicePrefix: { overlay: string; container: string };
+  devicePrefix: { overlay: string; container: string; bridge: string };
   /** Bridges with containers behind them, whose names have no such prefix. */
   bridges: readonly string[];
   networks: readonly BalancedNetwork[];
@@ -100,6 +102,8 @@ export interface Ipv6Program {
   tag: string;
   /** Prefix of the names of containers' interfaces. */
   containerPrefix: string;
+  /** Prefix of the bridges among them. */
+  bridgePrefix: string;
   /** Bridges with containers behind them, whose names have no such prefix. */
   bridges: readonly string[];
   networks: readonly BalancedNetwork[];

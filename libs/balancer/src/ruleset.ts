@@ -2,6 +2,7 @@
 import { markMask, translatedIndex } from '#libs/model';
 import { keys, mapOf, networkSets, setOf, type ElementSet } from './element-set.js';
 import type { BalancedPeer, BalancerProgram } from './program.js';
+import { switchedForwarding, switchedInput, switchedSets } from './switched-networks.js';
 import { portKey, translations } from './translations.js';
 
 /** Everything in one table. Two rulesets with the same `fixed` text differ only in elements and service chains. */
@@ -93,7 +94,9 @@ function marksOf({ markBase }: BalancerProgram): {
 function fixedChains(program: BalancerProgram): string {
   const overlay = `"${program.devicePrefix.overlay}*"`;
   const container = `"${program.devicePrefix.container}*"`;
-  const inner = [container, ...program.bridges.map((name) => `"${name}"`)];
+  const named = program.bridges.map((name) => `"${name}"`);
+  const inner = [container, ...named];
+  const bridges = [`"${program.devicePrefix.bridge}*"`, ...named];
   const each = (text: (device: string) => string, devices = inner): string =>
     devices.map(text).join('\n    ');
   const port = 'meta l4proto . th dport';
@@ -119,7 +122,8 @@ function fixedChains(program: BalancerProgram): string {
     # route_localnet lets 127.0.0.1 be translated to a container; nobody outside may use it to reach loopback services.
     ip daddr 127.0.0.0/8 iifname != "lo" drop
     # A container may only send from an address that is routed to a container.
-    ${each((device) => `iifname ${device} meta mark set ${inside} fib saddr . mark oifname != ${device} drop`)}
+    ${each((device) => `iifname ${device} meta mark set ${inside} fib saddr . mark oifname != ${device} notrack`, bridges)}
+    iifname ${container} iifname != ${bridges[0]} meta mark set ${inside} fib saddr . mark oifname != ${container} drop
     # One client may use the same source port through two nodes at once, and both connections may come to one backend.
     # A zone per node keeps them apart; conntrack then gives the second one another port towards the backend.
     iifname ${overlay} ip saddr != @subnets ct original zone set ether saddr map @peer_zones
@@ -192,6 +196,7 @@ function fixedChains(program: BalancerProgram): string {
     type filter hook output priority -90; policy accept;
     ${chosen}
   }
+${switchedInput('ip', bridges)}
 ${overlayGuard('ip', program)}${nodesByLinks(program)}
   # Networks are closed to each other and to the outside but for published ports. The node where a packet starts
   # decides; the others believe it.
@@ -199,6 +204,7 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     type filter hook forward priority filter; policy accept;
     ${chosen}
     ct state established,related accept
+    ${switchedForwarding(bridges)}
     # A stray packet of a translated connection would leave with the container's own address and reset the client.
     ${each((device) => `ct state invalid iifname ${device} drop`)}
     iifname ${overlay} accept
@@ -224,6 +230,8 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     type nat hook postrouting priority 95; policy accept;
     # A container that meets itself behind a virtual address would answer itself directly and never be translated back.
     ip saddr . ip daddr @hairpin snat to ${program.address}
+    # A container behind a published port would answer a client on its own bridge directly, too.
+    ct status dnat ct mark ${inside} ip saddr @switched_subnets ip daddr @subnets snat to ${program.address}
     ip saddr 127.0.0.0/8 oifname != "lo" ip daddr @subnets snat to ${program.address}
     # Other nodes do not know this node's own network, and may have one with the same addresses.
     ip saddr @local_subnets oifname ${overlay} snat to ${program.address}
@@ -329,6 +337,7 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
   const sets = new Map<string, ElementSet>([
     ['generation', setOf('mark . mark', keys([generationElement(program.generation)]))],
     ...networkSets('ipv4_addr', [...program.networks, ...program.localNetworks]),
+    ...switchedSets('ipv4_addr', program.localNetworks),
     ['local_subnets', setOf('ipv4_addr', keys(localSubnets), true)],
     [
       'exclusive_subnets',

@@ -13,7 +13,7 @@ const base: BalancerProgram = {
   linkLocalGateway: '169.254.1.1',
   markBase: 0x0e000000,
   dataPathPort: 4789,
-  devicePrefix: { overlay: 'xspec-', container: 'e1234-' },
+  devicePrefix: { overlay: 'xspec-', container: 'e1234-', bridge: 'e1234-b-' },
   bridges: ['br-spec'],
   networks: [{ subnet: '10.0.0.0/16', internal: false }],
   localNetworks: [{ subnet: '172.17.0.0/16', internal: false }],

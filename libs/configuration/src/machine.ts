@@ -38,6 +38,9 @@ const dockerUnits = [
   '/etc/systemd/system/multi-user.target.wants/docker.service',
 ];
 
+/** The bridge of a `bridge` network has that network's gateway address, which other machines cannot reach. */
+const containerBridge = /^e[a-z0-9]{4}-b-/;
+
 type Interfaces = NodeJS.Dict<Pick<os.NetworkInterfaceInfo, 'address' | 'family' | 'internal'>[]>;
 
 /** `routes`: as in /proc/net/route, whose numbers are hexadecimal. `ipv6`: for a machine that has no other. */
@@ -50,7 +53,8 @@ export function ipv4Address(
   routes = readFileSync('/proc/net/route', 'utf8'),
   interfaces: Interfaces = os.networkInterfaces(),
 ): string | undefined {
-  return firstAddress([...defaultDevices(routes), ...Object.keys(interfaces)], interfaces);
+  const others = Object.keys(interfaces).filter((device) => !containerBridge.test(device));
+  return firstAddress([...defaultDevices(routes), ...others], interfaces);
 }
 
 /**

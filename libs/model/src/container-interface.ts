@@ -13,8 +13,9 @@ export interface NetworkPlace {
 }
 
 /**
- * A container's place on one network. On most it is a veth pair: `A.B.C.D/32` inside, a /32 route on the host side, the
- * default route via `gateway` on link. With `parent` it is a child of a device of the node, and `gateway` a router beyond.
+ * A container's interface on one network. Usually it is a routed veth pair: the node has a /32 route to it, and the container
+ * sends everything via `gateway`. With `isSwitched` the pair is a port of a Linux bridge. With `parent` it is a child of a device
+ * of the node, and `gateway` is a router behind that device.
  */
 export interface ContainerInterface extends NetworkPlace {
   /** Inside the container: eth0, eth1, ... */
@@ -42,6 +43,8 @@ export interface ContainerInterface extends NetworkPlace {
   parent?: ParentDevice;
   /** Bridge that the host end is a port of. Absent: the node has a route to the container. */
   bridge?: string;
+  /** The containers on `bridge` reach each other directly, as on a LAN. Absent: only through the node. */
+  isSwitched?: true;
   /** Keys as paths below /proc/sys: `net/ipv4/conf/eth0/log_martians`. */
   sysctls?: Readonly<Record<string, string>>;
   /** As the user gave them. */

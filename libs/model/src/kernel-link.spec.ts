@@ -19,7 +19,7 @@ describe('links of a container', () => {
       {
         hostName: 'veth7',
         name: 'eth0',
-        addresses: ['10.7.0.5', 'fd07::5'],
+        addresses: ['10.7.0.5/24', 'fd07::5/64'],
         mtu: 1450,
         hostAddresses: ['fe80::1/64'],
         routes: [
@@ -40,7 +40,7 @@ describe('links of a container', () => {
   it('have addresses of the user beside those of the network', () => {
     const own = { ...link, linkLocalAddresses: ['169.254.20.5', '169.254.20.6'] };
     const [pair] = kernelLinksOf(own);
-    expect(pair?.addresses).to.deep.equal(['10.7.0.5', '169.254.20.5', '169.254.20.6']);
+    expect(pair?.addresses).to.deep.equal(['10.7.0.5/24', '169.254.20.5', '169.254.20.6']);
     expect(pair?.routes).to.deep.equal([
       { destination: '10.7.0.0/24', gateway: '169.254.1.1' },
       { destination: '169.254.0.0/16', gateway: '169.254.1.1' },
@@ -54,6 +54,29 @@ describe('links of a container', () => {
   it('are a pair without addresses on the node where its end is a port of a bridge', () => {
     const [pair] = kernelLinksOf({ ...link, ipv6, bridge: 'br7' });
     expect(pair).to.include({ hostName: 'veth7', bridge: 'br7' }).and.not.have.property('hostAddresses');
+  });
+
+  it('have the subnet on the link and use its gateway on a switched network', () => {
+    const port = { ...link, bridge: 'br7', isSwitched: true, nodeAddress: '10.7.0.1' } as const;
+    expect(
+      kernelLinksOf({ ...port, defaultRoute: true, ipv6: { ...ipv6, nodeAddress: 'fd07::1' } }),
+    ).to.deep.equal([
+      {
+        hostName: 'veth7',
+        name: 'eth0',
+        addresses: ['10.7.0.5/24', 'fd07::5/64'],
+        mtu: 1450,
+        bridge: 'br7',
+        isSwitched: true,
+        routes: [
+          { destination: '0.0.0.0/0', gateway: '10.7.0.1' },
+          { destination: '::/0', gateway: 'fd07::1' },
+        ],
+      },
+    ]);
+    expect(kernelLinksOf({ ...port, isInternal: true })[0]?.routes).to.deep.equal([
+      { destination: '169.254.1.1/32' },
+    ]);
   });
 
   it('are a child of a device, and a pair for names alone', () => {

@@ -9,7 +9,7 @@ export interface KernelLink {
   /** Empty with `parent`. */
   hostName: string;
   name: string;
-  /** IPv4 and IPv6. With `/length`: the rest of that subnet is on the link. */
+  /** IPv4 and IPv6. `/length` puts the rest of the subnet on the link, except on a pair that is not switched. */
   addresses: readonly string[];
   /** `aa:bb:cc:dd:ee:ff` of the inner end. Absent: the kernel's choice. */
   macAddress?: string;
@@ -17,6 +17,8 @@ export interface KernelLink {
   mtu: number;
   /** The host end is a port of this device, which has the routes and addresses instead. */
   bridge?: string;
+  /** The port exchanges frames with the bridge's other ports. Absent: it is isolated from them. */
+  isSwitched?: true;
   /** Addresses put on the host end. */
   hostAddresses?: readonly string[];
   /** Destinations of routes through this interface, in CIDR; the gateway is on the link. */
@@ -38,7 +40,8 @@ const dnsEnding = '-dns';
 const linkLocalLength = 16;
 
 export function kernelLinksOf(link: ContainerInterface): KernelLink[] {
-  return link.parent === undefined ? [pairOf(link)] : childOf(link, link.parent);
+  if (link.parent !== undefined) return childOf(link, link.parent);
+  return [link.isSwitched && link.bridge !== undefined ? portOf(link, link.bridge) : pairOf(link)];
 }
 
 /**
@@ -58,7 +61,7 @@ function pairOf(link: ContainerInterface): KernelLink {
   return {
     hostName,
     name,
-    addresses: [...places.map(({ address }) => address), ...linkLocalAddresses],
+    addresses: [...places.map(withPrefix), ...linkLocalAddresses],
     ...(macAddress === undefined ? {} : { macAddress }),
     mtu,
     ...(bridge === undefined ? {} : { bridge }),
@@ -82,6 +85,32 @@ function pairOf(link: ContainerInterface): KernelLink {
   };
 }
 
+/** As with Docker, the subnet is on the link and the default route uses the network's gateway address. */
+function portOf(link: ContainerInterface, bridge: string): KernelLink {
+  const { hostName, name, macAddress, mtu, linkLocalAddresses = [] } = link;
+  const places = placesOf(link);
+  return {
+    hostName,
+    name,
+    addresses: [...places.map(withPrefix), ...linkLocalAddresses.map((each) => `${each}/${linkLocalLength}`)],
+    ...(macAddress === undefined ? {} : { macAddress }),
+    mtu,
+    bridge,
+    isSwitched: true,
+    routes: [
+      // An internal network has no default route, but its containers may use the node's DNS address.
+      ...(link.isInternal && !link.isIpv6Only ? [{ destination: `${link.gateway}/32` }] : []),
+      ...places
+        .filter(({ defaultRoute }) => defaultRoute)
+        .map((place) => ({ destination: everywhere(place), gateway: place.nodeAddress ?? place.gateway })),
+    ],
+  };
+}
+
+function withPrefix({ address, subnet }: NetworkPlace): string {
+  return `${address}/${subnet.split('/')[1]}`;
+}
+
 function childOf(link: ContainerInterface, { device, kind, nameserver }: ParentDevice): KernelLink[] {
   const { hostName, name, address, macAddress, mtu, linkLocalAddresses = [] } = link;
   const places = placesOf(link);
@@ -90,7 +119,7 @@ function childOf(link: ContainerInterface, { device, kind, nameserver }: ParentD
       hostName: '',
       name,
       addresses: [
-        ...places.map((place) => `${place.address}/${place.subnet.split('/')[1]}`),
+        ...places.map(withPrefix),
         ...linkLocalAddresses.map((each) => `${each}/${linkLocalLength}`),
       ],
       ...(macAddress === undefined ? {} : { macAddress }),

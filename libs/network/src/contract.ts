@@ -59,7 +59,7 @@ export interface LocalNetworkItem extends AddressPlan {
   keepsSource?: boolean;
   /** The network lies beyond a device of the node, which does not route it. */
   parent?: NetworkParent;
-  /** Containers are ports of a device with a name of the user's choice. */
+  /** Containers are ports of a Linux bridge. Absent: the node routes to each of them. */
   bridge?: NetworkBridge;
 }
 
@@ -67,6 +67,8 @@ export interface NetworkBridge {
   device: string;
   /** The device is there for the network alone, and goes with it. */
   isMade: boolean;
+  /** Containers reach each other directly, as on a LAN. Absent: the ports are isolated, and the node routes between them. */
+  isSwitched?: true;
 }
 
 /** Parent device of a macvlan or ipvlan network. */
@@ -116,6 +118,8 @@ export interface LocalProgram {
   endpoints: readonly LocalEndpoint[];
   /** Link-local addresses of containers on the cluster's networks, by id, and on the node's `bridge`. */
   linkLocalAddresses?: Readonly<Record<string, readonly string[]>>;
+  /** Ids and addresses of containers that are on internal networks only: the node forwards no DNS queries for them. */
+  isolated?: readonly string[];
 }
 
 export interface ConnectionCount {
@@ -259,6 +263,11 @@ export interface NodeNetwork {
   /** A subnet for a further network, or the wanted one when nothing on this node overlaps it. Throws `forbidden`. */
   findSubnet(wanted?: string): Promise<string>;
   findIpv6Subnet(wanted?: string): Promise<string>;
+  /**
+   * Name for the Linux bridge of a new network. Undefined if the machine has other hosts in that subnet: containers could not
+   * answer those with the subnet on their link, so such a network must be routed.
+   */
+  findBridge(network: { id: string; subnet: string }): string | undefined;
   /** For the networks of a cluster that begins on this node: addresses that neither the site nor this node uses. */
   findAddressPool(): string;
   /** Resolves when `localInterface` has what it needs, or has been without it for too long. */

@@ -344,6 +344,7 @@ const network = (body: object): Promise<unknown> => {
   return recordOf(validateBody(LocalNetworkCreateDto, body), {
     network: {
       findSubnet: async (wanted) => wanted ?? '172.18.0.0/16',
+      findBridge: () => undefined,
       findIpv6Subnet: async (wanted) => wanted ?? 'fd00::/64',
     },
     networks: { list: () => [] } as never,

@@ -2,6 +2,7 @@
 import dnsPacket from 'dns-packet';
 import type { Answer, DecodedPacket, Packet } from 'dns-packet';
 import { formatIpv6, isIpv6 } from '../ipv6.js';
+import { headerBytes } from './message.js';
 import type { Zone } from './zone.js';
 
 /** Short, so that a program that asks again follows the cluster closely. */
@@ -9,6 +10,14 @@ export const recordTtlSeconds = 5;
 /** Fits any path without fragments; larger answers go over TCP. */
 const datagramBytesMax = 1232;
 const plainDatagramBytes = 512;
+
+/**
+ * Types that are answered for containers' names, as in Docker. An alias may be a public domain, whose TXT, SOA and other records
+ * must still come from its own servers. An empty MX answer makes mail programs use the address (RFC 5321, section 5.1).
+ */
+const ownTypes = new Set(['A', 'AAAA', 'MX']);
+/** A compressed name that points at the question's name (RFC 1035, section 4.1.4). */
+const questionName = Buffer.of(0xc0, headerBytes);
 
 const responseCode = {
   noError: 0,
@@ -89,15 +98,11 @@ export function answerFromZone(
   if (question.class !== undefined && question.class !== 'IN') return 'forward';
   const pointer = addressOfPointer(name);
   if (pointer !== undefined && question.type === 'PTR') {
-    const names = zone.reverse(pointer, networkIds);
-    if (names === 'foreign') return 'forward';
-    if (names.length === 0) return respond(query, 'nameError');
-    return respond(
-      query,
-      'noError',
-      names.map((data): Answer => ({ type: 'PTR', name: question.name, ttl: recordTtlSeconds, data })),
-    );
+    const data = zone.reverse(pointer, networkIds);
+    if (data === undefined) return 'forward';
+    return respond(query, 'noError', [{ type: 'PTR', name: question.name, ttl: recordTtlSeconds, data }]);
   }
+  if (!ownTypes.has(question.type)) return 'forward';
   const meant = zone.meant(name, asker, networkIds);
   const addresses = zone.lookup(meant.name, meant.networkIds);
   if (addresses === undefined) return 'forward';
@@ -109,27 +114,30 @@ export function answerFromZone(
       data,
     }),
   );
-  // The name exists: for every other type there is no data, which is not the same as no such name.
-  const asked = answers.filter(({ type }) => type === question.type || String(question.type) === 'ANY');
+  // An empty answer says that the name exists but has no record of this type.
+  const asked = answers.filter(({ type }) => type === question.type);
   return respond(query, 'noError', asked);
 }
 
-/** Encodes for one datagram: what does not fit is left out and the truncation bit says so. */
-export function encodeDatagram(response: Packet, limitBytes: number): Buffer {
-  const whole = dnsPacket.encode(response);
-  if (whole.length <= limitBytes) return whole;
-  const answers = response.answers ?? [];
-  let low = 0;
-  let high = answers.length;
-  const cut = (count: number): Packet => ({
-    ...response,
-    flags: (response.flags ?? 0) | dnsPacket.TRUNCATED_RESPONSE,
-    answers: answers.slice(0, count),
-  });
-  while (low < high) {
-    const middle = Math.ceil((low + high) / 2);
-    if (dnsPacket.encodingLength(cut(middle)) <= limitBytes) low = middle;
-    else high = middle - 1;
+/**
+ * Encodes a response whose answers all have the question's name. That name is compressed, which `dns-packet` does not do and which
+ * about doubles the addresses in a datagram. Answers that do not fit are left out, and the truncation bit says so.
+ */
+export function encodeResponse({ answers = [], ...response }: Packet, limitBytes: number): Buffer {
+  const empty = dnsPacket.encode(response);
+  const records: Buffer[] = [];
+  let bytes = empty.length;
+  for (const answer of answers) {
+    // The root name takes one byte.
+    const fields = dnsPacket.encode({ answers: [{ ...answer, name: '.' }] }).subarray(headerBytes + 1);
+    bytes += questionName.length + fields.length;
+    if (bytes > limitBytes) break;
+    records.push(Buffer.concat([questionName, fields]));
   }
-  return dnsPacket.encode(cut(low));
+  const at = dnsPacket.encodingLength({ questions: response.questions });
+  const message = Buffer.concat([empty.subarray(0, at), ...records, empty.subarray(at)]);
+  message.writeUInt16BE(records.length, 6);
+  if (records.length < answers.length)
+    message.writeUInt16BE(message.readUInt16BE(2) | dnsPacket.TRUNCATED_RESPONSE, 2);
+  return message;
 }

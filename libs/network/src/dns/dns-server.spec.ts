@@ -9,6 +9,7 @@ import { LastResort } from '#libs/faults/testing';
 import type { BalanceItem, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { DnsServer } from './dns-server.js';
+import type { Ask } from './forwarder.js';
 import { Responder } from './responder.js';
 import { Zone } from './zone.js';
 
@@ -83,7 +84,7 @@ const program: NetworkProgram = {
   ],
 };
 
-type QuestionType = 'A' | 'AAAA' | 'PTR' | 'MX';
+type QuestionType = 'A' | 'AAAA' | 'PTR' | 'MX' | 'TXT' | 'SRV' | 'SOA';
 
 function encodeQuery(name: string, type: QuestionType, rest: Partial<Packet> = {}): Buffer {
   return dnsPacket.encode({
@@ -212,10 +213,15 @@ describe('DNS server', () => {
     ['tasks.idle', 'A', [front], ['NOERROR']],
     ['web.2.webtask2', 'A', [front], ['NOERROR', '10.0.2.5']],
     ['web-2', 'A', [front], ['NOERROR', '10.0.2.5']],
-    ['5.1.0.10.in-addr.arpa', 'PTR', [front], ['NOERROR', 'web.1.webtask1']],
-    ['9.0.0.10.in-addr.arpa', 'PTR', [front], ['NOERROR', 'web']],
-    ['200.9.0.10.in-addr.arpa', 'PTR', [front], ['NXDOMAIN']],
-    ['5.1.1.10.in-addr.arpa', 'PTR', [front], ['NXDOMAIN']],
+    ['5.1.0.10.in-addr.arpa', 'PTR', [front], ['NOERROR', 'web.1.webtask1.front']],
+    ['9.0.0.10.in-addr.arpa', 'PTR', [front], ['NOERROR', 'web.front']],
+    ['web.1.webtask1.front', 'A', [front], ['NOERROR', '10.0.1.5']],
+    // The upstream server gives this answer to every question.
+    ['200.9.0.10.in-addr.arpa', 'PTR', [front], ['NOERROR', '203.0.113.1']],
+    ['5.1.1.10.in-addr.arpa', 'PTR', [front], ['NOERROR', '203.0.113.1']],
+    ['www', 'TXT', [front], ['NOERROR', '203.0.113.1']],
+    ['www', 'SRV', [front], ['NOERROR', '203.0.113.1']],
+    ['www', 'SOA', [front], ['NOERROR', '203.0.113.1']],
     ['example.org', 'A', [front], ['NOERROR', '203.0.113.1']],
     ['db', 'A', [front], ['NOERROR', '203.0.113.1']],
   ];
@@ -247,7 +253,7 @@ describe('DNS server', () => {
     const query = encodeQuery('many', 'A');
     const short = await askUdp(server.port, query);
     expect(short.flag_tc).to.equal(true);
-    expect(short.answers?.length).to.be.within(15, 40);
+    expect(short.answers).to.have.length(30);
     const [whole, second] = await askTcp(server.port, [query, encodeQuery('web', 'A')]);
     expect(whole?.answers).to.have.length(100);
     expect(second && summary(second)).to.deep.equal(['NOERROR', '10.0.0.9']);
@@ -257,6 +263,39 @@ describe('DNS server', () => {
     const [answer] = await askTcp(server.port, [encodeQuery('example.org', 'A')]);
     expect(answer && summary(answer)).to.deep.equal(['NOERROR', '203.0.113.1']);
     expect(answer?.id).to.equal(77);
+  });
+
+  it('asks the next upstream after SERVFAIL and REFUSED, but not after NXDOMAIN', async () => {
+    const responder = new Responder({ upstreams: () => [], networksOf: () => [], nodeAddresses: [] });
+    const codeAfter = async (...codes: number[]): Promise<unknown> => {
+      const ask: Ask = async ({ port }) =>
+        dnsPacket.encode({ type: 'response', id: 77, flags: codes[port - 1] ?? 0 });
+      const asker = { address: '10.0.1.5', servers: codes.map((_, i) => `127.0.0.1:${i + 1}`), ask };
+      return summary(dnsPacket.decode((await responder.reply(encodeQuery('a.example', 'A'), asker, 'udp'))!));
+    };
+    expect(await codeAfter(2, 5, 0)).to.deep.equal(['NOERROR']);
+    expect(await codeAfter(3, 0)).to.deep.equal(['NXDOMAIN']);
+    expect(await codeAfter(5)).to.deep.equal(['SERVFAIL']);
+  });
+
+  it('forwards nothing for a container that is on internal networks only', async () => {
+    const upstreams = [`127.0.0.1:${upstreamPort}`];
+    const responder = new Responder({
+      upstreams: () => upstreams,
+      networksOf: () => [front],
+      nodeAddresses: [],
+    });
+    responder.setZone(() => new Zone(program, { networks: [], endpoints: [], isolated: ['inside'] }));
+    for (const transport of ['udp', 'tcp'] as const) {
+      const answer = async (name: string, servers: string[] = []): Promise<unknown> => {
+        const asker = { address: '10.0.1.5', container: 'inside', servers };
+        return summary(dnsPacket.decode((await responder.reply(encodeQuery(name, 'A'), asker, transport))!));
+      };
+      expect(await answer('web')).to.deep.equal(['NOERROR', '10.0.0.9']);
+      expect(await answer('example.org')).to.deep.equal(['SERVFAIL']);
+      expect(await answer('example.org', upstreams)).to.deep.equal(['SERVFAIL']);
+    }
+    expect(forwarded).to.deep.equal([]);
   });
 
   it('says server failure when upstreams are silent', async () => {

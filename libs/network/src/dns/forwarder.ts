@@ -1,6 +1,6 @@
 /** Questions about the rest of the world, passed on word for word to name servers. */
 import { connect, isIP } from 'node:net';
-import { headerBytes, isTruncated, sameQuestion } from './message.js';
+import { headerBytes, isFailure, isTruncated, messageBytesMax, sameQuestion } from './message.js';
 import { QuestionSockets } from './question-sockets.js';
 
 const upstreamTimeoutMsDefault = 2000;
@@ -8,7 +8,6 @@ const upstreamTimeoutMsDefault = 2000;
 const inFlightMax = 1024;
 /** Leaves room for the others beside a container that asks without end. */
 const inFlightOfOneMax = 256;
-const messageBytesMax = 65_535;
 const dnsPort = 53;
 
 export interface Upstream {
@@ -33,6 +32,8 @@ export interface ForwardOptions {
   asker: string;
   /** Sends datagrams. Absent: from the node's network. */
   ask?: Ask | undefined;
+  /** Nothing may be sent from the node's network: the client has no way out. */
+  isIsolated?: boolean;
 }
 
 export class Forwarder {
@@ -49,25 +50,18 @@ export class Forwarder {
     this.#sockets.close();
   }
 
-  /** The first upstream's answer, or undefined when none answers in time or too many questions are open. */
+  /** The first upstream's answer that is no failure. Undefined if there is none in time, or too many questions are open. */
   async forward(message: Buffer, options: ForwardOptions): Promise<Buffer | undefined> {
-    const { asker, upstreams, transport, ask } = options;
+    const { asker, upstreams } = options;
     const own = this.#inFlightOf.get(asker) ?? 0;
     if (this.#inFlight >= inFlightMax || own >= inFlightOfOneMax || message.length < headerBytes)
       return undefined;
     this.#inFlight++;
     this.#inFlightOf.set(asker, own + 1);
-    const overUdp = ask ?? ((...question) => this.#sockets.ask(...question));
     try {
       for (const upstream of upstreams.map(parseUpstream)) {
-        const answer =
-          transport === 'udp' || ask !== undefined
-            ? await overUdp(upstream, message, this.#timeoutMs)
-            : undefined;
-        if (answer && (transport === 'udp' || !isTruncated(answer))) return answer;
-        if (transport === 'udp') continue;
-        const whole = (await askTcp(upstream, message, this.#timeoutMs)) ?? answer;
-        if (whole) return whole;
+        const answer = await this.#askOne(upstream, message, options);
+        if (answer && !isFailure(answer)) return answer;
       }
       return undefined;
     } finally {
@@ -76,6 +70,18 @@ export class Forwarder {
       if (left > 0) this.#inFlightOf.set(asker, left);
       else this.#inFlightOf.delete(asker);
     }
+  }
+
+  async #askOne(
+    upstream: Upstream,
+    message: Buffer,
+    { transport, ask, isIsolated }: ForwardOptions,
+  ): Promise<Buffer | undefined> {
+    const answer = await ask?.(upstream, message, this.#timeoutMs);
+    if (isIsolated) return answer;
+    if (transport === 'udp') return ask ? answer : this.#sockets.ask(upstream, message, this.#timeoutMs);
+    if (answer && !isTruncated(answer)) return answer;
+    return (await askTcp(upstream, message, this.#timeoutMs)) ?? answer;
   }
 }
 

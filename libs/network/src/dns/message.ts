@@ -6,6 +6,13 @@ export function isTruncated(message: Buffer): boolean {
   return ((message[2] ?? 0) & 2) !== 0;
 }
 
+export const messageBytesMax = 65_535;
+
+/** True for SERVFAIL and REFUSED: the next server may know better. */
+export function isFailure(message: Buffer): boolean {
+  return [2, 5].includes((message[3] ?? 0) & 15);
+}
+
 export function withId(message: Buffer, id: number): Buffer {
   const copy = Buffer.from(message);
   copy.writeUInt16BE(id, 0);

@@ -1,8 +1,9 @@
 /** Answers questions, whichever way they come: from the zone, or from name servers. */
 import dnsPacket from 'dns-packet';
 import type { DecodedPacket, Packet } from 'dns-packet';
-import { answerFromZone, datagramLimitBytes, encodeDatagram, respond } from './answer.js';
+import { answerFromZone, datagramLimitBytes, encodeResponse, respond } from './answer.js';
 import { Forwarder, type Ask } from './forwarder.js';
+import { messageBytesMax } from './message.js';
 import { Zone } from './zone.js';
 
 export interface ResponderOptions {
@@ -81,6 +82,7 @@ export class Responder {
       transport,
       asker: asker.container ?? asker.address,
       ask: isOwn ? asker.ask : undefined,
+      isIsolated: zone.isIsolated(asker.container ?? asker.address),
     });
     return relayed ?? encode(query, respond(query, failureFor(query, upstreams)), transport);
   }
@@ -105,7 +107,5 @@ function failureFor(query: DecodedPacket, upstreams: readonly string[]): 'nameEr
 }
 
 function encode(query: DecodedPacket, response: Packet, transport: Transport): Buffer {
-  return transport === 'tcp'
-    ? dnsPacket.encode(response)
-    : encodeDatagram(response, datagramLimitBytes(query));
+  return encodeResponse(response, transport === 'tcp' ? messageBytesMax : datagramLimitBytes(query));
 }

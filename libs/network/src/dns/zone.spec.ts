@@ -71,8 +71,8 @@ describe("names of the node's own networks", () => {
       ],
     });
     expect(both.lookup('web', ['six'])).to.deep.equal(['10.6.0.5', 'fd06::5']);
-    expect(both.reverse('fd06::5', ['six'])).to.deep.equal(['web']);
-    expect(both.reverse('fd07::5', ['six'])).to.equal('foreign');
+    expect(both.reverse('fd06::5', ['six'])).to.equal('web');
+    expect(both.reverse('fd07::5', ['six'])).to.equal(undefined);
   });
 
   it('have both families on networks of the cluster, too', () => {
@@ -94,12 +94,12 @@ describe("names of the node's own networks", () => {
     expect(cluster.lookup('web', ['front'])).to.deep.equal(['10.0.0.7', 'fd00:1::7']);
     expect(cluster.lookup('tasks.web', ['front'])).to.deep.equal(['10.0.1.5', 'fd00:1::105']);
     expect(cluster.lookup('one', ['front'])).to.deep.equal(['10.0.1.6', 'fd00:1::106']);
-    expect(cluster.reverse('fd00:1::105', ['front'])).to.deep.equal(['web.1.t']);
+    expect(cluster.reverse('fd00:1::105', ['front'])).to.equal('web.1.t');
   });
 
   it('lead back from addresses', () => {
-    expect(zone.reverse('172.18.0.6', ['front'])).to.deep.equal(['web2']);
-    expect(zone.reverse('172.18.0.6', ['back'])).to.deep.equal([]);
-    expect(zone.reverse('172.17.0.2', ['front'])).to.equal('foreign');
+    expect(zone.reverse('172.18.0.6', ['front'])).to.equal('web2.shop_front');
+    expect(zone.reverse('172.18.0.6', ['back'])).to.equal(undefined);
+    expect(zone.reverse('172.17.0.2', ['front'])).to.equal(undefined);
   });
 });

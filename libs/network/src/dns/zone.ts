@@ -7,7 +7,6 @@ import {
   type NetworkItem,
 } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
-import { ipv6Contains, parseIpv6, parseIpv6Prefix, type Ipv6Prefix } from '../ipv6.js';
 import { partsOf, twinOn } from '../subnet-parts.js';
 import type { LocalProgram, NetworkProgram } from '../contract.js';
 
@@ -25,21 +24,20 @@ export class Zone {
   /** Names that containers give others by their own `--link`, by address and network. */
   readonly #links = new Map<string, { networkId: string; names: Readonly<Record<string, string>> }[]>();
   readonly #subnets: { id: string; prefix: ReturnType<typeof parsePrefix> }[] = [];
-  readonly #ipv6Subnets: Ipv6Prefix[] = [];
+  readonly #isolated: ReadonlySet<string>;
   /** Networks of the cluster with IPv6. */
   readonly #twins = new Map<string, NetworkItem>();
 
   constructor(program?: NetworkProgram, local?: LocalProgram) {
+    this.#isolated = new Set(local?.isolated);
     if (local) this.#addLocal(local);
     if (!program) return;
     for (const network of program.networks) {
       this.#names.set(network.id, new Map());
       this.#hostnames.set(network.id, new Map());
       this.#place(network, 'cluster');
-      for (const { subnet, ipv6Subnet = '' } of partsOf(network)) {
+      for (const { subnet } of partsOf(network))
         this.#subnets.push({ id: network.id, prefix: parsePrefix(subnet) });
-        this.#ipv6Subnets.push(...[parseIpv6Prefix(ipv6Subnet)].filter((prefix) => prefix !== undefined));
-      }
       if (network.ipv6Subnet !== undefined) this.#twins.set(network.id, network);
     }
     for (const item of program.balance) this.#addService(item);
@@ -48,14 +46,10 @@ export class Zone {
 
   #addLocal(local: LocalProgram): void {
     for (const network of local.networks) {
-      const { id, subnet, ipv6, further = [] } = network;
+      const { id, further = [] } = network;
       this.#names.set(id, new Map());
       this.#place(network, 'node');
-      for (const text of [subnet, ...(ipv6 ? [ipv6.subnet] : []), ...further.map((plan) => plan.subnet)]) {
-        const prefix = parseIpv6Prefix(text);
-        if (prefix) this.#ipv6Subnets.push(prefix);
-        else this.#subnets.push({ id, prefix: parsePrefix(text) });
-      }
+      for (const { subnet } of [network, ...further]) this.#subnets.push({ id, prefix: parsePrefix(subnet) });
     }
     for (const { addresses, asksFrom } of local.endpoints) {
       const own = addresses.map(({ networkId }) => networkId);
@@ -209,18 +203,25 @@ export class Zone {
     return first && [...new Set(first)];
   }
 
-  /** Names of an address; `foreign` when it is none of the cluster's. */
-  reverse(address: string, networkIds: readonly string[]): string[] | 'foreign' {
-    if (!this.#isInside(address)) return 'foreign';
-    const pointers = this.#pointers.get(address) ?? [];
-    return pointers.flatMap(({ name, networkId }) => (networkIds.includes(networkId) ? [name] : []));
+  /** `NAME.NETWORK` of the container at an address on one of these networks, as Docker answers. */
+  reverse(address: string, networkIds: readonly string[]): string | undefined {
+    const found = this.#pointers.get(address)?.find(({ networkId }) => networkIds.includes(networkId));
+    if (found === undefined) return undefined;
+    const network = this.#places.get(found.networkId)?.name ?? '';
+    const full = `${found.name}.${network}`;
+    // DNS cannot carry every name that a container or network may have.
+    return [full, found.name].find(isDomainName);
   }
 
-  #isInside(address: string): boolean {
-    const value = parseIpv4(address);
-    if (value !== undefined)
-      return this.#subnets.some(({ prefix }) => prefix !== undefined && contains(prefix, value));
-    const ipv6 = parseIpv6(address);
-    return ipv6 !== undefined && this.#ipv6Subnets.some((prefix) => ipv6Contains(prefix, ipv6));
+  /** Whether the container with this id or address is on internal networks only. DNS must not be its way out. */
+  isIsolated(asker: string): boolean {
+    return this.#isolated.has(asker);
   }
+}
+
+function isDomainName(name: string): boolean {
+  return (
+    Buffer.byteLength(name) <= 253 &&
+    name.split('.').every((label) => label !== '' && Buffer.byteLength(label) <= 63)
+  );
 }

@@ -29,9 +29,11 @@ import type {
 } from '../contract.js';
 import { portsByLinks } from './link-plan.js';
 import {
+  bridgePrefix,
   containerPrefix,
   encryptedDevice,
   linkMarks,
+  namedBridges,
   nodeMacAddress,
   overlayPrefix,
   peerMark,
@@ -115,7 +117,7 @@ function localPort(family: 'ipv4' | 'ipv6', local: LocalPort): PublishedPort | u
 
 /** Networks beyond a device of the node are none of its balancer's. */
 function balanced(subnet: string, network: LocalNetworkItem, overlapsHost?: boolean): BalancedNetwork {
-  const { internal, isClosed, keepsSource, linkLocalAddresses } = network;
+  const { internal, isClosed, keepsSource, linkLocalAddresses, bridge } = network;
   return {
     subnet,
     ...(subnet.includes(':') ? {} : moreOf(linkLocalAddresses)),
@@ -123,6 +125,7 @@ function balanced(subnet: string, network: LocalNetworkItem, overlapsHost?: bool
     ...(overlapsHost ? { overlapsHost } : {}),
     ...(isClosed ? { isClosed } : {}),
     ...(keepsSource ? { keepsSource } : {}),
+    ...(bridge?.isSwitched ? { switchedBy: bridge.device } : {}),
   };
 }
 
@@ -139,10 +142,6 @@ function besideEachOther(
 
 function moreOf(more: readonly string[] = []): Pick<BalancedNetwork, 'more'> {
   return more.length === 0 ? {} : { more };
-}
-
-function bridgesOf(networks: readonly LocalNetworkItem[]): string[] {
-  return networks.flatMap(({ bridge }) => bridge?.device ?? []).sort();
 }
 
 /** `balancer`: the same in IPv4, whose addresses on networks of the cluster have their twins here. */
@@ -165,7 +164,8 @@ export function ipv6ProgramOf(
     tag,
     containerPrefix: containerPrefix(tag),
     dataPathPort: balancer.dataPathPort,
-    bridges: bridgesOf(networks),
+    bridgePrefix: bridgePrefix(tag),
+    bridges: namedBridges(tag, networks),
     networks: [
       ...overlays.flatMap((network) => {
         const subnets = [...new Set(partsOf(network).flatMap(({ ipv6Subnet }) => ipv6Subnet ?? []))];
@@ -258,8 +258,12 @@ export function balancerProgramOf(
               : { links: { ports: byLinks, marks: linkMarks(options.markBase) } }),
           },
         }),
-    devicePrefix: { overlay: overlayPrefix(options.tag), container: containerPrefix(options.tag) },
-    bridges: bridgesOf(local.networks),
+    devicePrefix: {
+      overlay: overlayPrefix(options.tag),
+      container: containerPrefix(options.tag),
+      bridge: bridgePrefix(options.tag),
+    },
+    bridges: namedBridges(options.tag, local.networks),
     localNetworks: [
       ...(local.bridge === undefined
         ? []

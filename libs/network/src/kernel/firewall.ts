@@ -22,7 +22,7 @@ import type { BaseChain, FirewallTable, Passage } from './firewall-plan.js';
 import { hasGlobalIpv6 } from './ipv6-ports.js';
 import { needsLegacyPortMarks, planLegacyPassage, planLegacyRemoval } from './legacy-firewall-plan.js';
 import type { LegacyFamily } from './legacy-firewall-plan.js';
-import { containerPrefix, overlayPrefix } from './names.js';
+import { containerPrefix, namedBridges, overlayPrefix } from './names.js';
 import type { LocalNetworkItem, NodeNetworkOptions, NodePort } from '../contract.js';
 
 const lookIntervalMs = 5_000;
@@ -32,7 +32,7 @@ export function passageOf(
   networks: readonly LocalNetworkItem[],
   links?: Passage['links'],
 ): Passage {
-  const bridges = networks.flatMap(({ bridge }) => bridge?.device ?? []).sort();
+  const bridges = namedBridges(tag, networks);
   const devices = [`${containerPrefix(tag)}*`, `${overlayPrefix(tag)}*`, ...bridges];
   return { tag, devices, dnsAddress: linkLocalGateway, links };
 }

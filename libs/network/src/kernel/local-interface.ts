@@ -39,15 +39,20 @@ export function localInterfaceOf(
   const { subnet, gateway: nodeAddress } = plan;
   const ipv6 = ipv6PlaceOf(request, bridge);
   const macAddress = request.macAddress ?? containerMacAddress(address);
+  const isSwitched = network?.bridge?.isSwitched;
   const common = {
     name: `eth${index}`,
-    hostName: containerDevice(tag, request.containerId, index),
+    // A port is named after its address: it then replaces the port of a dead container that would still answer ARP for it.
+    hostName: isSwitched
+      ? containerDevice(tag, address, 0)
+      : containerDevice(tag, request.containerId, index),
     address,
     subnet,
     defaultRoute: index === 0 && network?.internal !== true && !network?.isIpv6Only,
     ...(network?.isIpv6Only ? { isIpv6Only: true as const } : {}),
     ...(network?.internal ? { isInternal: true } : {}),
     ...(network?.bridge === undefined ? {} : { bridge: network.bridge.device }),
+    ...(isSwitched ? { isSwitched } : {}),
     ...(ipv6 === undefined ? {} : { ipv6 }),
   };
   if (network?.parent === undefined) {

@@ -26,6 +26,22 @@ export function containerDevice(tag: string, containerId: string, index: number)
   return `${containerPrefix(tag)}${hashName(`${containerId}/${index}`, 9)}`;
 }
 
+/** Bridges share the prefix of containers' devices, so every rule and setting for those covers them. */
+export function bridgePrefix(tag: string): string {
+  return `${containerPrefix(tag)}b-`;
+}
+
+/** Bridge of a network whose user did not name one, 15 characters. */
+export function bridgeDevice(tag: string, networkId: string): string {
+  return `${bridgePrefix(tag)}${hashName(networkId, 7)}`;
+}
+
+/** The bridges that users named: unlike the others, they need rules of their own. */
+export function namedBridges(tag: string, networks: readonly { bridge?: { device: string } }[]): string[] {
+  const devices = networks.flatMap(({ bridge }) => bridge?.device ?? []);
+  return devices.filter((device) => !device.startsWith(bridgePrefix(tag))).sort();
+}
+
 /** Marks devices whose names are their users' choice. */
 export function deviceAlias(tag: string): string {
   return `enxame-${tag}`;

@@ -24,15 +24,15 @@ import { mustRun, runCommand } from './command.js';
 import { ConnectionTable } from './connection-table.js';
 import { EncryptedLinks } from './encrypted-links.js';
 import { Firewall, passageOf } from './firewall.js';
-import { freeAddressPool } from './host-routes.js';
 import { claimInterfaces, releaseInterfaces } from './interface-managers.js';
+import { freeAddressPool, isFreeOnHost, readHostRoutes } from './host-routes.js';
 import { openIpv6Ports } from './ipv6-ports.js';
 import { KernelKeeper } from './kernel-keeper.js';
 import { linksOf, tcpPortsBesideLinks, udpPorts } from './link-plan.js';
 import { localInterfaceOf } from './local-interface.js';
 import { chooseIpv6Subnet, routedIpv6 } from './local-ipv6.js';
 import { findLocalSubnet, LocalNetwork } from './local-network.js';
-import { containerPrefix } from './names.js';
+import { bridgeDevice, containerPrefix } from './names.js';
 import { othersShareNamespace, underlayMtu } from './observed-state.js';
 import { taskInterfaces } from './overlay-places.js';
 import { peerLinks } from './peer-links.js';
@@ -192,6 +192,11 @@ class KernelNodeNetwork implements NodeNetwork {
       [...promised, ...(await routedIpv6(containerPrefix(tag)))],
       `${tag}/${address}`,
     );
+  }
+
+  findBridge({ id, subnet }: { id: string; subnet: string }): string | undefined {
+    const isFree = isFreeOnHost(subnet, readHostRoutes(this.#wanted.bridges));
+    return isFree ? bridgeDevice(this.#options.tag, id) : undefined;
   }
 
   findAddressPool(): string {

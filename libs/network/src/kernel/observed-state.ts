@@ -10,7 +10,14 @@ import {
   ownAddressRoute,
 } from './desired-state.js';
 import type { KernelState } from './desired-state.js';
-import { containerPrefix, deviceAlias, unreachableMetric, overlayPrefix, rulePriorities } from './names.js';
+import {
+  bridgePrefix,
+  containerPrefix,
+  deviceAlias,
+  unreachableMetric,
+  overlayPrefix,
+  rulePriorities,
+} from './names.js';
 import {
   encryptedReplyRule,
   isAmongRows,
@@ -113,7 +120,7 @@ export async function readKernelState(tag: string, markBase: number): Promise<Ke
     });
   }
   for (const { ifname = '', ifalias } of every)
-    if (ifalias === deviceAlias(tag)) state.parents.set(ifname, {});
+    if (ifalias === deviceAlias(tag) || ifname.startsWith(bridgePrefix(tag))) state.parents.set(ifname, {});
   for (const { dev, dst = '', lladdr = '' } of [...neighbours, ...ipv6Neighbours]) {
     if (ours(dev)) state.neighbours.set(`${dev} ${dst}`, lladdr);
   }

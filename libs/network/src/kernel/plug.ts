@@ -64,7 +64,7 @@ function outside(
   { hostName, name, addresses, ...link }: KernelLink,
   routeTable: number,
 ): string[] {
-  const { macAddress, mtu, hostAddresses = [], parent, bridge } = link;
+  const { macAddress, mtu, hostAddresses = [], parent, bridge, isSwitched } = link;
   const peer = `${name}${macAddress === undefined ? '' : ` address ${macAddress}`}${mtu === 0 ? '' : ` mtu ${mtu}`}`;
   if (parent !== undefined) {
     if (parent.kind === 'moved') {
@@ -81,17 +81,25 @@ function outside(
     ...(bridge === undefined
       ? addresses.map((address) => {
           const table = isIpv6(address) ? 'main' : routeTable;
-          return `route replace ${address} dev ${hostName} table ${table}`;
+          return `route replace ${address.split('/')[0]} dev ${hostName} table ${table}`;
         })
-      : [`link set ${hostName} master ${bridge}`, `link set ${hostName} type bridge_slave isolated on`]),
+      : [
+          `link set ${hostName} master ${bridge}`,
+          `link set ${hostName} type bridge_slave ${isSwitched ? 'hairpin' : 'isolated'} on`,
+        ]),
   ];
 }
 
 function inside(link: KernelLink): string[] {
-  const { name, addresses } = link;
+  const { name, addresses, parent, isSwitched } = link;
+  // A routed pair shows its subnet's prefix, but only the node is on its link.
+  const flags = parent === undefined && !isSwitched ? ' noprefixroute' : '';
   return [
     `link set ${name} up`,
-    ...addresses.map((address) => `addr add ${address} dev ${name}${untried(address)}`),
+    ...addresses.map(
+      (address) =>
+        `addr add ${address}${isIpv6(address) ? '' : ' broadcast +'} dev ${name}${untried(address)}${flags}`,
+    ),
     ...routesOf(link),
   ];
 }

@@ -36,9 +36,19 @@ function sameDevice(a: OverlayDevice | undefined, b: OverlayDevice): boolean {
  * of is gone, must cost nothing else.
  */
 export function parentAdditions(observed: KernelState, wanted: KernelState, alias: string): string[] {
-  return [...wanted.parents].flatMap(([name, made]) =>
-    observed.parents.has(name) ? [] : [...parentLines(name, made), `link set ${name} alias ${alias}`],
-  );
+  return [...wanted.parents].flatMap(([name, made]) => {
+    const present = observed.parents.get(name);
+    if (present === undefined) return [...parentLines(name, made), `link set ${name} alias ${alias}`];
+    // An agent that was killed may have left a bridge half configured.
+    return present.bridge === undefined && made.bridge !== undefined ? bridgeSettings(name, made.bridge) : [];
+  });
+}
+
+function bridgeSettings(name: string, { addresses }: NonNullable<MadeDevice['bridge']>): string[] {
+  return [
+    `link set ${name} up`,
+    ...addresses.map((address) => `addr replace ${address} dev ${name}${isIpv6(address) ? ' nodad' : ''}`),
+  ];
 }
 
 /** A parent that leads nowhere is a veth pair whose other end nobody uses: it has a carrier, and every kernel has it. */
@@ -50,10 +60,11 @@ function parentLines(name: string, { vlan, bridge }: MadeDevice): string[] {
     const ends = [name, far].map((end) => `name ${end} address ${hostMacAddress(end)}`);
     return [`link add ${ends[0]} type veth peer ${ends[1]}`, `link set ${far} up`, up];
   }
-  const addresses = bridge.addresses.map(
-    (address) => `addr add ${address} dev ${name}${isIpv6(address) ? ' nodad' : ''}`,
-  );
-  return [`link add ${name} address ${bridge.macAddress} type bridge`, up, ...addresses];
+  // Without snooping, multicast reaches every port, whether or not a container acts as a querier.
+  return [
+    `link add ${name} address ${bridge.macAddress} type bridge mcast_snooping 0`,
+    ...bridgeSettings(name, bridge),
+  ];
 }
 
 /** systemd-networkd removes routes and rules that others made, but for those that it takes for the kernel's own. */

@@ -16,6 +16,8 @@
 
 enum { REQUEST_BYTES_MAX = 1024, ANSWER_BYTES_MAX = 8192, LOOPBACK_INDEX = 1 };
 enum { IPV4_BYTES = 4, IPV6_BYTES = 16, BYTE_BITS = 8 };
+/* Smaller subnets have no broadcast address (RFC 3021). */
+enum { BROADCAST_PREFIX_MAX = 30 };
 enum { FREE_TRIES = 200, FREE_TRY_NS = 20 * 1000 * 1000 };
 
 struct request {
@@ -222,14 +224,20 @@ static int make_veth(const struct operation *operation, pid_t pid, struct error 
   return fail(err, errno, "make veth pair %s", operation->interface.host_name);
 }
 
-static int add_address(unsigned index, const struct address *address, const char *name, struct error *err) {
+static int add_address(unsigned index, const struct address *address, uint32_t flags, const char *name,
+                       struct error *err) {
   struct request request;
   struct ifaddrmsg *body = begin(&request, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, sizeof *body);
   body->ifa_family = address->family;
   body->ifa_prefixlen = address->prefix_length;
   body->ifa_index = index;
   /* The leader and the node see to it that nobody else has it: no need to ask around first. */
-  if (address->family == AF_INET6) body->ifa_flags = IFA_F_NODAD;
+  add_u32(&request, IFA_FLAGS, address->family == AF_INET6 ? flags | IFA_F_NODAD : flags);
+  if (address->family == AF_INET && address->prefix_length <= BROADCAST_PREFIX_MAX) {
+    uint32_t own;
+    memcpy(&own, address->bytes, sizeof own);
+    add_u32(&request, IFA_BROADCAST, own | htonl(UINT32_MAX >> address->prefix_length));
+  }
   add(&request, IFA_LOCAL, address->bytes, address->length);
   add(&request, IFA_ADDRESS, address->bytes, address->length);
   return talk_until_free(&request) == 0 ? 0 : fail(err, errno, "give interface %s its address", name);
@@ -265,16 +273,17 @@ static int add_route(const struct route *route, const char *name, struct error *
   return talk(&request) == 0 ? 0 : fail(err, errno, "add a route by interface %s", name);
 }
 
-static int add_addresses(const struct strings *addresses, unsigned index, const char *name, struct error *err) {
+static int add_addresses(const struct strings *addresses, unsigned index, uint32_t flags, const char *name,
+                         struct error *err) {
   for (uint32_t i = 0; i < addresses->count; i++) {
     struct address address;
-    if (parse_address(addresses->items[i], &address, err) < 0 || add_address(index, &address, name, err) < 0) return -1;
+    if (parse_address(addresses->items[i], &address, err) < 0) return -1;
+    if (add_address(index, &address, flags, name, err) < 0) return -1;
   }
   return 0;
 }
 
-/* Containers reach each other by way of the node, whose rules say whether they may: a bridge would not ask. */
-static int isolate_port(unsigned index) {
+static int set_port_option(unsigned index, uint16_t option) {
   struct request request;
   struct ifinfomsg *body = begin(&request, RTM_NEWLINK, 0, sizeof *body);
   uint8_t on = 1;
@@ -282,20 +291,26 @@ static int isolate_port(unsigned index) {
   struct rtattr *info = add(&request, IFLA_LINKINFO, NULL, 0);
   add(&request, IFLA_INFO_SLAVE_KIND, "bridge", sizeof "bridge");
   struct rtattr *data = add(&request, IFLA_INFO_SLAVE_DATA, NULL, 0);
-  add(&request, IFLA_BRPORT_ISOLATED, &on, sizeof on);
+  add(&request, option, &on, sizeof on);
   end_nest(&request, data);
   end_nest(&request, info);
   return talk(&request);
 }
 
-static int join_bridge(unsigned index, const char *bridge, struct error *err) {
+/*
+ * Isolated ports reach each other only through the node, whose rules decide. A switched port needs hairpin mode: with
+ * br_netfilter, the bridge itself sends a container's connection to its own published port back to it.
+ */
+static int join_bridge(unsigned index, const struct operation *operation, struct error *err) {
+  const char *bridge = operation->interface.bridge;
+  uint16_t option = operation->interface.is_switched ? IFLA_BRPORT_MODE : IFLA_BRPORT_ISOLATED;
   unsigned master = link_index(bridge, err);
   if (master == 0) return -1;
   struct request request;
   struct ifinfomsg *body = begin(&request, RTM_NEWLINK, 0, sizeof *body);
   body->ifi_index = (int)index;
   add_u32(&request, IFLA_MASTER, master);
-  if (talk(&request) == 0 && isolate_port(index) == 0) return 0;
+  if (talk(&request) == 0 && set_port_option(index, option) == 0) return 0;
   return fail(err, errno, "make a port of bridge %s", bridge);
 }
 
@@ -305,10 +320,11 @@ static int configure_host_end(const struct operation *operation, struct error *e
   const struct strings *addresses = &operation->interface.addresses;
   struct route route = {.index = link_index(name, err)};
   if (route.index == 0) return -1;
-  if (*operation->interface.bridge) return join_bridge(route.index, operation->interface.bridge, err);
-  if (add_addresses(&operation->interface.host_addresses, route.index, name, err) < 0) return -1;
+  if (*operation->interface.bridge) return join_bridge(route.index, operation, err);
+  if (add_addresses(&operation->interface.host_addresses, route.index, 0, name, err) < 0) return -1;
   for (uint32_t i = 0; i < addresses->count; i++) {
     if (parse_address(addresses->items[i], &route.destination, err) < 0) return -1;
+    route.destination.prefix_length = (uint8_t)(route.destination.length * BYTE_BITS);
     bool is_ipv6 = route.destination.family == AF_INET6;
     route.table = is_ipv6 ? RT_TABLE_MAIN : (uint32_t)operation->interface.route_table;
     if (add_route(&route, name, err) < 0) return -1;
@@ -335,7 +351,10 @@ int configure_container_end(const struct operation *operation, struct error *err
   const char *name = operation->interface.name;
   unsigned index = link_index(name, err);
   if (index == 0 || set_link_up(index, name, err) < 0) return -1;
-  if (add_addresses(&operation->interface.addresses, index, name, err) < 0) return -1;
+  /* A routed pair shows its subnet's prefix, but only the node is on its link. */
+  bool is_routed = !*operation->interface.parent && !operation->interface.is_switched;
+  uint32_t flags = is_routed ? IFA_F_NOPREFIXROUTE : 0;
+  if (add_addresses(&operation->interface.addresses, index, flags, name, err) < 0) return -1;
   const struct strings *routes = &operation->interface.routes;
   for (uint32_t i = 0; i + 1 < routes->count; i += 2) {
     struct address gateway;

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-enum { OPERATIONS_MAX = 65536, LIST_ITEMS_MAX = 65536, FIELDS_MAX = 14 };
+enum { OPERATIONS_MAX = 65536, LIST_ITEMS_MAX = 65536, FIELDS_MAX = 15 };
 
 enum field_type { FIELD_NONE, STRING, NUMBER, STRINGS, BYTES };
 
@@ -34,7 +34,8 @@ static const struct field operation_fields[OP_KIND_END][FIELDS_MAX] = {
                       FIELD(STRINGS, interface.routes), FIELD(STRING, interface.parent),
                       FIELD(STRING, interface.parent_driver), FIELD(NUMBER, interface.parent_mode),
                       FIELD(NUMBER, interface.parent_flags), FIELD(STRING, interface.bridge),
-                      FIELD(STRING, interface.host_mac_address), FIELD(NUMBER, interface.route_table)},
+                      FIELD(STRING, interface.host_mac_address), FIELD(NUMBER, interface.route_table),
+                      FIELD(NUMBER, interface.is_switched)},
     [OP_HOST_SYSCTL] = {FIELD(STRING, sysctl.name), FIELD(STRING, sysctl.value)},
     [OP_ROOT_PROPAGATION] = {FIELD(NUMBER, root_propagation.slave)},
     [OP_OVERLAY_ROOT] = {FIELD(STRINGS, overlay.lower), FIELD(STRING, overlay.upper), FIELD(STRING, overlay.work),

@@ -127,6 +127,7 @@ struct operation {
       const char *bridge;                       /* that the host end is a port of; "" when absent */
       const char *host_mac_address;             /* "" when absent */
       int64_t route_table;                      /* of the host's IPv4 routes to the container */
+      int64_t is_switched;                      /* the bridge port is not isolated, and the subnet is on the link */
     } interface;
     struct {
       const char *name, *value;

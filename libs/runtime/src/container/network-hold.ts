@@ -16,9 +16,11 @@ const lingerMs = 3_000;
 
 /**
  * No balancer leads to interfaces on a parent device, and the next container with their address could not begin before the
- * namespace is gone. Network plugins remove their devices themselves, and expect to find them.
+ * namespace is gone. Network plugins remove their devices themselves, and expect to find them. On a switched network a dead
+ * container would go on answering ARP for its addresses, which another one may be about to take over.
  */
 export function mayHoldNetwork({ mode, interfaces }: ContainerNetwork): boolean {
+  if (interfaces.length > 0 && interfaces.every(({ isSwitched }) => isSwitched)) return false;
   return mode === 'routed' && !interfaces.some(({ parent, plugin }) => parent && !plugin);
 }
 

@@ -121,6 +121,7 @@ const table: Table = {
       o.bridge ?? '',
       o.parent === undefined ? hostMacAddress(o.hostName) : '',
       number(o.routeTable ?? mainTable),
+      truth(o.isSwitched === true),
     ],
   },
   'host-sysctl': { opcode: 9, fields: (o) => [o.name, o.value] },

@@ -114,6 +114,7 @@ describe('FrontDoor', () => {
           network: {
             clusterNetworks,
             findSubnet: async (wanted) => wanted ?? '172.18.0.0/16',
+            findBridge: () => undefined,
             findIpv6Subnet: async (wanted) => wanted ?? 'fd00::/64',
           },
           networks,

@@ -40,7 +40,7 @@ import { ContainerPorts } from './container-ports.js';
 import type { NetworkMaker } from './network-maker.js';
 import { unresolvedInterface, requestOfUnresolved } from './unresolved-networks.js';
 import type { LocalNetworks } from './local-networks.js';
-import { localProgramOf } from './local-program.js';
+import { isIsolated, localProgramOf } from './local-program.js';
 import type { PredefinedIds } from './network-events.js';
 import { TakenAddresses } from './taken-addresses.js';
 
@@ -343,7 +343,7 @@ export class ContainerNetworks {
       );
     }
     const isPlain = interfaces.every((link) => link.network === undefined && !link.linkLocalAddresses);
-    if (ports.length === 0 && isPlain) return;
+    if (ports.length === 0 && isPlain && !isIsolated(config)) return;
     this.#requireNetworks(config);
     if (ports.length > 0) {
       // Ports of its last run may be about to close.
@@ -416,7 +416,7 @@ export class ContainerNetworks {
     const state = this.#options.runtime.get(id);
     if (state === undefined) return true;
     const { endpoints, linkLocalAddresses } = localProgramOf([], [state.config]);
-    return endpoints.length > 0 || linkLocalAddresses !== undefined;
+    return endpoints.length > 0 || linkLocalAddresses !== undefined || isIsolated(state.config);
   }
 
   #refresh(): void {

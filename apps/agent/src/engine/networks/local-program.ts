@@ -16,13 +16,21 @@ export function localProgramOf(
   const links = running.flatMap(({ network }) => network.interfaces);
   const linkLocal = linkLocalByNetwork(links);
   const linkLocalElsewhere = [...linkLocal].filter(([id]) => networks.every((record) => record.id !== id));
+  const isolated = running
+    .filter(isIsolated)
+    .flatMap(({ id, network }) => [id, ...network.interfaces.map(({ address }) => address)]);
   return {
+    ...(isolated.length === 0 ? {} : { isolated }),
     networks: networks.map((record) => networkOf(record, linkLocal.get(record.id) ?? [])),
     endpoints: running.flatMap((config) => endpointOf(config, internal) ?? []),
     ...(linkLocalElsewhere.length === 0
       ? {}
       : { linkLocalAddresses: Object.fromEntries(linkLocalElsewhere) }),
   };
+}
+
+export function isIsolated({ network: { interfaces } }: ContainerConfig): boolean {
+  return interfaces.length > 0 && interfaces.every(({ isInternal }) => isInternal);
 }
 
 /** Sorted, by the network's id, or `bridge`. */

@@ -7,8 +7,10 @@ import type { LocalNetworkCreateDto } from './network-create.dto.js';
 import { recordOf } from './network-create.js';
 import { presentNetwork } from './network-view.js';
 
+const siteSubnet = '192.168.1.0/24';
 const context = {
   network: {
+    findBridge: ({ subnet }: { subnet: string }) => (subnet === siteSubnet ? undefined : 'bridge7'),
     findSubnet: (wanted?: string) => Promise.resolve(wanted ?? '172.18.0.0/16'),
     findIpv6Subnet: (wanted = 'fd5e:1::/64') => Promise.resolve(inOneWriting(wanted)),
   },
@@ -22,6 +24,21 @@ const refusal = (body: Partial<LocalNetworkCreateDto>): Promise<string> =>
   make(body).then((record) => `no refusal: ${JSON.stringify(record)}`, describeError);
 
 describe('a new network of one node', () => {
+  it('is switched, unless its containers are kept apart or the site uses its subnet', async () => {
+    const closed = { 'com.docker.network.bridge.enable_icc': 'false' };
+    const named = { 'com.docker.network.bridge.name': 'br-shop' };
+    const cases: [Partial<LocalNetworkCreateDto>, LocalNetworkRecord['bridge']][] = [
+      [{}, { device: 'bridge7', isMade: true, isSwitched: true }],
+      [{ Options: named }, { device: 'br-shop', isMade: true, isSwitched: true }],
+      [{ Options: closed }, undefined],
+      [{ Options: { ...closed, ...named } }, { device: 'br-shop', isMade: true }],
+      [{ IPAM: { Config: [{ Subnet: siteSubnet }] } }, undefined],
+      [{ Driver: 'macvlan' }, undefined],
+    ];
+    for (const [body, bridge] of cases)
+      expect((await make(body)).bridge, JSON.stringify(body)).to.deep.equal(bridge);
+  });
+
   it('has addresses of both families when it is to have IPv6', async () => {
     const { subnet, gateway, ipv6 } = await make({
       EnableIPv6: true,
@@ -67,7 +84,7 @@ describe('a new network of one node', () => {
 
   it('is called by the name of a bridge', async () => {
     const { bridge } = await make({ Options: { 'com.docker.network.bridge.name': 'br-spec' } });
-    expect(bridge).to.deep.equal({ device: 'br-spec', isMade: true });
+    expect(bridge).to.deep.equal({ device: 'br-spec', isMade: true, isSwitched: true });
   });
 
   it('leads nowhere when a device must be made for it', async () => {

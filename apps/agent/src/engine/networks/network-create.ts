@@ -26,7 +26,7 @@ import { bridgeOf, parentOf } from './network-parent.js';
 const unseenSubnetsMax = 15 * 256;
 
 export interface NetworkCreateContext {
-  network: Pick<NodeNetwork, 'findSubnet' | 'findIpv6Subnet'>;
+  network: Pick<NodeNetwork, 'findBridge' | 'findSubnet' | 'findIpv6Subnet'>;
   networks: LocalNetworks;
   plugins: Pick<NodePlugins, 'managed' | 'networks'>;
   /** Absent: the plugin is asked, if there is one. */
@@ -52,7 +52,7 @@ export async function recordOf(
   // Beyond a parent device containers may look for addresses themselves.
   if (!hasIpv4 && !hasIpv6 && parent === undefined)
     throw new EnxameError('invalid-argument', 'IPv4 or IPv6 must be enabled');
-  const { device } = parent === undefined && driver === undefined ? bridgeOptionsOf(options) : {};
+  const bridgeOptions = parent === undefined && driver === undefined ? bridgeOptionsOf(options) : undefined;
   const asked = addressesAsked(body, { hasIpv4, hasIpv6 });
   const further = asked.further.map((config) => planOf(config, config.Subnet ?? ''));
   // Subnets beyond a parent device are not this node's to give out.
@@ -62,12 +62,21 @@ export async function recordOf(
     parent !== undefined && subnet !== undefined ? subnet : network.findIpv6Subnet(subnet);
   const id = newNetworkId();
   const pool = driver === undefined ? undefined : await poolOf(body, plugins);
+  const plan = hasIpv4
+    ? (pool?.plan ?? planOf(asked.ipv4, await findSubnet(asked.ipv4?.Subnet || undefined)))
+    : { ...planOf(undefined, await unseenSubnet(findSubnet)), isIpv6Only: true as const };
+  const bridge =
+    bridgeOptions &&
+    bridgeOf(bridgeOptions, {
+      networks: networks.list(),
+      hasDevice,
+      hasIpv6,
+      ownDevice: network.findBridge({ id, subnet: plan.subnet }),
+    });
   return {
     id,
     name: body.Name,
-    ...(hasIpv4
-      ? (pool?.plan ?? planOf(asked.ipv4, await findSubnet(asked.ipv4?.Subnet || undefined)))
-      : { ...planOf(undefined, await unseenSubnet(findSubnet)), isIpv6Only: true as const }),
+    ...plan,
     ...(hasIpv6 ? { ipv6: planOf(asked.ipv6, await findIpv6Subnet(asked.ipv6?.Subnet || undefined)) } : {}),
     ...(further.length === 0 ? {} : { further }),
     ...(driver === undefined
@@ -79,9 +88,7 @@ export async function recordOf(
     ...(parent === undefined
       ? {}
       : { parent: parentOf(parent, { networkId: id, networks: networks.list(), hasDevice }) }),
-    ...(device === undefined
-      ? {}
-      : { bridge: bridgeOf(device, { networks: networks.list(), hasDevice, hasIpv6 }) }),
+    ...(bridge === undefined ? {} : { bridge }),
     // A device that was made for the network leads nowhere.
     internal: (body.Internal ?? false) || (parent !== undefined && parent.device === undefined),
     attachable: body.Attachable ?? false,

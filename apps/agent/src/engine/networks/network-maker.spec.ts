@@ -21,6 +21,7 @@ describe('networks that a node makes', () => {
     network: {
       clusterNetworks: () => [],
       findSubnet: async (wanted) => wanted ?? '172.18.0.0/16',
+      findBridge: () => undefined,
       findIpv6Subnet: async (wanted) => wanted ?? 'fd00::/64',
     },
     networks,

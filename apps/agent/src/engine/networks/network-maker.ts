@@ -16,7 +16,7 @@ import { requireParent } from './network-parent.js';
 const predefinedNames = ['bridge', 'host', 'none', 'default'];
 
 export interface NetworkMakerOptions {
-  network: Pick<NodeNetwork, 'clusterNetworks' | 'findSubnet' | 'findIpv6Subnet'>;
+  network: Pick<NodeNetwork, 'clusterNetworks' | 'findBridge' | 'findSubnet' | 'findIpv6Subnet'>;
   networks: LocalNetworks;
   configs: NetworkConfigs;
   driverOptions?: OwnNetworkDefaults['driverOptions'] | undefined;

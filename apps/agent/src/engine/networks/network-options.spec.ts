@@ -69,7 +69,12 @@ describe('the bridge that a network is called by', () => {
   const taken = { id: 'n0', name: 'old', subnet: '10.0.0.0/24', gateway: '10.0.0.1', internal: false };
   const networks = [{ ...taken, bridge: { device: 'br5', isMade: true } }];
   const find = (device: string, hasIpv6 = false): string =>
-    words(() => bridgeOf(device, { networks, hasIpv6, hasDevice: (name) => name === 'br0' }));
+    words(() =>
+      bridgeOf(
+        { device, isClosed: false },
+        { networks, hasIpv6, ownDevice: undefined, hasDevice: (name) => name === 'br0' },
+      ),
+    );
   it('is made for it, or there already, and of one network alone', () => {
     expect(find('br1', true)).to.equal('{"device":"br1","isMade":true}');
     expect(find('br0')).to.equal('{"device":"br0","isMade":false}');

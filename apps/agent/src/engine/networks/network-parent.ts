@@ -1,7 +1,7 @@
 /** Devices of the node that networks lie beyond or are called by: there already, or made for them. */
 import { EnxameError } from '#libs/model';
 import type { LocalNetworkItem, NetworkBridge, NetworkParent } from '#libs/network';
-import type { ParentOptions } from './network-options.js';
+import type { BridgeOptions, ParentOptions } from './network-options.js';
 
 const vlanIdMax = 4_094;
 
@@ -35,11 +35,22 @@ export function parentOf({ device, kind }: ParentOptions, context: ParentContext
   return { device, kind, made: { vlan: { of, id: Number(number) } } };
 }
 
-/** Throws when another network has the device. One that is there already stays what it is. */
+interface BridgeContext extends Omit<ParentContext, 'networkId'> {
+  hasIpv6: boolean;
+  /** The node's name for the bridge. Undefined: the network must be routed. */
+  ownDevice: string | undefined;
+}
+
+/**
+ * The bridge of a new `bridge` network; undefined for a routed network that names none. A network with `enable_icc=false` is
+ * routed, so that the node's rules see all of its traffic. Throws when another network has the device.
+ */
 export function bridgeOf(
-  device: string,
-  { networks, hasDevice, hasIpv6 }: Omit<ParentContext, 'networkId'> & { hasIpv6: boolean },
-): NetworkBridge {
+  { device, isClosed }: Pick<BridgeOptions, 'device' | 'isClosed'>,
+  { networks, hasDevice, hasIpv6, ownDevice }: BridgeContext,
+): NetworkBridge | undefined {
+  const isSwitched = ownDevice !== undefined && !isClosed;
+  if (device === undefined) return isSwitched ? { device: ownDevice, isMade: true, isSwitched } : undefined;
   const user = networks.find(({ bridge }) => bridge?.device === device);
   if (user !== undefined)
     throw new EnxameError(
@@ -52,7 +63,7 @@ export function bridgeOf(
       'not-implemented',
       `the network option com.docker.network.bridge.name=${device}: IPv6 on a device that is there already is not available in this version`,
     );
-  return { device, isMade };
+  return { device, isMade, ...(isSwitched ? { isSwitched } : {}) };
 }
 
 /** The kernel has been told of the network: it may lack what makes VLANs. */
