@@ -51,6 +51,7 @@ const simulation = 'dist/libs/sim/src/simulation.spec.js';
 
 const parts: Record<string, (output: Output) => Promise<Totals>> = {
   types: (output) => check('types', [node, ...typesCommand], output),
+  'script-types': (output) => check('script-types', [node, typesCommand[0]!, '-p', 'deploy'], output),
   lint: (output) => check('lint', [node, 'node_modules/oxlint/bin/oxlint', '--deny-warnings'], output),
   format: (output) => check('format', [node, 'node_modules/@biomejs/biome/bin/biome', 'format', '.'], output),
   unit: (output) =>
@@ -87,7 +88,7 @@ const typesCommand = [
  * one, and so have unit tests and the simulation.
  */
 const wholeRun: readonly (readonly (readonly string[])[])[] = [
-  [['types'], ['lint'], ['format']],
+  [['types'], ['lint', 'script-types'], ['format']],
   [
     ['unit', 'simulation'],
     ['v2', 'v2-cluster'],

@@ -1,7 +1,7 @@
 // Builds the demo images: enxame/demo:1, :2 and :bad (its health check fails), each as the archive `docker save`
 // writes (an OCI layout with a manifest.json beside it). The same source and compiler give the same bytes.
 //
-//   [CC=musl-gcc] node deploy/demo/build-image.mjs [output folder, build/demo by default]
+//   [CC=aarch64-linux-gnu-gcc DEMO_ARCH=arm64] node deploy/demo/build-image.mjs [output folder, build/demo by default]
 import { createHash } from 'node:crypto';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -66,7 +66,9 @@ async function tarOf(entries) {
   const archive = pack();
   const chunks = [];
   archive.on('data', (chunk) => chunks.push(chunk));
-  const ended = new Promise((fulfil, reject) => archive.on('end', fulfil).on('error', reject));
+  const ended = new Promise((fulfil, reject) =>
+    archive.on('end', () => fulfil(undefined)).on('error', reject),
+  );
   for (const entry of entries) {
     const { content, ...header } = entry;
     archive.entry(
@@ -89,7 +91,7 @@ function jsonBytes(value) {
 
 /** The blobs of one image and the files that name them. */
 function describeImage(variant, layerTar, layer) {
-  const architecture = architectures[process.arch] ?? process.arch;
+  const architecture = process.env.DEMO_ARCH ?? architectures[process.arch] ?? process.arch;
   const config = jsonBytes({
     created,
     architecture,

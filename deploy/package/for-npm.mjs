@@ -25,7 +25,7 @@ function build() {
       run('make', ['--silent', '-C', `libs/${library}/native`], { cwd });
   } catch (cause) {
     throw new Error(
-      `the C programs need a compiler and libraries: apt install make gcc libc6-dev linux-libc-dev libisal-dev libzstd-dev\n${cause.message}`,
+      `cannot compile the C programs. Install a compiler and libraries with: apt install make gcc libc6-dev linux-libc-dev libisal-dev libzstd-dev\n${cause.message}`,
     );
   }
   run(process.execPath, ['deploy/demo/build-image.mjs'], { cwd });

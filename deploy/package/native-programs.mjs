@@ -8,6 +8,8 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  rmSync,
+  writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { aptOptionsOf } from '../setup/other-release.mjs';
@@ -57,7 +59,8 @@ function isForeign(compiler) {
 
 /** Debian's packages of the other architecture, unpacked and never installed. */
 function foreignLibraries(folder, { debian, triplet }) {
-  if (existsSync(join(folder, 'usr/lib', triplet, isal))) return folder;
+  const complete = join(folder, 'complete');
+  if (existsSync(complete)) return folder;
   mkdirSync(folder, { recursive: true });
   const [, release] = /^VERSION_CODENAME=(.+)$/m.exec(readFileSync('/etc/os-release', 'utf8')) ?? [];
   const options = [...aptOptionsOf(release, 'deb', folder), '-o', `APT::Architecture=${debian}`];
@@ -67,5 +70,6 @@ function foreignLibraries(folder, { debian, triplet }) {
     run('dpkg', ['-x', join(folder, file), folder]);
   // The link points into a package that is absent here; zstd is linked statically.
   rmSync(join(folder, 'usr/lib', triplet, 'libzstd.so'), { force: true });
+  writeFileSync(complete, '');
   return folder;
 }

@@ -50,6 +50,7 @@ export async function bundlePrograms(root) {
   writeFileSync(join(folder, 'build.json'), JSON.stringify(describeBuild(root)));
   if (isNewerThanInputs(root, inputsFile)) return;
   rmSync(inputsFile, { force: true });
+  /** @satisfies {import('esbuild').BuildOptions} */
   const common = {
     absWorkingDir: root,
     outdir: folder,

@@ -6,7 +6,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { aptOptionsOf } from './other-release.mjs';
+import { aptOptionsOf, downloadedFile } from './other-release.mjs';
 
 export const npmClients = ['dockerode@5.0.1', '@docker/node-sdk@0.0.17', 'testcontainers@11.14.0'];
 const debianClients = [
@@ -60,9 +60,9 @@ function provideUnpacked(folder, name) {
   const unpacked = join(folder, name);
   for (const path of [unpacked, join(folder, 'bin')]) mkdirSync(path, { recursive: true });
   run('apt-get', ['-o', 'APT::Sandbox::User=root', 'download', '-q', name], { cwd: unpacked });
-  const [file] = readdirSync(unpacked).filter((entry) => entry.endsWith('.deb'));
-  run('dpkg', ['-x', join(unpacked, file), unpacked]);
-  if (!succeeds([join(unpacked, 'usr/bin', name), ['--version']])) throw new Error(`${name} does not run`);
+  run('dpkg', ['-x', downloadedFile(unpacked, '.deb'), unpacked]);
+  if (!succeeds([join(unpacked, 'usr/bin', name), ['--version']]))
+    throw new Error(`${name} was unpacked but does not run`);
   run('cp', [join(unpacked, 'usr/bin', name), join(folder, 'bin', name)]);
   rmSync(unpacked, { recursive: true, force: true });
 }
@@ -82,12 +82,11 @@ function provideAnsible(folder, aptUpdate) {
   // Of the collections, 20,000 files, the one for Docker is enough.
   const wanted = './usr/lib/python3/dist-packages/ansible';
   const unpack = 'dpkg --fsys-tarfile "$1" | tar -x -C "$2" "$3"';
-  for (const [name, path] of [
+  for (const [name, path = ''] of [
     ['ansible_', `${wanted}_collections/community/docker`],
     ['ansible-core_', wanted],
   ]) {
-    const file = readdirSync(debs).find((each) => each.startsWith(name));
-    run('sh', ['-c', unpack, 'sh', join(debs, file), folder, path]);
+    run('sh', ['-c', unpack, 'sh', downloadedFile(debs, name), folder, path]);
   }
   rmSync(debs, { recursive: true, force: true });
 }

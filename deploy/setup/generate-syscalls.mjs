@@ -31,7 +31,7 @@ const headers = {
 function numbersOf(source) {
   const macros = execFileSync('cc', ['-E', '-dM', '-'], { input: source, encoding: 'utf8' });
   const values = new Map(
-    [...macros.matchAll(/^#define (__NR\w*) (.+)$/gm)].map(([, name, value]) => [name, value]),
+    [...macros.matchAll(/^#define (__NR\w*) (.+)$/gm)].map(([, name = '', value]) => [name, value]),
   );
   const resolve = (value) =>
     values.has(value) ? resolve(values.get(value)) : Number(/(\d+)\D*$/.exec(value)?.[1]);

@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { aptOptionsOf } from './other-release.mjs';
+import { aptOptionsOf, downloadedFile } from './other-release.mjs';
 
 /** Debian 12's own archive has lost the file. */
 const sourceRelease = 'trixie';
@@ -60,9 +60,8 @@ function unpackSources(work, target) {
   const options = aptOptionsOf(sourceRelease, 'deb-src', join(work, 'apt'));
   run('apt-get', [...options, 'update', '-q']);
   run('apt-get', [...options, 'source', '-q', '--download-only', '--tar-only', sourcePackage], { cwd: work });
-  const archive = readdirSync(work).find((name) => name.includes('.orig.tar.'));
   mkdirSync(target, { recursive: true });
-  run('tar', ['-xf', join(work, archive), '-C', target, '--strip-components=1']);
+  run('tar', ['-xf', downloadedFile(work, '.orig.tar.'), '-C', target, '--strip-components=1']);
 }
 
 /** Each program as a package whose `Main` is called by a name. Returns their names. */
@@ -73,7 +72,7 @@ function joinPrograms(sources) {
     ...programs.map((name) => [name, join('validation', name)]),
     [insider, join('cmd', insider)],
   ];
-  for (const [name, place] of places) {
+  for (const [name = '', place = ''] of places) {
     const target = join(joined, name);
     mkdirSync(target, { recursive: true });
     for (const file of readdirSync(join(sources, place)).filter((entry) => entry.endsWith('.go'))) {

@@ -1,5 +1,5 @@
 /** Packages of another Debian release than this machine's, unpacked and never installed: apt with lists of its own. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const key = '/usr/share/keyrings/debian-archive-keyring.gpg';
@@ -20,4 +20,11 @@ export function aptOptionsOf(release, kind, folder) {
     `Dir::Cache=${join(folder, 'cache')}`,
     'APT::Sandbox::User=root',
   ].flatMap((option) => ['-o', option]);
+}
+
+/** The path of a file that apt has downloaded into `folder`. Its name contains a version that we do not know. */
+export function downloadedFile(folder, namePart) {
+  const name = readdirSync(folder).find((entry) => entry.includes(namePart));
+  if (name === undefined) throw new Error(`apt downloaded no file named *${namePart}* into ${folder}`);
+  return join(folder, name);
 }

@@ -48,7 +48,9 @@ const packages = [
   ...(forPackage ? packagingPackages : []),
 ];
 const tools = [...(forTests ? testTools : []), ...(forBench ? benchTools : [])];
+/** @type {[major: number, minor: number]} */
 const nodeVersionMin = [20, 19];
+/** @type {[name: string, program: string][]} */
 const ownCommands = [
   ['enxame', 'dist/programs/enxame.js'],
   ['enxame-runtime', 'libs/runtime/native/build/enxame-runtime'],
@@ -75,7 +77,7 @@ function run(command, args, { cwd = root, env = {} } = {}) {
   if (result.error) fail(`${command}: ${result.error.message}`);
   if (result.status !== 0) {
     fail(
-      `${command} ${args.join(' ')} ended with ${result.status}\n${output.trimEnd().split('\n').slice(-15).join('\n')}`,
+      `${command} ${args.join(' ')} exited with code ${result.status}\n${output.trimEnd().split('\n').slice(-15).join('\n')}`,
     );
   }
   return result.stdout ?? '';
@@ -90,7 +92,7 @@ function requireNode() {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
   const [needMajor, needMinor] = nodeVersionMin;
   if (major < needMajor || (major === needMajor && minor < needMinor)) {
-    fail(`Node.js ${needMajor}.${needMinor} or newer is needed; this is ${process.versions.node}`);
+    fail(`Node.js ${needMajor}.${needMinor} or newer is required, but this is ${process.versions.node}`);
   }
 }
 
@@ -98,7 +100,7 @@ function requireRoot() {
   if (process.getuid?.() === 0) return;
   const script = process.env.npm_lifecycle_event ?? 'start';
   fail(
-    `Enxame makes namespaces, mounts and cgroups, so it must run as root.\nUse: sudo npm ${script === 'start' || script === 'test' ? script : `run ${script}`}`,
+    `Enxame must run as root to create namespaces, mounts and cgroups.\nRun: sudo npm ${script === 'start' || script === 'test' ? script : `run ${script}`}`,
   );
 }
 
@@ -122,7 +124,7 @@ function installDebianPackages(wanted) {
   for (const entry of missing) console.log(`    needs ${entry.name}: ${entry.why}`);
   if (!inPath('apt-get')) {
     fail(
-      `apt-get is not on this machine, so these must be installed by hand first: ${missing.map((entry) => `${entry.name} (${entry.commands.join(', ')})`).join('; ')}`,
+      `apt-get is not available. Install these packages yourself, then try again: ${missing.map((entry) => `${entry.name} (${entry.commands.join(', ')})`).join('; ')}`,
     );
   }
   aptUpdate();
@@ -175,7 +177,10 @@ function provideTool(tool) {
     rmSync(join(folder, file));
   }
   const program = tool.programs.flatMap((path) => filesLike(folder, path))[0];
-  if (!program) fail(`no ${tool.command} in ${tool.debianPackages.join(' or ')}\n${failures.join('\n')}`);
+  if (!program)
+    fail(
+      `cannot find ${tool.command} in the Debian package ${tool.debianPackages.join(' or ')}\n${failures.join('\n')}`,
+    );
   rmSync(link, { force: true });
   if (tool.ownLibraries) writeFileSync(link, wrapperOf(program, folder), { mode: 0o755 });
   else symlinkSync(program, link);
@@ -267,7 +272,8 @@ function requireGround() {
 }
 
 /** Every failure becomes a StepFailure that names the step. */
-async function finish([name, work]) {
+async function finish(step) {
+  const [name, work] = step;
   const startedAt = performance.now();
   try {
     const outcome = await work();
@@ -295,7 +301,7 @@ async function main() {
     await alongside;
   } catch (error) {
     if (!(error instanceof StepFailure)) throw error;
-    console.error(`\nSet-up stopped at ${error.message}\n\nThe whole output is in ${logFile}`);
+    console.error(`\nSetup failed at step ${error.message}\n\nThe full output is in ${logFile}`);
     process.exit(1);
   }
 }
