@@ -87,10 +87,10 @@ describe('enxame backup', () => {
 
   it('gives ssh the user, the port and the host, and tells what it says', async () => {
     await makeOn(1, `ssh://ana@host:2222${folder}/there`);
-    expect(readFileSync(join(folder, 'ssh.given'), 'utf8')).to.match(/-l ana -p 2222 -- host 'sh' '-c'/);
+    expect(readFileSync(join(folder, 'ssh.given'), 'utf8')).to.match(/-p 2222 -- ana@host 'sh' '-c'/);
     writeFileSync(join(folder, 'ssh'), '#!/bin/sh\necho "Permission denied (publickey)." >&2; exit 255');
     expect(await refusal(makeOn(1, 'ssh://host/there'))).to.equal(
-      'UserError: ssh host: Permission denied (publickey).',
+      'LoginError: cannot log in to host: Permission denied (publickey).\nCheck the user name, and that your ssh key is authorized on the machine.',
     );
     expect(parseRemote('ssh://host/~/backups')).to.deep.equal({ host: ['--', 'host'], path: './backups' });
     for (const address of ['ssh://host', 'http://host/path', 'ssh://ana:secret@host/path'])
