@@ -33,6 +33,10 @@ const options = [
   '--dpkgopt=path-exclude=/usr/share/doc/*',
   '--dpkgopt=path-exclude=/usr/share/locale/*',
   '--dpkgopt=force-unsafe-io',
+  // Stock servers have no Docker. A test that needs dockerd installs these packages on one machine.
+  '--customize-hook=chroot "$1" apt-get clean',
+  '--customize-hook=chroot "$1" apt-get install -qq --download-only docker.io',
+  '--customize-hook=mkdir "$1"/opt/docker.io && mv "$1"/var/cache/apt/archives/*.deb "$1"/opt/docker.io',
   // Which services run is for the tests to say.
   '--customize-hook=rm -rf "$1"/etc/systemd/system/*.wants',
 ];
@@ -69,5 +73,5 @@ async function makeRoot(folder, logFile) {
   process.off('exit', end);
   if (status === 0) return;
   const lastLines = readFileSync(logFile, 'utf8').trimEnd().split('\n').slice(-15).join('\n');
-  throw new Error(`mmdebstrap ended with ${status ?? signal} (${logFile})\n${lastLines}`);
+  throw new Error(`mmdebstrap exited with ${status ?? signal} (${logFile})\n${lastLines}`);
 }

@@ -1,7 +1,7 @@
 /** Debian packages that set-up needs, and why. A package whose commands and files exist is left alone. */
 export const runtimePackages = [
   { name: 'nftables', commands: ['nft'], why: 'programs the load balancer in the kernel' },
-  { name: 'iproute2', commands: ['ip'], why: 'makes the overlay devices, routes and rules of a node' },
+  { name: 'iproute2', commands: ['ip'], why: 'creates the overlay devices, routes and rules of a node' },
   { name: 'conntrack', commands: ['conntrack'], why: 'clears UDP flows to endpoints that are gone' },
   { name: 'gcc', commands: ['cc'], why: 'compiles the container launcher' },
   {
@@ -71,17 +71,17 @@ export const testPackages = [
   {
     name: 'qemu-system-x86',
     commands: ['qemu-system-x86_64'],
-    why: 'boots a kernel with cgroup v2 alone, to run the container tests there',
+    why: 'boots a kernel with only cgroup v2 for the container tests',
   },
   { name: 'e2fsprogs', commands: ['mke2fs'], why: 'makes the disk of the stock server' },
-  { name: 'openssh-client', commands: ['ssh', 'ssh-keygen'], why: 'logs in to the stock server' },
-  { name: 'wireguard-tools', commands: ['wg'], why: 'encrypted networks in that machine' },
+  { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },
   { name: 'curl', commands: ['curl'], why: 'a plain HTTP client inside test namespaces' },
-  { name: 'zsh', commands: ['zsh'], why: 'loads its completions' },
-  { name: 'fish', commands: ['fish'], why: 'loads its completions' },
-  { name: 'mmdebstrap', commands: ['mmdebstrap'], why: 'makes the root file system of machines to test on' },
+  { name: 'zsh', commands: ['zsh'], why: 'tests shell completion' },
+  { name: 'fish', commands: ['fish'], why: 'tests shell completion' },
+  { name: 'openssh-client', commands: ['ssh', 'ssh-keygen'], why: 'logs in to the test machines' },
+  { name: 'mmdebstrap', commands: ['mmdebstrap'], why: 'builds the root file system of the test machines' },
 ];
 
 /** Packages of the test machines beside Debian's essential ones. */
@@ -100,7 +100,8 @@ export const machinePackages = [
   { name: 'iptables', why: 'rules of both its kinds' },
   { name: 'ufw', why: 'the firewall of most machines' },
   { name: 'dnsmasq-base', why: 'a resolver on 127.0.0.1' },
-  { name: 'docker.io', why: 'a dockerd beside Enxame, and the docker CLI' },
+  { name: 'openssh-server', why: '`enxame up` logs in over ssh' },
+  { name: 'sudo', why: 'administrators who are not root' },
   { name: 'curl', why: 'a client' },
   { name: 'iputils-ping', why: 'a client' },
 ];
@@ -204,6 +205,6 @@ export const benchTools = [
 
 export const benchPackages = [
   { name: 'iptables', commands: ['iptables'], why: "dockerd's network, inside the bench's own namespace" },
-  { name: 'wrk', commands: ['wrk'], why: 'requests of a client outside' },
-  { name: 'haproxy', commands: ['haproxy'], why: 'a peer that balances, too' },
+  { name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' },
+  { name: 'haproxy', commands: ['haproxy'], why: 'a load balancer to compare with' },
 ];

@@ -28,6 +28,9 @@ export function layOutPrograms(layer: string, source = repository): string {
     return join(layer, path);
   };
   copyFileSync(process.execPath, file('/usr/bin/node'));
+  // As the package does it: dpkg replaces the link on a machine that installs docker.io.
+  copyFileSync(join(repository, 'build/tools/bin/docker'), file(`${target}/bin/docker`));
+  symlinkSync(`${target}/bin/docker`, file('/usr/bin/docker'));
   symlinkSync(`${target}/dist/programs/enxame.js`, file('/usr/bin/enxame'));
   copyFileSync(join(source, 'deploy/package/enxame.service'), file('/usr/lib/systemd/system/enxame.service'));
   return layer;
@@ -51,8 +54,10 @@ rm -r "$2"`;
 /** Makes the package of this tree for this architecture. Resolves with its file. */
 export async function makePackage(): Promise<string> {
   const command = [join(repository, 'deploy/package/main.mjs'), 'deb', 'amd64'];
-  const { code, stderr } = await run(process.execPath, command, { timeoutMs: 280_000 });
-  if (code !== 0) throw new Error(`no package: ${stderr}`);
+  // Test files run side by side, and all build in the same directory.
+  const lock = join(repository, 'build/package.lock');
+  const { code, stderr } = await run('flock', [lock, process.execPath, ...command], { timeoutMs: 560_000 });
+  if (code !== 0) throw new Error(`cannot build the package: ${stderr}`);
   const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
     version: string;
   };

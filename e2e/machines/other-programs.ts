@@ -1,7 +1,11 @@
 /** What people run beside Enxame: scripts for root, by which a machine has each of them from then on, also after its next start. */
 
+/** Installs Debian's docker.io from packages that set-up downloaded. */
+export const installDockerIo = 'dpkg -i /opt/docker.io/*.deb > /dev/null';
+
 /** With a container of its own, as `docker run --restart always` leaves one. Needs /root/demo.tar. */
 export const dockerd = `
+  command -v dockerd > /dev/null || ${installDockerIo}
   systemctl enable -q --now docker.socket docker.service
   docker load -q -i /root/demo.tar
   docker run -d --name old --restart always -p 9000:8080 enxame/demo:1

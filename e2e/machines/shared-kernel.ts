@@ -28,7 +28,22 @@ const masked = [
 ];
 
 /** Installed, and started by the tests that want them. */
-const off = ['docker.service', 'docker.socket', 'containerd.service', 'ufw.service'];
+const off = [
+  'docker.service',
+  'docker.socket',
+  'containerd.service',
+  'ufw.service',
+  'ssh.service',
+  'ssh.socket',
+];
+
+/** Debian 13 and Ubuntu ship these. udev applies them again to every interface that appears. */
+const sysctlDefaults = ['rp_filter = 2', 'accept_source_route = 0', 'promote_secondaries = 1']
+  .map((setting) => {
+    const [name] = setting.split(' ');
+    return `net.ipv4.conf.default.${setting}\nnet.ipv4.conf.*.${setting}\n-net.ipv4.conf.all.${name}\n`;
+  })
+  .join('');
 
 export function layOutSharedKernel(layer: string): string {
   rmSync(layer, { recursive: true, force: true });
@@ -46,5 +61,6 @@ export function layOutSharedKernel(layer: string): string {
     file('/etc/systemd/system-preset/00-machine.preset'),
     off.map((unit) => `disable ${unit}\n`).join(''),
   );
+  writeFileSync(file('/usr/lib/sysctl.d/50-default.conf'), sysctlDefaults);
   return layer;
 }
