@@ -5,6 +5,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -26,13 +27,14 @@ export function makeDebianPackage({ files, output, version, architecture, builtA
   );
   for (const name of readdirSync(join(here, 'debian')).filter((name) => name !== 'control')) {
     copyFileSync(join(here, 'debian', name), join(control, name));
-    chmodSync(join(control, name), name === 'conffiles' ? 0o644 : 0o755);
+    chmodSync(join(control, name), name === 'triggers' ? 0o644 : 0o755);
   }
   const file = join(output, `enxame_${version}_${architecture}.deb`);
   // Every distribution with the C library that the programs need has a dpkg that reads zstd.
-  run('dpkg-deb', ['--root-owner-group', '-Zzstd', '-z9', '--build', files, file], {
+  run('dpkg-deb', ['--root-owner-group', '-Zzstd', '-z9', '--build', files, `${file}.new`], {
     env: { ...process.env, SOURCE_DATE_EPOCH: String(builtAtSeconds) },
   });
+  renameSync(`${file}.new`, file);
   rmSync(control, { recursive: true });
   return file;
 }

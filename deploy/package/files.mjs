@@ -9,7 +9,7 @@ import { run } from './run.mjs';
 const here = dirname(fileURLToPath(import.meta.url));
 
 /** The programs find each other as in the project's own folder, so its shape is kept below /usr/lib/enxame. */
-export function layOutFiles({ root, files, native, node, version }) {
+export function layOutFiles({ root, files, native, node, dockerCli, demo, version }) {
   const home = 'usr/lib/enxame';
   const put = (from, to, mode = 0o644) => {
     const target = join(files, to);
@@ -22,13 +22,15 @@ export function layOutFiles({ root, files, native, node, version }) {
     writeFileSync(join(files, to), content, { mode: 0o644 });
   };
   put(join(node, 'bin/node'), `${home}/bin/node`, 0o755);
+  put(join(dockerCli, 'usr/bin/docker'), `${home}/bin/docker`, 0o755);
+  put(join(here, 'docker-setup'), `${home}/bin/docker-setup`, 0o755);
   const manifest = { name: 'enxame', version, type: 'module' };
   write(`${home}/package.json`, `${JSON.stringify(manifest, null, 2)}\n`);
   cpSync(join(root, 'dist/programs'), join(files, home, 'dist/programs'), {
     recursive: true,
     filter: (path) => !path.endsWith('/inputs.json'),
   });
-  cpSync(join(root, 'build/demo'), join(files, home, 'build/demo'), { recursive: true });
+  cpSync(demo, join(files, home, 'build/demo'), { recursive: true });
   for (const [library, names] of Object.entries(programs)) {
     for (const name of names)
       put(join(native, library, 'build', name), `${home}/libs/${library}/native/build/${name}`, 0o755);
@@ -43,6 +45,7 @@ export function layOutFiles({ root, files, native, node, version }) {
   put(join(here, 'network/networkmanager.conf'), 'usr/lib/NetworkManager/conf.d/10-enxame.conf');
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');
   put(join(node, 'LICENSE'), 'usr/share/doc/enxame/copyright.node');
+  put(join(dockerCli, 'usr/share/doc/docker-cli/copyright'), 'usr/share/doc/enxame/copyright.docker-cli');
   const tell = (...words) => run(process.execPath, [join(root, 'dist/programs/enxame.js'), ...words]);
   write('usr/share/bash-completion/completions/enxame', tell('completion', 'bash'));
   write('usr/share/zsh/vendor-completions/_enxame', tell('completion', 'zsh'));

@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { makeDebianPackage, makeTarball } from './archives.mjs';
+import { provideDockerCli } from './docker-cli.mjs';
 import { layOutFiles } from './files.mjs';
 import { buildNativePrograms } from './native-programs.mjs';
 import { provideNode } from './node-runtime.mjs';
@@ -23,7 +24,7 @@ const given = process.argv.slice(2);
 const wanted = given.filter((name) => name !== 'deb');
 const makers = given.includes('deb') ? [makeDebianPackage] : [makeDebianPackage, makeTarball];
 for (const name of wanted.filter((name) => !(name in architectures))) {
-  console.error(`${name}: there are packages for ${Object.keys(architectures).join(' and ')}`);
+  console.error(`unknown architecture "${name}": choose ${Object.keys(architectures).join(' or ')}`);
   process.exit(2);
 }
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -35,10 +36,15 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   const folder = join(output, name);
   mkdirSync(folder, { recursive: true });
   buildNativePrograms({ root, folder, architecture });
+  const demo = join(folder, 'demo');
+  run(process.execPath, [join(root, 'deploy/demo/build-image.mjs'), demo], {
+    env: { ...process.env, CC: `${architecture.triplet}-gcc`, DEMO_ARCH: name },
+  });
   const node = provideNode(join(output, 'node'), architecture);
+  const dockerCli = provideDockerCli(join(output, 'docker-cli'), architecture);
   const files = join(folder, 'files');
   rmSync(files, { recursive: true, force: true });
-  layOutFiles({ root, files, native: join(folder, 'native'), node, version });
+  layOutFiles({ root, files, native: join(folder, 'native'), node, dockerCli, demo, version });
   const parts = { files, output, version, architecture: name, builtAtSeconds };
   for (const make of makers) {
     const file = make(parts);

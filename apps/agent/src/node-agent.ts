@@ -89,7 +89,11 @@ export class NodeAgent {
       ...options,
       node: config,
       stateDir: config.stateDir,
-      api: { socket: config.apiSocket, socketOfContainers: socketOfContainers(config) },
+      api: {
+        socket: config.apiSocket,
+        otherSockets: config.apiListeners?.flatMap((one) => (one.kind === 'unix' ? [one.path] : [])),
+        socketOfContainers: socketOfContainers(config),
+      },
       networkDir: join(config.stateDir, 'network'),
       predefined: predefinedNetworkIds(config),
       notify: (notice) => this.#events.notice(notice),

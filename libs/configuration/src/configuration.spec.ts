@@ -52,13 +52,15 @@ describe('configuration of the machine`s node', () => {
         nodeName: 'm1',
         address: '192.0.2.2',
         stateDir: '/var/lib/enxame',
-        apiSocket: '/run/docker.sock',
-        apiListeners: [],
+        apiSocket: '/run/enxame/docker.sock',
+        apiListeners: [{ kind: 'unix', path: '/run/docker.sock' }],
         apiGroup: 'docker',
         membership: { kind: 'none' },
         containerDefaults: {},
       });
-      expect(nodeOf('{}', { hasDockerd: true }).config.apiSocket).to.equal('/run/enxame/docker.sock');
+      expect(nodeOf('{}', { hasDockerd: true }).config.apiListeners).to.deep.equal([]);
+      const installedFirst = nodeOf('{}', { hasDockerd: true, keepsUsualSocket: true }).config;
+      expect(installedFirst.apiListeners).to.deep.equal(config.apiListeners);
     });
 
     it('reads what people and their editors save', () => {
@@ -170,15 +172,15 @@ describe('configuration of the machine`s node', () => {
         clientAuthority: '/etc/docker/ca.pem',
       };
       const { config } = nodeOf(`{${hosts}, "tlsverify": true, "tlscert": "/c.pem"}`);
-      expect(config.apiSocket).to.equal('/a.sock');
       expect(config.apiListeners).to.deep.equal([
+        { kind: 'unix', path: '/a.sock' },
         { kind: 'unix', path: '/run/docker.sock' },
         { kind: 'tcp', address: '0.0.0.0', port: 2376, tls },
         { kind: 'tcp', address: '::1', port: 99, tls },
       ]);
       const open = nodeOf('{"hosts": ["tcp://0.0.0.0"], "tls": false}').config;
       expect(open.apiListeners).to.deep.equal([{ kind: 'tcp', address: '0.0.0.0', port: 2375 }]);
-      expect(open.apiSocket).to.equal('/run/enxame/node/api.sock');
+      expect(open.apiSocket).to.equal('/run/enxame/docker.sock');
     });
 
     const server = { certificate: '/etc/docker/cert.pem', key: '/etc/docker/key.pem' };
@@ -230,7 +232,8 @@ describe('configuration of the machine`s node', () => {
         '{"data-root": "/big", "hosts": ["unix:///d.sock"], "dns": ["10.0.0.2"], "debug": true}',
       );
       const alone = nodeOf('{"debug": false}').config;
-      expect(alone).to.deep.include({ stateDir: '/big/enxame', apiSocket: '/d.sock', logLevel: 'info' });
+      expect(alone).to.deep.include({ stateDir: '/big/enxame', logLevel: 'info' });
+      expect(alone.apiListeners).to.deep.equal([{ kind: 'unix', path: '/d.sock' }]);
       const beside = nodeOf('{}', { hasDockerd: true }).config;
       expect(beside).to.deep.include({ stateDir: '/var/lib/enxame', apiSocket: '/run/enxame/docker.sock' });
       expect(beside.containerDefaults).to.deep.equal({ Dns: ['10.0.0.2'] });

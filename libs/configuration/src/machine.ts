@@ -10,8 +10,10 @@ export interface Machine {
    * loopback.
    */
   address: string;
-  /** A dockerd has the usual socket, or will have it at the next start of the machine. */
+  /** A dockerd starts with the machine. */
   hasDockerd: boolean;
+  /** Enxame was installed before any dockerd, which therefore listens at another socket. */
+  keepsUsualSocket?: boolean;
   /** The address of an interface, that of IPv4 if it has one. */
   addressOf(device: string): string | undefined;
 }
@@ -25,6 +27,7 @@ export function readMachine(): Machine {
       routedIpv6Address(),
     ),
     hasDockerd: dockerUnits.some((unit) => existsSync(unit)),
+    keepsUsualSocket: existsSync('/etc/systemd/system/docker.socket.d/10-enxame.conf'),
     addressOf: (device) =>
       os.networkInterfaces()[device]?.find(({ family }) => family === 'IPv4')?.address ??
       readIpv6Addresses().find((each) => each.device === device && each.isGlobal && !each.isTemporary)

@@ -17,25 +17,25 @@ export class SettingsFault extends Error {
 const cacheShareMax = 0.1;
 
 export const usualSocket = '/run/docker.sock';
-const socketBesideDockerd = '/run/enxame/docker.sock';
+/** The node always listens here, whatever else is installed or configured. */
+export const nodeSocket = '/run/enxame/docker.sock';
 
 /** Names and marks of the machine's own node in the kernel; local clusters (`enxame dev up`) have others. */
 const network = { tag: 'node', linkLocalGateway: '169.254.1.254', markBase: 0x0df00000 };
 
 export function nodeConfigOf(settings: Settings, machine: Machine): NodeConfig {
   const runDir = textOf(settings['exec-root']) ?? '/run/enxame/node';
-  const listeners = listenersOf(settings, machine.hasDockerd ? socketBesideDockerd : usualSocket);
-  const [first, ...furtherSockets] = listeners.filter((one) => one.kind === 'unix').map(({ path }) => path);
+  const isUsualSocketTaken = machine.hasDockerd && !machine.keepsUsualSocket;
+  const listeners = listenersOf(settings, isUsualSocketTaken ? nodeSocket : usualSocket);
   const level = settings.debug === true ? 'debug' : textOf(settings['log-level']);
   return {
     clusterName: 'enxame',
     nodeName: machine.hostname,
     stateDir: textOf(settings['data-root']) ?? '/var/lib/enxame',
     runDir,
-    // `enxame` itself needs a socket even when the configuration lists none.
-    apiSocket: first ?? `${runDir}/api.sock`,
+    apiSocket: nodeSocket,
     apiGroup: textOf(settings.group) ?? 'docker',
-    apiListeners: listeners.filter((one) => one.kind === 'tcp' || furtherSockets.includes(one.path)),
+    apiListeners: listeners.filter((one) => one.kind === 'tcp' || one.path !== nodeSocket),
     managerSocket: `${runDir}/manager.sock`,
     address: advertisedAddress(textOf(settings['swarm-default-advertise-addr']), machine),
     ...(settings['swarm-default-advertise-addr'] ? {} : { followsMachine: true }),

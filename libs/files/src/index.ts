@@ -2,6 +2,12 @@ export { diskError, isMissing } from './disk-error.js';
 export { makeFolderSync, replaceDurably, replaceDurablySync, syncFolder, syncFolderSync } from './durable.js';
 export { LogLimiter } from './log-limiter.js';
 export { buildOf } from './program-build.js';
-export { isServed, listenUnix, type SocketAccess } from './unix-listener.js';
+export {
+  isServed,
+  listenSharedUnix,
+  listenUnix,
+  removeDeadSocket,
+  type SocketAccess,
+} from './unix-listener.js';
 export { replaceWhole } from './whole.js';
 export { WriteBehind, type WriteBehindOptions } from './write-behind.js';

@@ -1,6 +1,15 @@
 /** Listening on a unix socket where an earlier process may have left its file. */
 import { EnxameError } from '#libs/model';
-import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+} from 'node:fs';
 import { createConnection, type Server } from 'node:net';
 import { dirname } from 'node:path';
 
@@ -43,6 +52,31 @@ export async function listenUnix(server: Server, path: string, { mode, group }: 
   chmodSync(path, mode);
 }
 
+/**
+ * Listens at a path that another program may own now or take later, such as /run/docker.sock. Node deletes the bound path
+ * on close, whoever owns it by then, so the socket is bound under another name and linked into place.
+ */
+export async function listenSharedUnix(server: Server, path: string, access: SocketAccess): Promise<void> {
+  await removeDeadSocket(path);
+  if (inodeAt(path) !== undefined) throw new EnxameError('conflict', `${path} belongs to another program`);
+  const bound = `${path}.enxame`;
+  await listenUnix(server, bound, access);
+  const inode = inodeAt(bound);
+  server.once('close', () => {
+    if (inodeAt(path) === inode) rmSync(path, { force: true });
+  });
+  linkSync(bound, path);
+  rmSync(bound);
+}
+
+/** Removes a socket file whose process is gone. Leaves everything else, including a socket that is merely busy. */
+export async function removeDeadSocket(path: string): Promise<void> {
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true) return;
+  if ((await connectError(path)) === 'ECONNREFUSED') rmSync(path, { force: true });
+}
+
+const inodeAt = (path: string): number | undefined => lstatSync(path, { throwIfNoEntry: false })?.ino;
+
 /** `groups`: as in /etc/group. */
 function groupIdOf(group: string, groups: string): number | undefined {
   if (/^\d+$/.test(group)) return Number(group);
@@ -51,13 +85,17 @@ function groupIdOf(group: string, groups: string): number | undefined {
 }
 
 /** True while a process listens at this socket. */
-export function isServed(path: string): Promise<boolean> {
+export async function isServed(path: string): Promise<boolean> {
+  return (await connectError(path)) === undefined;
+}
+
+function connectError(path: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const probe = createConnection(path);
     probe.once('connect', () => {
       probe.destroy();
-      resolve(true);
+      resolve(undefined);
     });
-    probe.once('error', () => resolve(false));
+    probe.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
   });
 }

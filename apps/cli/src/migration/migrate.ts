@@ -151,7 +151,7 @@ async function carryOut(
   for (const name of readdirSync(file.folder).filter((one) => /\.copied(\.\w+)?$/.test(one)))
     rmSync(join(file.folder, name));
   console.log(`\nEnxame runs it now. From the first stop to the last start it took ${pause}.`);
-  console.log(`${dockerHint(to.socket)}\n${wayBack}`);
+  console.log(`${await dockerHint(to.socket)}\n${wayBack}`);
   return late;
 }
 

@@ -4,7 +4,9 @@ import { UserError } from '../user-error.js';
 
 export async function runDaemon(options: { config?: string }): Promise<void> {
   if (process.getuid?.() !== 0) {
-    throw new UserError('a node needs root (namespaces, mounts, cgroups). Use: sudo enxame daemon');
+    throw new UserError(
+      'the node must run as root to create namespaces, mounts and cgroups. Run: sudo enxame daemon',
+    );
   }
   const agent = new URL('./agent.js', import.meta.url);
   const given = options.config === undefined ? [] : ['--config', options.config];

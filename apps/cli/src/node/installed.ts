@@ -1,31 +1,76 @@
-/** The words that an installation ends on, once the node answers. */
+/** `enxame installed`: the last step of an installation. Waits for the node and says how to use it. */
 import { spawnSync } from 'node:child_process';
+import { request } from 'node:http';
 import { machineNode, productName, productVersion, usualSocket } from '#libs/configuration';
 import { readEngine, waitFor } from '../dev/engine-client.js';
+import { readContext, writeContext } from '../endpoint/docker-contexts.js';
+import { UserError } from '../user-error.js';
 
-const startTimeoutMs = 60_000;
+/** Long enough for an emulated or overloaded machine. A node that crashes is noticed sooner. */
+const startTimeoutMs = 300_000;
+const restartsMax = 3;
 
 export async function tellInstalled(): Promise<void> {
   const { config } = machineNode();
-  await waitFor('start of the node (see: journalctl -u enxame)', startTimeoutMs, () =>
-    readEngine(config.apiSocket, '/version'),
-  );
-  console.log(`${productName} ${productVersion} runs. This machine: ${config.nodeName}, ${config.address}.`);
-  console.log(dockerHint(config.apiSocket));
+  await waitForNode(config.apiSocket);
+  console.log(`${productName} ${productVersion} is running on ${config.nodeName} (${config.address}).`);
+  console.log(await dockerHint(config.apiSocket));
 }
 
-/** A dockerd keeps the usual socket, so the docker command gets a context for this node. */
-export function dockerHint(socket: string): string {
-  const hasDocker = spawnSync('docker', ['--version'], { stdio: 'ignore' }).status === 0;
-  if (socket === usualSocket) {
-    return hasDocker
-      ? '`docker` talks to it already.'
-      : 'The docker command, once installed, finds it by itself.';
+async function waitForNode(socket: string): Promise<void> {
+  const failure = (what: string): UserError =>
+    new UserError(`${productName} is installed, but ${what}. See why with: journalctl -u enxame`);
+  let checkedAtMs = performance.now();
+  const probe = async (): Promise<unknown> => {
+    if (performance.now() - checkedAtMs > 2_000) {
+      checkedAtMs = performance.now();
+      if (hasServiceFailed()) throw failure('its service does not start');
+    }
+    return readEngine(socket, '/version');
+  };
+  await waitFor('the node', startTimeoutMs, probe).catch((error: unknown) => {
+    throw error instanceof UserError
+      ? error
+      : failure(`it did not respond within ${startTimeoutMs / 1000} s`);
+  });
+}
+
+function hasServiceFailed(): boolean {
+  const show = ['show', '--property=ActiveState,NRestarts', 'enxame.service'];
+  const state = spawnSync('systemctl', show, { encoding: 'utf8' }).stdout ?? '';
+  const restarts = Number(/^NRestarts=(\d+)/m.exec(state)?.[1] ?? 0);
+  return restarts >= restartsMax || /^ActiveState=(failed|inactive)/m.test(state);
+}
+
+/** Says how the docker command reaches the node, and creates a context if the default socket is not the node's. */
+export async function dockerHint(socket: string): Promise<string> {
+  if (await isEnxameAt(usualSocket)) {
+    const user = process.env.SUDO_USER;
+    const ready = 'The docker command is ready to use.';
+    if (!user || user === 'root' || isInDockerGroup(user)) return ready;
+    return `${ready} To use it without sudo, run "sudo usermod -aG docker ${user}" and log in again.`;
   }
-  const create = ['context', 'create', 'enxame', '--docker', `host=unix://${socket}`];
-  const isThere = spawnSync('docker', ['context', 'inspect', 'enxame'], { stdio: 'ignore' }).status === 0;
-  if (hasDocker && (isThere || spawnSync('docker', create, { stdio: 'ignore' }).status === 0)) {
-    return 'A dockerd is here, too, and keeps `docker`. For Enxame: docker --context enxame ...';
-  }
-  return `A dockerd is here, too, and keeps its socket. For Enxame: export DOCKER_HOST=unix://${socket}`;
+  const host = `unix://${socket}`;
+  const notOurs = `Enxame does not own ${usualSocket} on this machine.`;
+  const present = readContext('enxame');
+  if (present !== undefined && present.host !== host) return `${notOurs} Use: export DOCKER_HOST=${host}`;
+  if (present === undefined) writeContext({ name: 'enxame', host, description: 'Enxame on this machine' });
+  return `${notOurs} Use: docker --context enxame ...`;
+}
+
+function isEnxameAt(socketPath: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const signal = AbortSignal.timeout(30_000);
+    request({ socketPath, path: '/_ping', agent: false, signal }, (response) => {
+      response.resume();
+      resolve(String(response.headers.server).startsWith(productName));
+    })
+      .on('error', () => resolve(false))
+      .end();
+  });
+}
+
+function isInDockerGroup(user: string): boolean {
+  const groups = spawnSync('id', ['-nG', '--', user], { encoding: 'utf8' }).stdout ?? '';
+  return groups.split(/\s/).includes('docker');
 }

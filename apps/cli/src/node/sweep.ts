@@ -1,8 +1,9 @@
-/** `enxame sweep`: cleans the machine before the package goes, or instead of a restart. */
+/** `enxame sweep`: stops the node and removes what it created in the kernel. Runs before the package is removed. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { machineNode } from '#libs/configuration';
+import { removeDeadSocket } from '#libs/files';
 import { listClusterRecords } from '../dev/cluster-index.js';
 import { tryCommand } from '../dev/command.js';
 import { down } from '../dev/down.js';
@@ -14,13 +15,14 @@ import { UserError } from '../user-error.js';
 const shutdownTimeoutMs = 60_000;
 
 export async function sweepNode(): Promise<void> {
-  if (process.getuid?.() !== 0) throw new UserError('ending a node needs root. Use: sudo enxame sweep');
+  if (process.getuid?.() !== 0)
+    throw new UserError('stopping the node requires root. Run: sudo enxame sweep');
   const { config } = machineNode();
   for (const { name } of listClusterRecords()) {
     if (isRunByThisProgram(name)) await down({ name, purge: false });
   }
   await endContainers(config.apiSocket);
-  // Where systemd runs the node, it would start it again.
+  // Otherwise systemd would restart the node.
   spawnSync('systemctl', ['stop', 'enxame.service'], { stdio: 'ignore' });
   const ownFolders = takenFolders.map((folder) => `${config.stateDir}/${folder}/`);
   const traces = {
@@ -31,10 +33,13 @@ export async function sweepNode(): Promise<void> {
   await removeNetworkOf(config);
   await removeMountsAndCgroupsOf(traces);
   rmSync(config.runDir, { recursive: true, force: true });
-  rmSync(config.apiSocket, { force: true });
-  // Sockets of local clusters may lie beside.
+  await removeDeadSocket(config.apiSocket);
+  for (const listener of config.apiListeners ?? []) {
+    if (listener.kind === 'unix') await removeDeadSocket(listener.path);
+  }
+  // Local clusters keep their sockets in the same directory.
   if (existsSync(runRoot) && readdirSync(runRoot).length === 0) tryCommand('rmdir', [runRoot]);
-  console.log(`The node has ended. Its state stays in ${config.stateDir}`);
+  console.log(`Stopped the node and its containers. Its data is still in ${config.stateDir}.`);
 }
 
 /** Containers get their own stop signals and times. Without an agent they are killed below. */
@@ -43,11 +48,11 @@ async function endContainers(socketPath: string): Promise<void> {
     const path = '/_enxame/shutdown?containers=stop';
     await callEngine({ socketPath, method: 'POST', path, timeoutMs: shutdownTimeoutMs });
   } catch {
-    // No agent answers: it was stopped before, and its containers go on without it.
+    // The agent is already stopped, but its containers may still be running.
   }
 }
 
-/** Local clusters of a checkout are none of the package's business. */
+/** Local clusters started from a source checkout are left running. */
 function isRunByThisProgram(cluster: string): boolean {
   const programs = fileURLToPath(new URL('.', import.meta.url));
   try {

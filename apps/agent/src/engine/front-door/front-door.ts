@@ -129,9 +129,15 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
     return true;
   }
 
-  const open = (listener: ApiListener): Promise<void> =>
+  const open = (listener: ApiListener & { isShared?: boolean }): Promise<void> =>
     openListener(listener, { mode: apiSocketMode, group: config.apiGroup }, (server) =>
       localApi.attach(server),
+    );
+
+  /** Another engine may own the path. The node then runs without it. */
+  const openShared = (listener: ApiListener): Promise<void> =>
+    open({ ...listener, isShared: true }).catch((error: unknown) =>
+      options.log(error, `cannot open an additional API socket; use ${config.apiSocket}`),
     );
 
   const sockets = new Set<Socket>();
@@ -151,10 +157,13 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
 
   return {
     async start() {
-      for (const path of [socketOfContainers(config), config.apiSocket]) {
-        await open({ kind: 'unix', path });
+      await open({ kind: 'unix', path: socketOfContainers(config) });
+      for (const listener of config.apiListeners ?? []) {
+        if (listener.kind === 'tcp') await open(listener);
+        else await openShared(listener);
       }
-      for (const listener of config.apiListeners ?? []) await open(listener);
+      // Last, so that whoever waits for this socket finds the others open.
+      await open({ kind: 'unix', path: config.apiSocket });
     },
     async useIdentity(current) {
       identity = current;

@@ -1,5 +1,5 @@
 /** The ways to a node's Docker API that its configuration names beside the socket: `hosts` of daemon.json. */
-import { listenUnix, type SocketAccess } from '#libs/files';
+import { listenSharedUnix, listenUnix, type SocketAccess } from '#libs/files';
 import { describeError, EnxameError, type ApiListener, type ApiTls } from '#libs/model';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -7,7 +7,7 @@ import { createServer as createTlsServer } from 'node:https';
 
 /** Opens one, whose requests go where `attach` leads them. */
 export async function openListener(
-  listener: ApiListener,
+  listener: ApiListener & { isShared?: boolean },
   access: SocketAccess,
   attach: (server: Server) => void,
 ): Promise<void> {
@@ -16,7 +16,8 @@ export async function openListener(
       ? createTlsServer(tlsOptionsOf(listener.tls))
       : createServer();
   attach(server);
-  if (listener.kind === 'unix') return listenUnix(server, listener.path, access);
+  if (listener.kind === 'unix')
+    return (listener.isShared ? listenSharedUnix : listenUnix)(server, listener.path, access);
   const { address, port } = listener;
   await new Promise<void>((resolve, reject) => {
     const refuse = (cause: Error): void =>

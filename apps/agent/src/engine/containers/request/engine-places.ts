@@ -10,7 +10,7 @@ export interface EnginePlaces {
   /** Folder of all that the node keeps. */
   stateDir: string;
   /** The node's API as its users have it, and the same in a folder of its own, for containers. Absent: not there. */
-  api?: { socket: string; socketOfContainers: string };
+  api?: { socket: string; otherSockets?: readonly string[]; socketOfContainers: string };
 }
 
 const dockerSockets = ['/var/run/docker.sock', '/run/docker.sock'];
@@ -26,7 +26,7 @@ export function placeOf(
   path: string,
   { api, stateDir }: EnginePlaces,
 ): Pick<Bind, 'source' | 'shown' | 'isRemade'> {
-  if (api !== undefined && [api.socket, ...dockerSockets].includes(path))
+  if (api !== undefined && [api.socket, ...(api.otherSockets ?? []), ...dockerSockets].includes(path))
     return { source: api.socketOfContainers, shown: path, isRemade: true };
   if (path !== dockerRoot && !path.startsWith(`${dockerRoot}/`)) return { source: path };
   const own = join(stateDir, path.slice(dockerRoot.length));
