@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /** `enxame`: the commands that the docker CLI does not have. */
+import { ApiError } from '#libs/api-client';
 import { sourcePositions } from '#libs/log';
 import { isEnxameError } from '#libs/model';
 import { program } from './program.js';
@@ -8,7 +9,8 @@ import { UserError } from './user-error.js';
 try {
   await program.parseAsync();
 } catch (error) {
-  if (error instanceof UserError || isEnxameError(error)) console.error(`enxame: ${error.message}`);
+  if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
+    console.error(`enxame: ${error.message}`);
   else
     console.error(
       `enxame: ${error instanceof Error ? sourcePositions(error.stack ?? error.message) : String(error)}`,

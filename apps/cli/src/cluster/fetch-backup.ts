@@ -1,7 +1,8 @@
 /** The state of a running cluster, from the private socket of one of its managers. */
-import { backupMade, clusterBackup, type BackupPlan } from '#libs/model';
-import { request, type IncomingMessage } from 'node:http';
-import { buffer, text } from 'node:stream/consumers';
+import { ApiError, type TransportResponse } from '#libs/api-client';
+import { backupMade, clusterBackup, describeError, type BackupPlan } from '#libs/model';
+import { buffer } from 'node:stream/consumers';
+import { apiClient } from '../api.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
 
@@ -12,7 +13,7 @@ export async function fetchBackup(managerSocket: string): Promise<Buffer> {
   const answer = await call(managerSocket, 'GET', clusterBackup);
   let bytes: Buffer;
   try {
-    bytes = await buffer(answer);
+    bytes = await buffer(answer.body);
   } catch (cause) {
     throw new UserError('the backup broke off; make it again', { cause });
   }
@@ -22,31 +23,22 @@ export async function fetchBackup(managerSocket: string): Promise<Buffer> {
 
 /** Reports a backup for `enxame status`, and to the leader where it is to be repeated. */
 export async function tellBackup(managerSocket: string, made: Partial<BackupPlan>): Promise<void> {
-  (await call(managerSocket, 'POST', backupMade, JSON.stringify(made))).resume();
+  await buffer((await call(managerSocket, 'POST', backupMade, made)).body);
 }
 
-function call(
+async function call(
   socketPath: string,
-  method: 'GET' | 'POST',
+  method: string,
   path: string,
-  body?: string,
-): Promise<IncomingMessage> {
-  const headers = body === undefined ? {} : { 'content-type': 'application/json' };
-  return new Promise((resolve, reject) => {
-    const sent = request(
-      { socketPath, method, path, headers, agent: false, timeout: answerWaitMs },
-      (answer) => {
-        if (answer.statusCode === 200) return resolve(answer);
-        text(answer).then(
-          (words) => reject(new UserError(`the manager answered ${answer.statusCode}: ${words}`)),
-          reject,
-        );
-      },
+  body?: object,
+): Promise<TransportResponse> {
+  try {
+    return await apiClient({ host: `unix://${socketPath}` }, answerWaitMs).open(method, path, { body });
+  } catch (error) {
+    if (error instanceof ApiError)
+      throw new UserError(`the manager answered ${error.status}: ${error.message}`);
+    throw new UserError(
+      `cannot reach a manager at ${socketPath}: ${describeError((error as Error).cause ?? error)}`,
     );
-    sent.on('timeout', () => sent.destroy(new Error(`no answer within ${answerWaitMs} ms`)));
-    sent.on('error', (error) =>
-      reject(new UserError(`cannot reach a manager at ${socketPath}: ${error.message}`)),
-    );
-    sent.end(body);
-  });
+  }
 }
