@@ -12,7 +12,9 @@ export class TestAgent {
   readonly set = new AssignmentSet();
   readonly told: AssignmentDelta[] = [];
   readonly client: SessionClient;
+  readonly managers: KnownManagers;
   readonly statuses = new Map<TaskId, TaskState>();
+  readonly logged: string[] = [];
   unknown: string[] = [];
   role: string | undefined;
   images: session.ImageEntry[] = [];
@@ -26,8 +28,9 @@ export class TestAgent {
   applies = true;
 
   constructor(identity: NodeIdentity, port: number, address: string) {
+    this.managers = new KnownManagers([{ nodeId: '', address: `127.0.0.1:${port}` }], 0);
     this.client = new SessionClient({
-      managers: new KnownManagers([{ nodeId: '', address: `127.0.0.1:${port}` }], 0),
+      managers: this.managers,
       followed: this.followed,
       identity: () => identity,
       address,
@@ -53,7 +56,8 @@ export class TestAgent {
       onConnection: () => undefined,
       nowMs: () => Date.now(),
       fraction: () => 0.5,
-      log: (_level, message) => {
+      log: (_level, message, fields) => {
+        this.logged.push(`${message} ${JSON.stringify(fields)}`);
         if (message === 'a manager is not believed') this.refused++;
       },
     });

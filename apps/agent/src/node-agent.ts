@@ -121,6 +121,10 @@ export class NodeAgent {
         leave: (force) => this.#swarm.leave(force),
       },
       status: () => this.#swarm.status(),
+      managers: () => ({
+        roster: this.#swarm.member?.roster ?? { managerIds: [], demotedAtMs: {} },
+        isUpToDate: this.#cluster.session?.connected === true,
+      }),
       links: this.#links,
       probeStart: () => options.runtime.probeStart(),
       counts: () => this.#engine.counts(),
@@ -263,7 +267,11 @@ export class NodeAgent {
       ...this.#options,
       ...how,
       config: memberConfig(config, state),
-      managers: new KnownManagers(state.managers.length > 0 ? state.managers : [own], fraction()),
+      managers: new KnownManagers(
+        state.managers.length > 0 ? state.managers : [own],
+        fraction(),
+        state.roster,
+      ),
       followed: new FollowedCluster({
         restoredAtMs: state.restoredAtMs ?? 0,
         keep: (restoredAtMs) => this.#swarm.follow(restoredAtMs),
@@ -275,7 +283,10 @@ export class NodeAgent {
       attachments: this.#engine.networks.ofCluster,
       useIdentity: (identity) => this.#frontDoor.useIdentity(identity),
       expired: () => this.#swarm.rejoin(),
-      keepManagers: (peers) => this.#swarm.keepManagers([...peers]),
+      keepManagers: (peers, roster) => {
+        this.#frontDoor.closeFormerManagers();
+        this.#swarm.keepManagers([...peers], roster);
+      },
     });
   }
 

@@ -4,6 +4,7 @@ import type { Log } from '#libs/log';
 import type { RaftNode } from '#libs/raft';
 import type { ReplicatedStore } from '#libs/store';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Clock } from './clock.js';
 import { takeOver, type Leaders, type LeaderStore } from './group/index.js';
 import type { Membership } from './membership/index.js';
 
@@ -27,6 +28,7 @@ export interface LeaderDutiesOptions {
   membership: Membership;
   /** The process is stopping: it becomes the leader no more. */
   stopping: AbortSignal;
+  clock: Clock;
   log: Log;
   fail(error: unknown): void;
 }
@@ -142,7 +144,7 @@ export class LeaderDuties {
       try {
         await raft.readIndex();
         const { nodes, cluster } = store.view();
-        const corrections = takeOver({ nodes: nodes.all(), cluster }, self);
+        const corrections = takeOver({ nodes: nodes.all(), cluster }, self, this.#options.clock.nowMs());
         const { role, term } = raft.status();
         if (corrections.length > 0) await store.propose(corrections, { ifTerm: term });
         return role === 'leader';

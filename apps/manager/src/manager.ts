@@ -42,6 +42,7 @@ import {
   keepElectionTimeout,
   Leaders,
   LeaderStore,
+  mayJoinRaft,
 } from './group/index.js';
 import { LeaderDuties } from './leader-duties.js';
 import { LeaderLoops } from './leader/index.js';
@@ -115,6 +116,7 @@ export class Manager {
       address: () => address,
       identify: (subject) => identityFromSubject(subject),
       holderOf: (member) => this.#peers.holderOf(member),
+      admits: (peer) => mayJoinRaft(this.#store.view(), this.#raft.status().leader, peer),
       random: () => random.fraction(),
       log: (message) => this.#logPeers('info', message),
     });
@@ -214,6 +216,7 @@ export class Manager {
       leaders: this.#leaders,
       membership: this.#membership,
       stopping: this.#stopping.signal,
+      clock,
       log,
       fail,
     });

@@ -79,6 +79,8 @@ export interface Cluster extends ObjectMeta {
   restored?: ClusterHistory;
   /** How often a manager went on without the others (`--force-new-cluster`). Absent: never. */
   timesForced?: number;
+  /** Writer: the leader. When each node last stopped being a manager: its manager certificates from before are revoked. */
+  demotedAtMs?: Record<string, number>;
   /** Writer: `enxame backup`, and the leader that repeats it. Absent: nobody has made one. */
   backup?: BackupPlan;
   /** Writer: the feature gate. Features that have ever written to this cluster, each with the first version that has it. */

@@ -20,6 +20,7 @@ export {
 } from './identity-files.js';
 export * from './join-token.js';
 export { findLivingManager } from './living-manager.js';
+export * from './manager-roster.js';
 export * from './node-certificate.js';
 export * from './renewal.js';
 export * from './root-ca.js';

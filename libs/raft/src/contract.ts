@@ -70,6 +70,8 @@ export interface TransportReceiver {
   message(from: MemberId, message: PeerMessage): void;
   /** The stream to this member broke, or messages to it were dropped because its queue was full. */
   unreachable(peer: MemberId): void;
+  /** True for a former member: its messages have no effect, except that it is told of its removal. */
+  isRemoved?(member: MemberId): boolean;
   snapshots: SnapshotIntake;
 }
 

@@ -1,5 +1,6 @@
 /** Every client and server says who it is and whom it trusts: there is no default and no plain-text transport. */
 import { ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
+import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 
 export interface ServerTls {
   certificatePem: string;
@@ -17,6 +18,8 @@ export type ClientTls =
       rootCertificatePem: string;
       /** The name the other side's certificate must carry. */
       serverName: string;
+      /** Returns why a server with a valid certificate is refused all the same. */
+      refuseServer?(certificate: PeerCertificate): Error | undefined;
     }
   /** The caller has no certificate yet but knows the root. */
   | { kind: 'server-only'; rootCertificatePem: string; serverName: string }
@@ -34,6 +37,10 @@ export function channelCredentials(tls: ClientTls): {
           Buffer.from(tls.rootCertificatePem),
           Buffer.from(tls.keyPem),
           Buffer.from(tls.certificatePem),
+          {
+            checkServerIdentity: (name, certificate) =>
+              checkServerIdentity(name, certificate) ?? tls.refuseServer?.(certificate),
+          },
         ),
         options: { 'grpc.ssl_target_name_override': tls.serverName },
       };

@@ -12,6 +12,8 @@ export interface FoundNetwork {
 }
 
 export interface LeaderSession {
+  /** True while the node is registered with a leader. */
+  readonly connected: boolean;
   /** Undefined when the cluster has no such network, or nobody can be asked. */
   findNetwork(reference: string): Promise<FoundNetwork | undefined>;
   /** Nodes that hold an image, as sources to fetch it from. Empty when nobody has it, or nobody can be asked. */

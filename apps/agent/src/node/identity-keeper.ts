@@ -164,11 +164,16 @@ export class IdentityKeeper {
   }
 
   async #renew(): Promise<void> {
-    const { log, nowMs, expired } = this.#options;
+    const { log, nowMs, expired, refuseServer } = this.#options;
     try {
       const { keyPem, requestPem } = await createCertificateRequest();
       const target = managerInTurn(this.#options, this.#attempts++);
-      const shown = { ...this.#identity, kind: 'mutual', serverName: managerServerName } as const;
+      const shown = {
+        ...this.#identity,
+        kind: 'mutual',
+        serverName: managerServerName,
+        refuseServer,
+      } as const;
       const unused = {
         joinToken: '',
         hostname: '',

@@ -12,6 +12,7 @@ import {
   type NodeIdentity,
 } from '#libs/pki';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { PeerCertificate } from 'node:tls';
 import { Backoff } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import { issuedBy, managerInTurn, rootShownBy } from './certificate-calls.js';
@@ -28,6 +29,8 @@ export interface IdentityOptions {
   config: NodeConfig;
   /** host:port of the managers that may be asked, as far as they are known now. */
   managers(): readonly string[];
+  /** Returns why a server is not taken for a manager although its certificate says so. */
+  refuseServer?(certificate: PeerCertificate): Error | undefined;
   /** Of the node's encrypted links; undefined where it can have none. */
   linkKey?(): string | undefined;
   /** How long a first join may go without reaching any manager; absent: for ever. */

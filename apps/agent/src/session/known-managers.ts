@@ -1,4 +1,8 @@
-/** The managers this node may turn to: first the one it was sent to, then all that are known, in turn. */
+/** The managers this node may turn to (first the one it was sent to, then all in turn), and whose certificates it honors. */
+import { judgeManager, type ManagerRoster } from '#libs/pki';
+import type { PeerCertificate } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+
 export interface ManagerPeer {
   /** Empty while only the address is known. */
   nodeId: string;
@@ -12,9 +16,11 @@ export class KnownManagers {
   #peers: readonly ManagerPeer[];
   #sentTo: string | undefined;
   #next: number;
+  #roster: ManagerRoster;
 
-  /** `fraction` in [0, 1): nodes begin at different managers. */
-  constructor(peers: readonly ManagerPeer[], fraction: number) {
+  /** `fraction` in [0, 1): nodes begin at different managers. `roster`: absent until a leader has sent one. */
+  constructor(peers: readonly ManagerPeer[], fraction: number, roster?: ManagerRoster) {
+    this.#roster = roster ?? { managerIds: idsOf(peers), demotedAtMs: {} };
     this.#peers = peers;
     this.#next = Math.floor(fraction * peers.length);
   }
@@ -22,6 +28,25 @@ export class KnownManagers {
   get peers(): readonly ManagerPeer[] {
     return this.#peers;
   }
+
+  get roster(): ManagerRoster {
+    return this.#roster;
+  }
+
+  /** Takes the leader's roster. A leader before 0.3.0 sends none: then its list of managers counts. False when nothing is new. */
+  replaceRoster(told: ManagerRoster | undefined): boolean {
+    const { managerIds, demotedAtMs } = told ?? { ...this.#roster, managerIds: idsOf(this.#peers) };
+    if (isDeepStrictEqual({ managerIds, demotedAtMs }, this.#roster)) return false;
+    this.#roster = { managerIds, demotedAtMs };
+    return true;
+  }
+
+  /** For TLS connections to managers: a former manager must not pose as the leader or the CA. */
+  readonly refuseServer = ({ subject, valid_from: validFrom }: PeerCertificate): Error | undefined => {
+    const nodeId = String(subject.CN);
+    if (judgeManager(this.#roster, { nodeId, validFrom }) !== 'revoked') return undefined;
+    return new Error(`node ${nodeId} is no longer a manager of this cluster`);
+  };
 
   addresses(): string[] {
     return this.#peers.map(({ address }) => address);
@@ -48,4 +73,8 @@ export class KnownManagers {
     if (this.#peers.length === 0) return undefined;
     return this.#peers[this.#next++ % this.#peers.length]?.address;
   }
+}
+
+function idsOf(peers: readonly ManagerPeer[]): string[] {
+  return peers.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== '');
 }

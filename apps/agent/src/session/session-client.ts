@@ -295,6 +295,7 @@ export class SessionClient implements LeaderSession {
       certificatePem: identity.certificatePem,
       rootCertificatePem: identity.rootCertificatePem,
       serverName: managerServerName,
+      refuseServer: managers.refuseServer,
     } as const;
     const client = createRpcClient(session.AgentSessionClient, target, tls, { hasHeartbeats: true });
     const stream: Stream = client.connect();
@@ -394,7 +395,9 @@ export class SessionClient implements LeaderSession {
           this.#questions.answered(body.networkAnswer);
           break;
         case 'standing': {
-          const managersChanged = this.#options.managers.replace(body.standing.managers);
+          const { managers } = this.#options;
+          const hasNewList = managers.replace(body.standing.managers);
+          const managersChanged = managers.replaceRoster(body.standing.roster) || hasNewList;
           const role = body.standing.role === 'manager' ? 'manager' : 'worker';
           const { wantedTls, unlockKey } = body.standing;
           this.#options.onStanding({

@@ -11,7 +11,13 @@ import {
   type NodeConfig,
   type NodeId,
 } from '#libs/model';
-import { readStoredIdentity, storageKeysFile, type NodeIdentity, type NodeRole } from '#libs/pki';
+import {
+  readStoredIdentity,
+  storageKeysFile,
+  type ManagerRoster,
+  type NodeIdentity,
+  type NodeRole,
+} from '#libs/pki';
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -41,8 +47,8 @@ export interface ClusterMemberOptions
   joinWaitMsMax?: number;
   /** The node's certificate has ended while it ran: it is to come to its cluster as after a start. */
   expired(): void;
-  /** The list of managers has changed and is to be kept. */
-  keepManagers(peers: readonly ManagerPeer[]): void;
+  /** The list of managers or their roster has changed, and must be stored. */
+  keepManagers(peers: readonly ManagerPeer[], roster: ManagerRoster): void;
 }
 
 const answerPollMs = 50;
@@ -70,6 +76,10 @@ export class ClusterMember {
   /** Aborts when the first session has begun. */
   get inSession(): AbortSignal {
     return this.#inSession.signal;
+  }
+
+  get roster(): ManagerRoster {
+    return this.#options.managers.roster;
   }
 
   get nodeId(): NodeId | undefined {
@@ -143,6 +153,7 @@ export class ClusterMember {
     return {
       config,
       managers: () => managers.addresses(),
+      refuseServer: managers.refuseServer,
       linkKey: () => network.links.publicKey,
       nowMs,
       fraction,
@@ -191,7 +202,7 @@ export class ClusterMember {
 
   #follow({ role, managersChanged, wantedTls, unlockKey }: NodeStanding): void {
     const { managers, log } = this.#options;
-    if (managersChanged) this.#options.keepManagers(managers.peers);
+    if (managersChanged) this.#options.keepManagers(managers.peers, managers.roster);
     if (!this.#keeper) return;
     if (unlockKey !== undefined) this.#seal(unlockKey);
     if (this.#keeper.identity.identity.role !== role) {

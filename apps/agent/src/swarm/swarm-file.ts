@@ -4,6 +4,7 @@
  */
 import { makeFolderSync, replaceDurablySync } from '#libs/files';
 import { EnxameError, type NodeConfig } from '#libs/model';
+import type { ManagerRoster } from '#libs/pki';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ManagerPeer } from '../session/known-managers.js';
@@ -16,6 +17,8 @@ export interface SwarmState {
   /** Where overlay traffic goes, where that is not the advertised address. */
   dataPathAddress?: string;
   managers: ManagerPeer[];
+  /** Whose manager certificates are in force, as a leader last said. */
+  roster?: ManagerRoster;
   /** When the cluster that this node follows came from a backup; absent: never. */
   restoredAtMs?: number;
   /** The node has left its cluster, and may not yet have removed all that was of it. */

@@ -11,7 +11,7 @@ import {
   type NodeConfig,
   joinHostPort,
 } from '#libs/model';
-import { parseJoinToken } from '#libs/pki';
+import { parseJoinToken, type ManagerRoster } from '#libs/pki';
 import type { NodeStatus } from '../node/node-status.js';
 import { notInSwarm } from '../node/identity.js';
 import type { Log } from '#libs/log';
@@ -363,8 +363,8 @@ export class Swarm {
     this.#keep({ ...this.#state, restoredAtMs });
   }
 
-  keepManagers(managers: SwarmState['managers']): void {
-    this.#keep({ ...this.#state, managers });
+  keepManagers(managers: SwarmState['managers'], roster: ManagerRoster): void {
+    this.#keep({ ...this.#state, managers, roster });
   }
 
   async #leave(): Promise<void> {

@@ -4,7 +4,7 @@ import { throttled, type Log } from '#libs/log';
 import type { Change, ClusterStore, Reachability, StoreEvent } from '#libs/model';
 import type { RaftNode } from '#libs/raft';
 import type { Clock } from '../clock.js';
-import { nextGroupStep, type GroupStep } from './plan-group.js';
+import { nextGroupStep, release, type GroupStep } from './plan-group.js';
 
 export interface GroupReconcilerDependencies {
   raft: Pick<RaftNode, 'status' | 'members' | 'changeMembership' | 'transferLeadership'>;
@@ -76,14 +76,7 @@ export class GroupReconciler {
       case 'hand-over':
         return raft.transferLeadership();
       case 'release':
-        await store.propose([
-          {
-            op: 'patch',
-            table: 'nodes',
-            id: step.nodeId,
-            fields: { manager: undefined },
-          } as unknown as Change,
-        ]);
+        await store.propose(release(store.view().cluster, step.nodeId, this.#options.clock.nowMs()));
     }
   }
 

@@ -5,5 +5,6 @@ export * from './group-peers.js';
 export * from './group-service.js';
 export * from './leader-store.js';
 export * from './leaders.js';
+export * from './peer-access.js';
 export * from './plan-group.js';
 export { FeatureGate } from './feature-gate.js';

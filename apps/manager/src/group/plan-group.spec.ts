@@ -90,16 +90,17 @@ describe('the Raft group follows the nodes', () => {
       'a=manager/r1 b=manager/r2 c=manager d=worker',
       'a:2',
       true,
-      ['forced 3 times', 'a manager at a:2', 'b worker', 'c worker'],
+      ['forced 3 times, revoked b,c', 'a manager at a:2', 'b worker', 'c worker'],
     ],
   ];
   for (const [what, nodeText, address, alone, changed] of takeOvers) {
     it(`a new leader corrects the list of managers: ${what}`, () => {
       const cluster = { id: 'c', timesForced: 2 } as unknown as Cluster;
-      const changes = takeOver({ nodes: nodes(nodeText), cluster }, { raftId: 'r1', address, alone });
+      const changes = takeOver({ nodes: nodes(nodeText), cluster }, { raftId: 'r1', address, alone }, 7);
       const words = changes.map((step) => {
         if (step.op !== 'patch') return step.op;
-        if (step.table === 'clusters') return `forced ${step.fields.timesForced} times`;
+        if (step.table === 'clusters')
+          return `forced ${step.fields.timesForced} times, revoked ${Object.keys(step.fields.demotedAtMs ?? {}).join()}`;
         const { manager, spec } = step.fields as Partial<Node>;
         return `${step.id} ${manager === undefined ? spec?.Role : `manager at ${manager.address}`}`;
       });

@@ -5,6 +5,7 @@
  * voter without the log would count for a quorum it cannot help to reach.
  */
 import type { Change, Cluster, Node, NodeId } from '#libs/model';
+import { withDemotions } from '#libs/pki';
 import type { MembershipChange, PeerStatus, RaftMember } from '#libs/raft';
 
 export interface GroupView {
@@ -63,12 +64,10 @@ export function nextGroupStep(view: GroupView): GroupStep | undefined {
 export function takeOver(
   { nodes, cluster }: { nodes: Iterable<Readonly<Node>>; cluster: Readonly<Cluster> | undefined },
   self: { raftId: string; address: string; alone: boolean },
+  nowMs: number,
 ): Change[] {
   const changes: Change[] = [];
-  if (self.alone && cluster !== undefined) {
-    const fields = { timesForced: (cluster.timesForced ?? 0) + 1 };
-    changes.push({ op: 'patch', table: 'clusters', id: cluster.id, fields });
-  }
+  const demoted: NodeId[] = [];
   for (const { id, manager, spec } of nodes) {
     if (manager?.raftId === self.raftId) {
       if (manager.address === self.address) continue;
@@ -77,9 +76,28 @@ export function takeOver(
     } else if (self.alone && (manager !== undefined || spec.Role === 'manager')) {
       const fields = { manager: undefined, spec: { ...spec, Role: 'worker' } };
       changes.push({ op: 'patch', table: 'nodes', id, fields } as unknown as Change);
+      demoted.push(id);
     }
   }
-  return changes;
+  if (!self.alone || cluster === undefined) return changes;
+  const fields = {
+    timesForced: (cluster.timesForced ?? 0) + 1,
+    demotedAtMs: withDemotions(cluster.demotedAtMs, demoted, nowMs),
+  };
+  return [{ op: 'patch', table: 'clusters', id: cluster.id, fields }, ...changes];
+}
+
+/** Ends a demotion: the node is a worker from now on, and its manager certificates are revoked. */
+export function release(cluster: Readonly<Cluster> | undefined, nodeId: NodeId, nowMs: number): Change[] {
+  const node = {
+    op: 'patch',
+    table: 'nodes',
+    id: nodeId,
+    fields: { manager: undefined },
+  } as unknown as Change;
+  if (cluster === undefined) return [node];
+  const fields = { demotedAtMs: withDemotions(cluster.demotedAtMs, [nodeId], nowMs) };
+  return [node, { op: 'patch', table: 'clusters', id: cluster.id, fields }];
 }
 
 function isNearlyWhole(view: GroupView, id: string): boolean {

@@ -12,6 +12,7 @@ import {
   siteOf,
   type AppliedChange,
   type ClusterStore,
+  type Node,
   type NodeId,
   type TaskId,
 } from '#libs/model';
@@ -32,7 +33,7 @@ import type { Leaders } from '../group/leaders.js';
 import { certifiedCaller } from '../membership/certificate-service.js';
 import type { Membership } from '../membership/membership.js';
 import type { Clock } from '../clock.js';
-import { managersOf } from '../membership/role.js';
+import { managersOf, roleOf } from '../membership/role.js';
 import { managerLinks } from './assignment-items.js';
 import { AttachmentWriter } from './attachment-writer.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
@@ -157,7 +158,7 @@ export class SessionServer {
     const isRotating = this.#options.store.view().cluster?.rootRotation !== undefined;
     const concernsAll =
       changes.some(({ table }) => table === 'clusters') ||
-      nodes.some(({ before, after }) => isRotating || (before?.manager ?? after?.manager) !== undefined);
+      nodes.some(({ before, after }) => isRotating || isManager(before) || isManager(after));
     if (nodes.length === 0 && !concernsAll) return;
     for (const { id, after } of nodes) if (after === undefined) this.#endRemoved(id);
     if (concernsAll) this.#standings.tellAll();
@@ -451,6 +452,10 @@ export class SessionServer {
     this.#standings.timePassed();
     void this.#nodes.timePassed();
   }
+}
+
+function isManager(node: Readonly<Node> | undefined): boolean {
+  return node !== undefined && roleOf(node) === 'manager';
 }
 
 function notLeading(): EnxameError {

@@ -51,7 +51,7 @@ export class StandingTeller {
     if (!session || !node) return;
     const role = roleOf(node);
     this.#common ??= commonStanding(store.view(), sessions, clock.nowMs());
-    const { managers, managersText, wanted, wantedText, isToWait } = this.#common;
+    const { managers, roster, managersText, wanted, wantedText, isToWait } = this.#common;
     const isToHold = wanted !== undefined && !isToWait(node);
     if (wanted !== undefined && !isToHold) this.#waiting.add(nodeId);
     if (isToHold && session.toldIssuer?.publicKey !== wanted.issuerPublicKey)
@@ -63,6 +63,7 @@ export class StandingTeller {
     const standing = {
       role,
       managers,
+      roster: { ...roster, managerIds: [...roster.managerIds] },
       ...(unlockKey === undefined ? {} : { unlockKey }),
       ...(isToHold ? { wantedTls: wanted } : {}),
     };

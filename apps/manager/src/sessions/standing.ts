@@ -1,15 +1,16 @@
 /** A node's standing: the managers it may turn to, and the certificate it is to hold when its turn to renew has come. Pure. */
 import type { ClusterView, HeldTls, Node, NodeId } from '#libs/model';
-import { hasIssuer, wantedTls } from '#libs/pki';
-import { managersOf, type ManagerPeer } from '../membership/role.js';
+import { hasIssuer, wantedTls, type ManagerRoster } from '#libs/pki';
+import { managersOf, rosterOf, type ManagerPeer } from '../membership/role.js';
 import { nextRenewals } from '../rotation/index.js';
 
 export interface CommonStanding {
   managers: ManagerPeer[];
+  roster: ManagerRoster;
   wanted: HeldTls | undefined;
   /** A node whose certificate is to be another one, and whose turn has not come. */
   isToWait(node: Pick<Node, 'id' | 'tls'>): boolean;
-  /** Text of `managers`, to compare with what a node was told last. */
+  /** Text of `managers` and `roster`, to compare with what a node was told last. */
   managersText: string;
   wantedText: string;
 }
@@ -25,11 +26,12 @@ export function commonStanding(
   nowMs: number,
 ): CommonStanding {
   const managers = managersOf(view);
-  const managersText = JSON.stringify(managers);
+  const roster = rosterOf(view);
+  const managersText = JSON.stringify([managers, roster]);
   const { cluster } = view;
   // Stores of tests may hold a cluster without a CA.
   if (cluster === undefined || cluster.rootCa.certificatePem === '') {
-    return { managers, wanted: undefined, isToWait: () => false, managersText, wantedText: '' };
+    return { managers, roster, wanted: undefined, isToWait: () => false, managersText, wantedText: '' };
   }
   const wanted = wantedTls(cluster);
   let turn: ReadonlySet<NodeId> | undefined;
@@ -40,6 +42,7 @@ export function commonStanding(
   };
   return {
     managers,
+    roster,
     wanted,
     isToWait: ({ id, tls }) => !hasIssuer(tls, wanted) && !isInTurn(id),
     managersText,

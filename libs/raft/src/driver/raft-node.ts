@@ -163,6 +163,7 @@ class Driver implements RaftNode {
     const stop = transport.listen({
       message: (from, message) => this.#receive(from, message),
       unreachable: (peer) => this.#step({ kind: 'unreachable', peer }),
+      isRemoved: (member) => this.#replica.isRemoved(member),
       snapshots: this.#snapshots,
     });
     this.#stoppers.push(stop);

@@ -198,6 +198,21 @@ describe('raft transport over gRPC', function () {
       await meet(host, own);
     });
 
+    it('a revoked certificate: on an open stream, on a new one and for a snapshot', async () => {
+      const revoked = new Set<string>();
+      const host = await peer('a', { revoked });
+      const former = await peer('b');
+      former.transport.setPeers(new Map([['a', host.address]]));
+      await meet(host, former);
+      revoked.add('b');
+      former.transport.send('a', heartbeat(1));
+      const words = 'node b is not a manager of this cluster';
+      await eventually(() => former.logged.filter((line) => line.includes(words)).length >= 2);
+      expect(host.received).to.deep.equal([]);
+      const sent = former.transport.sendSnapshot('a', memorySnapshot([Buffer.from('x')]));
+      expect(await sent.catch(String)).to.contain(words);
+    });
+
     it('a certificate of another cluster', async () => {
       const host = await peer('a');
       const foreign = await (await TestCluster.create('other')).credentials('b');

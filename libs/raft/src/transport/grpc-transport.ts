@@ -61,6 +61,11 @@ export interface GrpcTransportOptions {
   identify: (subject: CallerSubject) => PeerIdentity | undefined;
   /** The node that a member is on; undefined while that is not known here. Members never move between nodes. */
   holderOf: (member: MemberId) => string | undefined;
+  /**
+   * Whether a manager certificate is still in force. Asked about peers that are not known members, at their hello and for
+   * each message. `validFrom` is the certificate's. Absent: all are.
+   */
+  admits?: (peer: { member: MemberId; nodeId: string; validFrom: string }) => boolean;
   /** A sole member needs none; without them nobody is dialed and everybody is refused. */
   credentials?: PeerCredentials;
   /** In [0, 1). */
@@ -76,6 +81,13 @@ export interface GrpcTransport extends AddressedTransport {
   /** For the first time, or renewed: streams that were opened with older ones are opened anew. */
   setCredentials(credentials: PeerCredentials): void;
   close(): void;
+}
+
+/** A peer that has dialed this member: who it says it is, and what its certificate says. */
+interface Caller {
+  member: MemberId;
+  nodeId: string;
+  validFrom: string;
 }
 
 export function createGrpcTransport(options: GrpcTransportOptions): GrpcTransport {
@@ -206,13 +218,20 @@ class Transport implements GrpcTransport {
 
   #accept(call: ServerDuplexStream<raft.Envelope, raft.Envelope>): void {
     let connection: PeerConnection | undefined;
+    let caller: Caller | undefined;
     const stream: PeerStream = new PeerStream({ opener: 'peer', stream: call }, this.#limits, {
       hello: (hello) => {
-        connection = this.#connectionTo(this.#admit(call, hello));
+        caller = this.#admit(call, hello);
+        this.#checkStream(caller);
+        connection = this.#connectionTo(caller.member);
         stream.sendHello(this.#hello(''));
         connection.established(stream, hello);
       },
-      message: (message) => connection && this.#receiver?.message(connection.peer, message),
+      message: (message) => {
+        if (caller === undefined) return;
+        this.#checkStream(caller);
+        this.#receiver?.message(caller.member, message);
+      },
       overflowed: () => connection && this.#receiver?.unreachable(connection.peer),
       ended: (error) => {
         if (connection === undefined)
@@ -247,7 +266,7 @@ class Transport implements GrpcTransport {
   #admit(
     call: Pick<ServerDuplexStream<unknown, unknown>, 'getAuthContext'>,
     hello: raft.Hello | undefined,
-  ): MemberId {
+  ): Caller {
     const caller = this.#checkCaller(call);
     const { id, holderOf } = this.#options;
     const { from } = checkHello(hello, { clusterId: caller.clusterId, self: id, to: id });
@@ -258,7 +277,19 @@ class Transport implements GrpcTransport {
         throw new EnxameError('resource-exhausted', `raft: ${unknown} unknown members are connected already`);
       }
     }
-    return from;
+    const validFrom = call.getAuthContext().sslPeerCertificate?.valid_from ?? '';
+    return { member: from, nodeId: caller.nodeId, validFrom };
+  }
+
+  /** A removed member keeps its stream: that is how it learns of its removal. */
+  #checkStream(caller: Caller): void {
+    if (this.#receiver?.isRemoved?.(caller.member) !== true) this.#checkInForce(caller);
+  }
+
+  #checkInForce(caller: Caller): void {
+    const { holderOf, admits } = this.#options;
+    if (holderOf(caller.member) === caller.nodeId || admits?.(caller) !== false) return;
+    throw new EnxameError('forbidden', `raft: node ${caller.nodeId} is not a manager of this cluster`);
   }
 
   async sendSnapshot(to: MemberId, snapshot: OutgoingSnapshot): Promise<void> {
@@ -285,7 +316,11 @@ class Transport implements GrpcTransport {
       const intake = this.#receiver?.snapshots;
       if (intake === undefined) throw new EnxameError('unavailable', 'raft: this member is not running');
       await readSnapshotStream(call, {
-        admit: (hello) => this.#admit(call, hello),
+        admit: (hello) => {
+          const caller = this.#admit(call, hello);
+          this.#checkInForce(caller);
+          return caller.member;
+        },
         intake,
         limits: this.#limits,
       });

@@ -144,7 +144,24 @@ export interface Standing {
    * What the node's key is sealed with on disk: a manager's, while managers lock themselves. Empty: it lies open.
    * Absent: as it is.
    */
-  unlockKey?: string | undefined;
+  unlockKey?:
+    | string
+    | undefined;
+  /** Absent from leaders before 0.3.0. */
+  roster?: ManagerRoster | undefined;
+}
+
+/** Whose manager certificates are in force. */
+export interface ManagerRoster {
+  /** Also nodes that are being promoted, which `managers` does not list yet. */
+  managerIds: string[];
+  /** By node id. */
+  demotedAtMs: { [key: string]: number };
+}
+
+export interface ManagerRoster_DemotedAtMsEntry {
+  key: string;
+  value: number;
 }
 
 /** The answer of a manager that does not lead; it ends the session after it. */
@@ -1317,7 +1334,7 @@ export const History: MessageFns<History> = {
 };
 
 function createBaseStanding(): Standing {
-  return { role: "", managers: [], wantedTls: undefined, unlockKey: undefined };
+  return { role: "", managers: [], wantedTls: undefined, unlockKey: undefined, roster: undefined };
 }
 
 export const Standing: MessageFns<Standing> = {
@@ -1333,6 +1350,9 @@ export const Standing: MessageFns<Standing> = {
     }
     if (message.unlockKey !== undefined) {
       writer.uint32(34).string(message.unlockKey);
+    }
+    if (message.roster !== undefined) {
+      ManagerRoster.encode(message.roster, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -1382,6 +1402,14 @@ export const Standing: MessageFns<Standing> = {
             message.unlockKey = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.roster = ManagerRoster.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1405,6 +1433,156 @@ export const Standing: MessageFns<Standing> = {
       ? HeldTls.fromPartial(object.wantedTls)
       : undefined;
     message.unlockKey = object.unlockKey ?? undefined;
+    message.roster = (object.roster !== undefined && object.roster !== null)
+      ? ManagerRoster.fromPartial(object.roster)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseManagerRoster(): ManagerRoster {
+  return { managerIds: [], demotedAtMs: {} };
+}
+
+export const ManagerRoster: MessageFns<ManagerRoster> = {
+  encode(message: ManagerRoster, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.managerIds) {
+      writer.uint32(10).string(v!);
+    }
+    globalThis.Object.entries(message.demotedAtMs).forEach(([key, value]: [string, number]) => {
+      ManagerRoster_DemotedAtMsEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ManagerRoster {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseManagerRoster();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.managerIds.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            const entry2 = ManagerRoster_DemotedAtMsEntry.decode(reader, reader.uint32());
+            if (entry2.value !== undefined) {
+              message.demotedAtMs[entry2.key] = entry2.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ManagerRoster>, I>>(base?: I): ManagerRoster {
+    return ManagerRoster.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ManagerRoster>, I>>(object: I): ManagerRoster {
+    const message = createBaseManagerRoster();
+    message.managerIds = object.managerIds?.map((e) => e) || [];
+    message.demotedAtMs = (globalThis.Object.entries(object.demotedAtMs ?? {}) as [string, number][]).reduce(
+      (acc: { [key: string]: number }, [key, value]: [string, number]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.Number(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseManagerRoster_DemotedAtMsEntry(): ManagerRoster_DemotedAtMsEntry {
+  return { key: "", value: 0 };
+}
+
+export const ManagerRoster_DemotedAtMsEntry: MessageFns<ManagerRoster_DemotedAtMsEntry> = {
+  encode(message: ManagerRoster_DemotedAtMsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).uint64(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ManagerRoster_DemotedAtMsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseManagerRoster_DemotedAtMsEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ManagerRoster_DemotedAtMsEntry>, I>>(base?: I): ManagerRoster_DemotedAtMsEntry {
+    return ManagerRoster_DemotedAtMsEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ManagerRoster_DemotedAtMsEntry>, I>>(
+    object: I,
+  ): ManagerRoster_DemotedAtMsEntry {
+    const message = createBaseManagerRoster_DemotedAtMsEntry();
+    message.key = object.key ?? "";
+    message.value = object.value ?? 0;
     return message;
   },
 };

@@ -100,6 +100,7 @@ describe('FrontDoor', () => {
         },
       },
       status: () => status,
+      managers: () => ({ roster: { managerIds: ['n1', 'n2'], demotedAtMs: {} }, isUpToDate: true }),
       links: { look: async () => undefined, heard: async () => [] },
       probeStart: async () => undefined,
       warnings: () => [],

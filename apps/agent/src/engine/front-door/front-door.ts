@@ -20,6 +20,7 @@ import {
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import { eventRoutes } from '../events/event-routes.js';
 import type { ClusterInfo } from '../system/info.js';
@@ -30,7 +31,15 @@ import { productName, productVersion } from '#libs/configuration';
 import { systemRoutes } from '../system/system-routes.js';
 import { ClusterForward, isClusterPath, isElsewhere, type LocalContainers } from './cluster-forward.js';
 import { notThereYetRoutes } from './not-there-yet.js';
-import { isManagerApi, peerOf, requirePeerAccess, type EngineIdentity } from './peer.js';
+import {
+  callerOf,
+  isManagerApi,
+  peerOf,
+  requirePeerAccess,
+  type EngineIdentity,
+  type KnownRoster,
+  type Peer,
+} from './peer.js';
 import { swarmRoutes, type SwarmVerbs } from './swarm-routes.js';
 import { openListener } from './listeners.js';
 
@@ -47,6 +56,7 @@ export interface FrontDoorOptions {
   links: LinkTrials;
   probeStart(): Promise<void>;
   status(): NodeStatus;
+  managers(): KnownRoster;
   counts(): NodeCounts;
   /** Warnings of `docker info`, a line each. */
   warnings(): string[];
@@ -68,6 +78,8 @@ export interface FrontDoor {
   start(): Promise<void>;
   /** Opens the engine port, or changes its certificate when it is open. */
   useIdentity(identity: EngineIdentity): Promise<void>;
+  /** Cuts the open connections of nodes that are no longer managers. Call it when the roster has changed. */
+  closeFormerManagers(): void;
   /** Closes the engine port and cuts what is open there. */
   closeEnginePort(): Promise<void>;
   close(): Promise<void>;
@@ -103,14 +115,24 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
     before: (exchange) => passToCluster(exchange),
   });
   let identity: EngineIdentity | undefined;
+  const peerAt = (connection: Duplex): Peer =>
+    peerOf(connection, identity?.clusterId ?? '', options.managers().roster);
+  /** Open connections that have been used with a manager's rights, and whose they are. */
+  const managerConnections = new Map<Duplex, string>();
   const peerApi: ApiServer = createApiServer({
     routes: [...engine, ...options.peerRoutes],
     headers,
     log: options.log,
     faults: options.faults,
-    caller: (connection) => peerOf(connection, identity?.clusterId ?? ''),
+    caller: (connection) => callerOf(peerAt(connection)),
     before: async (exchange) => {
-      requirePeerAccess(exchange.caller, exchange.path);
+      const { socket } = exchange.request;
+      const peer = peerAt(socket);
+      requirePeerAccess(peer, exchange.path, options.managers());
+      if (peer.asManager === 'current' && !managerConnections.has(socket)) {
+        managerConnections.set(socket, peer.nodeId);
+        socket.once('close', () => managerConnections.delete(socket));
+      }
       if (!isManagerApi(exchange.path)) return false;
       const query = exchange.query.toString();
       const path = exchange.path.slice(managerOfNode.length) + (query === '' ? '' : `?${query}`);
@@ -194,6 +216,11 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
       peers = { server, address, port };
       peerApi.attach(server);
       await listenTcp(server, address, port);
+    },
+    closeFormerManagers() {
+      const { managerIds } = options.managers().roster;
+      for (const [connection, nodeId] of managerConnections)
+        if (!managerIds.includes(nodeId)) connection.destroy();
     },
     closeEnginePort,
     async close() {

@@ -1,13 +1,9 @@
 /** Access to the engine port: identifies the other end by its certificate, and says what it may do. */
 import type { Caller } from '#libs/docker-api';
 import { EnxameError, leaderOfNode, managerOfNode, nodeHealth } from '#libs/model';
+import { identityFromSubject, judgeManager, type ManagerRoster, type ManagerVerdict } from '#libs/pki';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-
-const roleUnits: Readonly<Record<string, 'manager' | 'worker'>> = {
-  'swarm-manager': 'manager',
-  'swarm-worker': 'worker',
-};
 
 /** The node's key and certificate, as `#libs/pki` reads them from disk. */
 export interface EngineIdentity {
@@ -20,29 +16,53 @@ export interface EngineIdentity {
   rootCertificatePem: string;
 }
 
-/** Reads node and role from a verified certificate; `unauthorized` when it is not one of this cluster's nodes. */
-export function peerOf(connection: Duplex, clusterId: string): Caller {
+/** What this node knows of its cluster's managers. */
+export interface KnownRoster {
+  roster: ManagerRoster;
+  /** False while the node has no session: it may have missed promotions. */
+  isUpToDate: boolean;
+}
+
+/** The other end of a connection, by its certificate. */
+export interface Peer {
+  nodeId: string;
+  /** Absent for a worker's certificate. */
+  asManager?: ManagerVerdict;
+}
+
+/** Reads a verified certificate; `unauthorized` when it is not one of this cluster's nodes. */
+export function peerOf(connection: Duplex, clusterId: string, roster: ManagerRoster): Peer {
   if (!(connection instanceof TLSSocket) || !connection.authorized) {
     throw new EnxameError('unauthorized', "a certificate of this cluster's CA is required");
   }
-  const subject = connection.getPeerCertificate().subject as unknown as Record<string, unknown> | undefined;
-  const role = roleUnits[String(subject?.['OU'])];
-  const nodeId = subject?.['CN'];
-  if (role === undefined || typeof nodeId !== 'string' || subject?.['O'] !== clusterId) {
+  const { subject, valid_from: validFrom } = connection.getPeerCertificate() ?? {};
+  const identity = subject && identityFromSubject(subject);
+  if (identity?.clusterId !== clusterId) {
     throw new EnxameError('unauthorized', 'the certificate does not name a node of this cluster');
   }
-  return { kind: 'node', nodeId, role };
+  const { nodeId, role } = identity;
+  return role === 'manager' ? { nodeId, asManager: judgeManager(roster, { nodeId, validFrom }) } : { nodeId };
+}
+
+/** Only a current manager has a manager's rights. */
+export function callerOf({ nodeId, asManager }: Peer): Caller {
+  return { kind: 'node', nodeId, role: asManager === 'current' ? 'manager' : 'worker' };
 }
 
 const forManagers = new Set([leaderOfNode, nodeHealth]);
 
-/** Managers drive the engine; workers may only fetch images. Private routes are for the machine's own root. */
-export function requirePeerAccess(caller: Caller, path: string): void {
-  if (caller.kind === 'local') return;
+/** Managers control the engine; workers may only fetch images. Private routes are for the machine's own root. */
+export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {
   const isDistribution = path === '/v2' || path.startsWith('/v2/');
   const isPrivate = path.startsWith('/_enxame/') && !forManagers.has(path) && !isManagerApi(path);
-  if (isDistribution || (caller.role === 'manager' && !isPrivate)) return;
-  throw new EnxameError('forbidden', `a ${caller.role} node may not call ${path} of another node`);
+  if (isDistribution || (peer.asManager === 'current' && !isPrivate)) return;
+  // All managers may have been replaced while this node was off: the new leader must be able to call it back.
+  if (peer.asManager === 'unknown' && !isUpToDate && path === leaderOfNode) return;
+  if (peer.asManager !== undefined && peer.asManager !== 'current') {
+    throw new EnxameError('forbidden', `node ${peer.nodeId} is not a manager of this cluster`);
+  }
+  const role = peer.asManager === undefined ? 'worker' : 'manager';
+  throw new EnxameError('forbidden', `a ${role} node may not call ${path} of another node`);
 }
 
 /** True for paths of the manager's Docker API. Its private routes (`/_enxame/`) are closed to other nodes. */

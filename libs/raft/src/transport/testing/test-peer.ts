@@ -15,6 +15,8 @@ export interface TestPeerOptions {
   limits?: Partial<TransportLimits>;
   /** The node of each member, as far as this one knows. */
   holders?: Record<string, string>;
+  /** Nodes whose certificates are not in force; may change. */
+  revoked?: ReadonlySet<string>;
   snapshots?: SnapshotIntake;
   /** Where others reach it, when not directly. */
   through?: (port: number) => Promise<number>;
@@ -38,6 +40,7 @@ export class TestPeer {
       address: () => this.address,
       identify: identityFromSubject,
       holderOf: (member) => options.holders?.[member],
+      admits: ({ nodeId }) => options.revoked?.has(nodeId) !== true,
       credentials: options.credentials,
       random: Math.random,
       log,
