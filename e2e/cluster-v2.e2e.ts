@@ -21,7 +21,7 @@ const nativePrograms = [
 ];
 
 /** No other kernel of these tests has WireGuard, or flow tables. */
-const kernelSpecs = ['encrypted-networks', 'node-links', 'flow-table']
+const kernelSpecs = ['encrypted-networks', 'node-links', 'flow-table', 'unreachable-by-links']
   .map((name) => `dist/libs/network/src/kernel/${name}.spec.js`)
   .join(' ');
 
@@ -85,7 +85,7 @@ const questions: readonly [name: string, command: string, answer: RegExp][] = [
   [
     'encrypts what goes between nodes, and has a flow table',
     `$NODE node_modules/mocha/bin/mocha.js --no-config --exit ${kernelSpecs} | grep -E 'passing|pending|Error'`,
-    /^ *19 passing \(\w+\)$/,
+    /^ *20 passing \(\w+\)$/,
   ],
   [
     'has nothing to complain of',
@@ -132,7 +132,7 @@ describe('a cluster on cgroup v2 alone', function () {
     const kernel = realpathSync(kernelLink);
     const version = basename(kernel).slice('vmlinuz-'.length);
     const modules = join(dirname(kernel), '../lib/modules', version);
-    const programs = ['ip', 'bridge', 'nft', 'conntrack', 'sysctl', 'nsenter', 'wg'].map(pathOf);
+    const programs = ['ip', 'bridge', 'nft', 'conntrack', 'sysctl', 'nsenter', 'ss', 'wg'].map(pathOf);
     const initramfs = packInitramfs({
       folder,
       programs: [process.execPath, ...programs, ...nativePrograms.map((path) => join(root, path))],

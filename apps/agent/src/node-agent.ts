@@ -126,6 +126,7 @@ export class NodeAgent {
         isUpToDate: this.#cluster.session?.connected === true,
       }),
       links: this.#links,
+      portConflicts: () => network.portConflicts(),
       probeStart: () => options.runtime.probeStart(),
       counts: () => this.#engine.counts(),
       warnings: () => {

@@ -44,6 +44,7 @@ ${switchedInput('ip6', bridges)}
   }
   chain isolation {
     type filter hook forward priority filter; policy accept;
+    ip6 daddr @lost_backends ct direction original jump refuse
     ct state established,related accept
     ${switchedForwarding(bridges)}
     ip6 saddr @subnets jump from_container
@@ -90,6 +91,7 @@ export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
       ...switchedSets('ipv6_addr', program.networks),
       ...published,
       ['virtual_addresses', virtual],
+      ['lost_backends', setOf('ipv6_addr', keys(program.lostBackends ?? []))],
       ['hairpin', setOf('ipv6_addr . ipv6_addr', keys(hairpin))],
     ]),
   };

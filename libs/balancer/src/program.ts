@@ -53,6 +53,13 @@ export interface PublishedPort {
   address?: string;
 }
 
+/** A published port that is not translated at one address of the node, because a program listens there. */
+export interface KeptPort {
+  protocol: BalancedProtocol;
+  port: number;
+  address: string;
+}
+
 /** How the nodes' own programs reach each other by encrypted links. */
 export interface NodeLinks {
   /** `address . port` of the other nodes' programs. */
@@ -68,7 +75,7 @@ export interface BalancerProgram {
   generation: number;
   /** This node's underlay address, the source of connections that need one of the node's own. */
   address: string;
-  /** Address at which containers reach the node; ports on it are never published. */
+  /** Address at which containers reach the node (`host-gateway`). Its port 53 is the node's DNS, and is never published. */
   linkLocalGateway: string;
   /** First of 65,536 marks (or 4,096, see `markMask`): it and one more are this node's own, the others its peers'. */
   markBase: number;
@@ -95,6 +102,11 @@ export interface BalancerProgram {
   publishedPorts: readonly PublishedPort[];
   /** Addresses of backends on this node: only they can reach themselves through a virtual address. */
   localBackends: readonly string[];
+  /** Former backends on nodes that are down. Connections to them are reset. */
+  lostBackends?: readonly string[];
+  keptPorts?: readonly KeptPort[];
+  /** The machine is shutting down: it serves as before, but ignores probes so that the other nodes stop using it. */
+  isStopping?: boolean;
 }
 
 /** The IPv6 side of the networks that have one. */
@@ -112,4 +124,5 @@ export interface Ipv6Program {
   /** As in `BalancerProgram`. */
   localBackends: readonly string[];
   dataPathPort: number;
+  lostBackends?: readonly string[];
 }

@@ -36,6 +36,12 @@ export function withoutRedirects(bridges: readonly string[], redirect: string): 
   }`;
 }
 
+/** Nodes probe each other's tasks at this TCP port. No program can listen on it, so the kernel always answers with a reset. */
+export const probePort = 0;
+
+/** The set of remote backends to which a client has just had to repeat its SYN. The kernel fills it. */
+export const unansweredSetName = 'unanswered';
+
 /** Its devices are the network's business. */
 export const flowTableName = 'established';
 
@@ -101,7 +107,9 @@ function fixedChains(program: BalancerProgram): string {
     devices.map(text).join('\n    ');
   const port = 'meta l4proto . th dport';
   // The route is asked for last: it costs more than all the rest.
-  const published = `${port} @ports_taken ip daddr != ${program.linkLocalGateway} fib daddr type local`;
+  const published = `${port} @ports_taken ip daddr . ${port} != @kept_ports fib daddr type local`;
+  const gateway = program.linkLocalGateway;
+  const noteUnanswered = `meta l4proto tcp ct state new ct status dnat ct status confirmed update @${unansweredSetName} { ip daddr }`;
   const { inside, translated, mask, isOurs, isNotOurs } = marksOf(program);
   const known = `ct mark ${translated} goto translated_connection
     ct direction reply ${isOurs} meta mark set ct mark accept`;
@@ -117,6 +125,9 @@ function fixedChains(program: BalancerProgram): string {
     [...program.bridges, ...(program.encrypted === undefined ? [] : [program.encrypted.device])],
     'icmp type redirect',
   )}
+  set ${unansweredSetName} {
+    type ipv4_addr; size 1024; flags dynamic,timeout; timeout 1s;
+  }
   chain guard {
     type filter hook prerouting priority raw; policy accept;
     # route_localnet lets 127.0.0.1 be translated to a container; nobody outside may use it to reach loopback services.
@@ -156,10 +167,15 @@ function fixedChains(program: BalancerProgram): string {
   chain return_path_local {
     type route hook output priority mangle; policy accept;
     ${adoption}${known}
+    # A probe is for a container, even where the machine's own network has the same address.
+    tcp dport ${probePort} ip daddr @subnets meta mark set ${inside}
   }
   chain balance_incoming {
     type nat hook prerouting priority -105; policy accept;
     meta mark ${inside} ip daddr @vips goto to_service
+    # Every container has a route to the gateway, but those on internal, macvlan and ipvlan networks may only use its DNS.
+    ip daddr ${gateway} ip saddr != @subnets accept
+    ip daddr ${gateway} ip saddr @internal_subnets accept
     ip daddr . ${port} @addresses_taken jump published_at_address
     ${published} goto published_everywhere
   }
@@ -195,6 +211,8 @@ function fixedChains(program: BalancerProgram): string {
   chain way_chosen_local {
     type filter hook output priority -90; policy accept;
     ${chosen}
+    ip daddr @lost_backends ct direction original ct status dnat jump refuse
+    ${noteUnanswered}
   }
 ${switchedInput('ip', bridges)}
 ${overlayGuard('ip', program)}${nodesByLinks(program)}
@@ -203,13 +221,22 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
   chain isolation {
     type filter hook forward priority filter; policy accept;
     ${chosen}
+    ip daddr @lost_backends oifname ${overlay} ct direction original jump refuse
     ct state established,related accept
     ${switchedForwarding(bridges)}
+    oifname ${overlay} ${noteUnanswered}
+    tcp dport ${probePort} iifname ${overlay} oifname ${container} jump answer_probe
     # A stray packet of a translated connection would leave with the container's own address and reset the client.
     ${each((device) => `ct state invalid iifname ${device} drop`)}
     iifname ${overlay} accept
     ${each((device) => `iifname ${device} jump from_container`)}
     ${each((device) => `oifname ${device} jump from_outside`, [...inner, overlay])}
+  }
+  # The node answers for its container, whose own firewall might not. It has no route of its own to the link-local address
+  # that a node has in a cluster over IPv6, so there the container answers.
+  chain answer_probe {
+    meta l4proto @ignored_probes drop
+    ip saddr != 169.254.0.0/16 reject with tcp reset
   }
   chain from_container {
     ip saddr . ip daddr @same_network accept
@@ -233,6 +260,7 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     # A container behind a published port would answer a client on its own bridge directly, too.
     ct status dnat ct mark ${inside} ip saddr @switched_subnets ip daddr @subnets snat to ${program.address}
     ip saddr 127.0.0.0/8 oifname != "lo" ip daddr @subnets snat to ${program.address}
+    ip saddr ${gateway} ct status dnat ip daddr @subnets snat to ${program.address}
     # Other nodes do not know this node's own network, and may have one with the same addresses.
     ip saddr @local_subnets oifname ${overlay} snat to ${program.address}
     # Another node as the client may be passed on to a task of its own, where its own address arriving from outside
@@ -387,6 +415,9 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
       'hairpin',
       setOf('ipv4_addr . ipv4_addr', keys(program.localBackends.map((address) => `${address} . ${address}`))),
     ],
+    ['kept_ports', setOf('ipv4_addr . inet_proto . inet_service', keys(keptPortsOf(program)))],
+    ['lost_backends', setOf('ipv4_addr', keys(program.lostBackends ?? []))],
+    ['ignored_probes', setOf('inet_proto', keys(program.isStopping ? ['tcp'] : []))],
     ['virtual_addresses', virtual],
     ...(program.flowTable === undefined
       ? []
@@ -394,6 +425,11 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
     ...published,
   ]);
   return { table: `ip ${tableName(program.tag)}`, fixed: fixedChains(program), sets, chains };
+}
+
+function keptPortsOf({ keptPorts = [], linkLocalGateway }: BalancerProgram): string[] {
+  const dns = ['tcp', 'udp'].map((protocol) => ({ address: linkLocalGateway, protocol, port: 53 }));
+  return [...dns, ...keptPorts].map(({ address, protocol, port }) => `${address} . ${protocol} . ${port}`);
 }
 
 function addressesOf({ address, advertisedAddress }: BalancedPeer): string[] {

@@ -27,6 +27,8 @@ export interface TaskItem {
   slot: number;
   networks: TaskNetwork[];
   genericResources?: GenericResources;
+  /** Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. */
+  hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
   desiredState: DesiredState;
 }
 
@@ -118,6 +120,8 @@ export interface PeerItem {
   managerPort?: number;
   /** Address of the router that hides the node's own. Absent: none does. */
   site?: string;
+  /** The leader has declared it down. */
+  isDown?: true;
 }
 
 /** Endpoint of a service: a running, healthy task that may receive new connections. */

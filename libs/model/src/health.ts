@@ -27,6 +27,21 @@ export interface NodeHealth {
   heard?: NodeId[];
   /** Why a container did not start that was tried for this answer (`?start=1`). */
   startFault?: string;
+  /** Absent: there are none. */
+  portConflicts?: PortConflict[];
+}
+
+/** A port that a service publishes, and that something else on this node uses too. */
+export interface PortConflict {
+  service: string;
+  protocol: 'tcp' | 'udp' | 'sctp';
+  port: number;
+  /** Where the other one listens. Absent: on all addresses. */
+  address?: string;
+  /** For example `sshd (pid 612)`. */
+  holder: string;
+  /** True: it was there first and keeps the port. False: it came later, and its clients reach the service instead. */
+  isKept: boolean;
 }
 
 export interface LinkReport {

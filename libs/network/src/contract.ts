@@ -9,6 +9,7 @@ import type {
   OwnNetworkDefaults,
   ParentKind,
   PeerItem,
+  PortConflict,
   SettingsItem,
   TaskNetwork,
 } from '#libs/model';
@@ -127,6 +128,11 @@ export interface ConnectionCount {
   active: number;
   /** Open connections, silent ones as well, and those that ended in the last minutes. */
   known: number;
+  /**
+   * `address port` of the clients of known connections that a container may have opened to the address itself, without a
+   * balancer. One that came through a virtual address on another node looks the same here.
+   */
+  direct: string[];
 }
 
 /** Answers IPv6 clients where the kernel cannot: `enxame-ports`. */
@@ -283,7 +289,12 @@ export interface NodeNetwork {
   unplug(pid: number, link: ContainerInterface, left: readonly ContainerInterface[]): Promise<void>;
   /** A dead local endpoint leaves this node's balancer at once, before the leader hears of it; undone by the next program. */
   withdraw(taskId: string): Promise<void>;
-  /** Connections to an address, as the kernel remembers them. */
+  /**
+   * For a machine that shuts down: all nodes stop sending new connections to its tasks, where a service has others. Needs no
+   * leader. Resolves when they have had the time to notice. Open connections and forwarding are not affected.
+   */
+  announceStopping(): Promise<void>;
+  /** Connections to an address and to its IPv6 twin, as the kernel remembers them. */
   countConnections(address: string, idleMs: number): Promise<ConnectionCount>;
   /** Addresses DNS gives containers. */
   nameservers(): string[];
@@ -291,6 +302,10 @@ export interface NodeNetwork {
   clusterNetworks(): readonly NetworkItem[];
   /** Ports of this node that services have, as the newest program says. */
   publishedPorts(): ServicePort[];
+  /** Published ports that something else on this node uses too. */
+  portConflicts(): Promise<PortConflict[]>;
+  /** Throws `conflict`, and names the holder, if a program or a container of this node uses one of these ports. */
+  requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void>;
   /**
    * Ports that the machine's own firewall closes to the cluster's other nodes, in words for the user. `tcpPorts`: those at
    * which other nodes reach this one.

@@ -96,10 +96,7 @@ export class ClusterConnection {
       serverSockets: readServerSockets,
       cluster: options.cluster,
       networkSettled,
-      isBalanced: (serviceId) => {
-        const endpoint = this.#set.tables.balance.get(serviceId)?.endpoint;
-        return endpoint !== undefined && endpoint.ports.length + endpoint.virtualIps.length > 0;
-      },
+      balanceOf: (serviceId) => this.#set.tables.balance.get(serviceId),
       payload: (kind, id) => this.#set.tables[kind].get(id),
       records: new TaskRecords({ stateDir: config.stateDir, log }),
       // Session and start check serve all tasks: their timers must not belong to one task's domain.

@@ -1,6 +1,6 @@
 /** Dependencies of a task on its node. */
 import type { ImageStore } from '#libs/images';
-import type { FaultDomains, ServiceId, TaskId, TaskStatusReport } from '#libs/model';
+import type { BalanceItem, FaultDomains, ServiceId, TaskId, TaskStatusReport } from '#libs/model';
 import type { NodeNetwork, ServerSocket } from '#libs/network';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
@@ -17,7 +17,10 @@ export interface TaskDependencies {
   containers: Pick<ContainerEngine, 'check' | 'create' | 'remove'>;
   plugins: Pick<ServicePlugins, 'install' | 'enable' | 'isEnabled' | 'keepOnly' | 'watch'>;
   images: Pick<ImageStore, 'find' | 'pull'>;
-  network: Pick<NodeNetwork, 'clusterNetworks' | 'interfacesFor' | 'withdraw' | 'countConnections'>;
+  network: Pick<
+    NodeNetwork,
+    'clusterNetworks' | 'interfacesFor' | 'withdraw' | 'countConnections' | 'requireFreePorts'
+  >;
   /** Connections that a container serves, by its process. */
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   /** A secret or config that a task of this node refers to, as the leader told it. */
@@ -25,8 +28,8 @@ export interface TaskDependencies {
   cluster: Pick<ClusterAccess, 'peersFor'>;
   /** Resolves when the kernel has the newest network program this node has been given so far. Never rejects. */
   networkSettled(): Promise<void>;
-  /** True when clients may hold connections to the service's tasks. */
-  isBalanced(serviceId: ServiceId): boolean;
+  /** The service's endpoints. Undefined when no client can find its tasks, as after its removal. */
+  balanceOf(serviceId: ServiceId): BalanceItem | undefined;
   records: { save(record: TaskRecord): void; remove(taskId: TaskId): void };
   /** `isStep`: nobody waits for it, and the next one comes soon. */
   report(report: TaskStatusReport, isStep: boolean): void;

@@ -11,6 +11,8 @@ const look = (...connections: Counts[]): ServerSocket[] =>
     received,
     sent,
     idleMs,
+    awaitsAnswer: received > 0 && sent === 0,
+    hasUnsent: false,
   }));
 
 /** Looks every 400 ms. */
@@ -24,6 +26,10 @@ const cases: Record<string, [looks: ServerSocket[][], areAll: boolean]> = {
   ],
   'requests, and a download': [[1, 5, 9, 12].map((count) => look([count, count], [1, count * 90])), false],
   'requests, and an upload': [[1, 5, 9, 12].map((count) => look([count, count], [count * 90, 0])), false],
+  'requests, and one that waits for its answer': [
+    [1, 5, 9, 12].map((count) => look([count, count], [1, 0, 8000])),
+    false,
+  ],
   'requests, and a new client': [
     [look([1, 1]), look([5, 5]), look([9, 9]), look([12, 12], [1, 1]), look([15, 15], [2, 2])],
     false,

@@ -17,7 +17,9 @@ export class Dialogues {
 
   /** True when every connection in use has been a dialogue for a while, and there is one. */
   areAll(sockets: readonly ServerSocket[], nowMs: number): boolean {
-    const inUse = sockets.filter(({ idleMs }) => idleMs <= inUseMs);
+    const inUse = sockets.filter(
+      ({ idleMs, awaitsAnswer, hasUnsent }) => idleMs <= inUseMs || awaitsAnswer || hasUnsent,
+    );
     const talk = ({ name, received, sent }: ServerSocket): boolean => {
       const before = this.#before.get(name);
       return before !== undefined && received > before.received && sent > before.sent;

@@ -9,9 +9,13 @@ describe('draining a task', () => {
     const startedAtMs = nowMs();
     await drain({
       graceMs,
+      proxyMs: 0,
       isOver: () => false,
-      count: async () => ({ active: 1, known: 1 }),
-      sockets: async () => [{ name: 'a client', idleMs: 0, ...next() }],
+      isLast: () => false,
+      count: async () => ({ active: 1, known: 1, direct: [] }),
+      sockets: async () => [
+        { name: 'a client', idleMs: 0, awaitsAnswer: false, hasUnsent: false, ...next() },
+      ],
       nowMs,
     });
     return nowMs() - startedAtMs;

@@ -1,42 +1,36 @@
 /**
- * The wait between the moment that all balancers have let go of a task and its stop signal. No new connection comes; those that are
- * open and in use get until the stop grace period to end by themselves.
+ * The wait between the moment that all balancers have let go of a task and its stop signal. No new connection comes through them;
+ * those that are open and in use get until the stop grace period to end by themselves.
  */
 import type { ConnectionCount, ServerSocket } from '#libs/network';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Dialogues } from './dialogues.js';
+import { DrainProgress, type DrainLimits } from './drain-progress.js';
 
-export interface DrainOptions {
-  graceMs: number;
+export interface DrainOptions extends DrainLimits {
   /** True when there is nothing to wait for any more: the container has ended, or the task is to go at once. */
   isOver(): boolean;
+  /** True while new clients are refused because no other task takes them. */
+  isLast(): boolean;
   count(): Promise<ConnectionCount>;
   sockets(): Promise<readonly ServerSocket[]>;
   nowMs(): number;
 }
 
 const pollMs = 50;
-/** A connection that a balancer sent here just before it let go may still be on its way, so the quiet must last. */
-const quietMs = 200;
-/** Quiet after which a task counts as idle when no connection came in the last minutes. */
-const idleQuietMs = 40;
 const socketsIntervalMs = 300;
 
-export async function drain({ graceMs, isOver, count, sockets, nowMs }: DrainOptions): Promise<void> {
-  const untilMs = nowMs() + graceMs;
-  const dialogues = new Dialogues();
-  let quietSinceMs: number | undefined;
-  let socketsAtMs = 0;
-  while (!isOver() && nowMs() < untilMs) {
+export async function drain(options: DrainOptions): Promise<void> {
+  const { isOver, isLast, count, sockets, nowMs } = options;
+  const startedAtMs = nowMs();
+  const progress = new DrainProgress(options);
+  let socketsAtMs = Number.NEGATIVE_INFINITY;
+  while (!isOver() && nowMs() - startedAtMs < Math.max(options.graceMs, options.proxyMs)) {
     const askedAtMs = nowMs();
-    const { active, known } = await count();
-    if (active > 0) quietSinceMs = undefined;
-    else quietSinceMs ??= nowMs();
-    if (quietSinceMs !== undefined && askedAtMs - quietSinceMs >= (known > 0 ? quietMs : idleQuietMs)) return;
-    if (active > 0 && nowMs() - socketsAtMs >= socketsIntervalMs) {
-      socketsAtMs = nowMs();
-      if (dialogues.areAll(await sockets(), socketsAtMs)) return;
-    }
+    const connections = await count();
+    const needsSockets = connections.known > 0 && askedAtMs - socketsAtMs >= socketsIntervalMs;
+    if (needsSockets) socketsAtMs = askedAtMs;
+    const look = { connections, ...(needsSockets ? { sockets: await sockets() } : {}), isLast: isLast() };
+    if (progress.isDone({ ...look, fromMs: askedAtMs - startedAtMs, toMs: nowMs() - startedAtMs })) return;
     // In a large table the count takes long; half of the time at most goes to it.
     await sleep(Math.max(pollMs, nowMs() - askedAtMs));
   }

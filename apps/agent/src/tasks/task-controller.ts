@@ -25,6 +25,7 @@ import { createHash } from 'node:crypto';
 import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
+import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { filesOf, prepareContainer } from './preparation.js';
 
 /** Result of a step: go on with the next, or wait for a kick. */
@@ -208,6 +209,7 @@ export class TaskController {
       const until =
         this.#networkReady && Promise.race([this.#networkReady, untilAborted(this.#abort.signal)]);
       try {
+        if (this.#task.hostPorts) await this.#deps.network.requireFreePorts(this.#task.hostPorts);
         const revision = this.#revision;
         const files = revision && filesOf(this.#deps, { task: this.#task, revision });
         await this.#deps.runtime.run(this.#containerId, {
@@ -288,10 +290,11 @@ export class TaskController {
   }
 
   async #drain(): Promise<void> {
-    if (!this.#revision || !this.#deps.isBalanced(this.#task.serviceId)) return;
-    const { runtime, serverSockets, nowMs } = this.#deps;
+    const { runtime, serverSockets, balanceOf, nowMs } = this.#deps;
+    if (!this.#revision || !balanceOf(this.#task.serviceId)) return;
     await drain({
-      graceMs: stopGraceMsOf(this.#revision),
+      ...drainLimitsOf(this.#revision),
+      isLast: () => isLastTask(this.#task, balanceOf(this.#task.serviceId)),
       isOver: () => this.#closed || this.#removed || runtime.get(this.#containerId)?.phase !== 'running',
       count: () => this.#countConnections(),
       sockets: async () => {
@@ -312,13 +315,14 @@ export class TaskController {
       return {
         active: counts.reduce((sum, { active }) => sum + active, 0),
         known: counts.reduce((sum, { known }) => sum + known, 0),
+        direct: counts.flatMap(({ direct }) => direct),
       };
     } catch (error) {
       this.#deps.log('warn', 'connections cannot be counted; not waiting for them', {
         task: this.#task.id,
         error,
       });
-      return { active: 0, known: 0 };
+      return { active: 0, known: 0, direct: [] };
     }
   }
 

@@ -121,8 +121,9 @@ describe('tasks of a node', () => {
           const active = connections;
           connections += arriving;
           arriving = 0;
-          return { active, known: active };
+          return { active, known: active, direct: [] };
         },
+        requireFreePorts: async () => undefined,
       },
       serverSockets: async () => [],
       cluster: {
@@ -132,7 +133,14 @@ describe('tasks of a node', () => {
           ]),
       },
       networkSettled: () => settled,
-      isBalanced: () => true,
+      balanceOf: (id) => ({
+        kind: 'balance',
+        id,
+        name: 'web',
+        endpoint: { mode: 'vip', virtualIps: [], ports: [] },
+        aliases: {},
+        endpoints: [],
+      }),
       payload: () => undefined,
       records: new TaskRecords({ stateDir: folder, log: () => undefined }),
       startFailed: () => (suspected += 1),

@@ -6,6 +6,7 @@ import { localHealth, membership, noNode, warnings } from './findings/local-node
 import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
 import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
+import { portConflicts } from './findings/ports.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
 
 export type { Finding };
@@ -18,6 +19,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   nodeHealth,
   clocks,
   blockedPorts,
+  portConflicts,
   encryption,
   versions,
   serviceStates,
@@ -28,7 +30,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
 ];
 
 /** On a worker, or on a node that is not in a cluster. */
-const nodeChecks: ((facts: NodeAloneFacts) => Found[])[] = [membership, localHealth, warnings];
+const nodeChecks: ((facts: NodeAloneFacts) => Found[])[] = [membership, localHealth, portConflicts, warnings];
 
 /** `login`: the user that suggested ssh commands log in as. */
 export function findingsOf(facts: Facts, login = 'root'): Finding[] {

@@ -122,6 +122,7 @@ export function peerItem(node: Readonly<Node>): PeerItem | undefined {
     ...(linksNodes ? { linksNodes } : {}),
     ...(managerPort > 0 ? { managerPort } : {}),
     ...(site === undefined ? {} : { site }),
+    ...(mayBalanceTo(node) ? {} : { isDown: true }),
   };
 }
 
@@ -244,6 +245,11 @@ export function itemsOfTask(
     desiredState: shown(task),
   };
   if (task.genericResources) item.genericResources = task.genericResources;
+  const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
+    .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
+    .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));
+  // On the host network the task's own program binds the port.
+  if (hostPorts.length > 0 && task.networks.length > 0) item.hostPorts = hostPorts;
   const revision = view.revisions.get(task.revisionId);
   return revision === undefined
     ? [item]

@@ -38,6 +38,7 @@ import {
   overlayPrefix,
   peerMark,
 } from './names.js';
+import { portName, type PortHolder } from './port-holders.js';
 import { withoutEndpoints } from './withdrawals.js';
 
 function addressOn(endpoint: EndpointItem, networkId: NetworkId): string | undefined {
@@ -157,9 +158,11 @@ export function ipv6ProgramOf(
   },
   { networks, endpoints }: LocalProgram,
   program: Pick<NetworkProgram, 'networks'>,
-  balancer: Pick<BalancerProgram, 'virtualAddresses' | 'localBackends' | 'dataPathPort'>,
+  balancer: Pick<BalancerProgram, 'virtualAddresses' | 'localBackends' | 'lostBackends' | 'dataPathPort'>,
 ): Ipv6Program {
   const overlays = program.networks.filter(({ ipv6Subnet }) => ipv6Subnet !== undefined);
+  const twinsOf = (addresses: readonly string[]): string[] =>
+    overlays.flatMap((network) => addresses.flatMap((address) => twinOn(network, address) ?? []));
   return {
     tag,
     containerPrefix: containerPrefix(tag),
@@ -190,9 +193,8 @@ export function ipv6ProgramOf(
         backends: virtual.backends.flatMap((each) => twinOn(network!, each) ?? []),
       };
     }),
-    localBackends: overlays.flatMap((network) =>
-      balancer.localBackends.flatMap((address) => twinOn(network, address) ?? []),
-    ),
+    localBackends: twinsOf(balancer.localBackends),
+    lostBackends: twinsOf(balancer.lostBackends ?? []),
     publishedPorts: endpoints.flatMap(({ ports }) => ports.flatMap((port) => localPort('ipv6', port) ?? [])),
   };
 }
@@ -208,6 +210,8 @@ export function balancerProgramOf(
     linked?: ReadonlySet<string>;
     adoptsConnections?: boolean;
     flowTable?: BalancerProgram['flowTable'];
+    /** Published ports that stay with the programs and containers that had them first. */
+    kept?: readonly PortHolder[];
   } = { networks: [], endpoints: [] },
 ): BalancerProgram {
   const encrypted = program.networks.filter((network) => network.encrypted);
@@ -219,17 +223,22 @@ export function balancerProgramOf(
   const publish = (port: PublishedPort): void => {
     if (!ports.has(portKey(port))) ports.set(portKey(port), port);
   };
+  const { kept = [] } = local;
+  const keptEverywhere = new Set(kept.filter(({ address }) => address === undefined).map(portName));
+  const publishService = (port: PublishedPort): void => {
+    if (!keptEverywhere.has(portName({ protocol: port.protocol, port: port.publishedPort }))) publish(port);
+  };
   const known = new Set<string>(program.networks.map((network) => network.id));
   const balance = program.balance.map((item) => withoutEndpoints(item, withdrawn));
   for (const item of balance.sort((a, b) => (a.id < b.id ? -1 : 1))) {
     const everywhere = balancedEverywhere(item);
     for (const virtual of everywhere.virtualAddresses)
       if (known.has(virtual.networkId)) virtualAddresses.push(virtual);
-    everywhere.ports.forEach(publish);
+    everywhere.ports.forEach(publishService);
     const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
     // A task can meet itself only behind an address of the service or a port.
     if (here.length === 0 || item.endpoint.virtualIps.length + item.endpoint.ports.length === 0) continue;
-    publishedPorts(item, here, true).forEach(publish);
+    publishedPorts(item, here, true).forEach(publishService);
     for (const { networks } of here) for (const { address } of networks) localBackends.add(address);
   }
   for (const own of local.endpoints.flatMap((endpoint) => endpoint.ports)) {
@@ -301,6 +310,9 @@ export function balancerProgramOf(
     virtualAddresses,
     publishedPorts: [...ports.values()],
     localBackends: [...localBackends].sort(),
+    keptPorts: kept.flatMap(({ protocol, port, address }) =>
+      address === undefined ? [] : { protocol, port, address },
+    ),
   };
 }
 
@@ -312,15 +324,4 @@ function secondAddressOf({
   const isIpv4 = advertisedAddress !== undefined && !isIpv6(advertisedAddress);
   const address = isIpv4 ? advertisedAddress : ipv4Address;
   return address === undefined ? {} : { advertisedAddress: address };
-}
-
-/** Every address that was a backend before and is none now. */
-export function vanishedBackends(previous: BalancerProgram | undefined, next: BalancerProgram): Set<string> {
-  const gone = new Set<string>();
-  if (previous === undefined) return gone;
-  const entries = new Set([...next.virtualAddresses, ...next.publishedPorts]);
-  for (const entry of [...previous.virtualAddresses, ...previous.publishedPorts])
-    if (!entries.has(entry)) for (const address of entry.backends) gone.add(address);
-  if (gone.size > 0) for (const { backends } of entries) for (const address of backends) gone.delete(address);
-  return gone;
 }

@@ -2,49 +2,62 @@
  * Questions to the kernel's connection table. It may hold hundreds of thousands of connections, and reading it takes
  * as long, so `grep` looks through it in a process of its own, and questions that come together share one look.
  */
+import { existsSync } from 'node:fs';
+import { EnxameError } from '#libs/model';
 import type { ConnectionCount } from '../contract.js';
+import { isIpv6 } from '../ipv6.js';
 import { runCommand } from './command.js';
 import { emptyFlowTable } from './flow-table.js';
 import {
   countConnections,
   readConntrackTimeouts,
-  udpFlowTargets,
+  serverWords,
   type ConntrackTimeouts,
+  type CountQuery,
+  type Family,
 } from './connections.js';
 
 /** Connections of this process's network namespace, a line each. */
 const tableFile = '/proc/self/net/nf_conntrack';
+const listFailed = 'LIST-FAILED';
 
 /** A container that drains is asked for several times a second. After a longer pause it is another one with the same address. */
 const pauseMsMax = 10_000;
 
 interface Look {
   words: Set<string>;
+  families: Set<Family>;
   lines: Promise<string>;
 }
 
 export class ConnectionTable {
+  readonly #file: string;
   #timeouts: ConntrackTimeouts | undefined;
   /** Addresses for whose sake the flow table was emptied. */
   readonly #emptied = new Map<string, { atMs: number; askedAtMs: number }>();
   /** The next reading, which has not begun: more words may join. */
   #next: Look | undefined;
   #current: Promise<unknown> = Promise.resolve();
-  /** Endpoints that are gone, whose datagrams are to go elsewhere. */
-  readonly #gone = new Set<string>();
-  #forgetting: Promise<void> | undefined;
+
+  constructor(file = tableFile) {
+    this.#file = file;
+  }
 
   /**
-   * See `countConnections`. `address`: of a container that is no endpoint any more, so that its connections do not get into the flow table
+   * See `countConnections`. The container must no longer be an endpoint, so that its connections do not get into the flow table
    * again.
    */
-  async count(address: string, idleMs: number): Promise<ConnectionCount> {
+  async count(query: CountQuery): Promise<ConnectionCount> {
+    const { addresses, idleMs } = query;
     this.#timeouts ??= await readConntrackTimeouts();
-    const lines = await this.#linesWith(`src=${address} `);
-    const { offloaded, ...count } = countConnections(lines, this.#timeouts, { address, idleMs });
+    const lines = await this.linesWith(
+      addresses.flatMap(serverWords),
+      addresses.map((address) => (isIpv6(address) ? 'ipv6' : 'ipv4')),
+    );
+    const { offloaded, ...count } = countConnections(lines, this.#timeouts, query);
     if (offloaded === 0) return count;
     // Who is still in the flow table after it was emptied has been silent since then.
-    return (await this.#sinceEmptiedMs(address)) > idleMs
+    return (await this.#sinceEmptiedMs(addresses.join())) > idleMs
       ? count
       : { ...count, active: count.active + offloaded };
   }
@@ -60,52 +73,40 @@ export class ConnectionTable {
     return nowMs - emptied.atMs;
   }
 
-  /**
-   * UDP has no end of connection: a client that keeps sending from one port would follow its old translation to an
-   * endpoint that is gone for as long as it sends. TCP flows are left alone; they end by themselves. Returns at once:
-   * new flows do not go there, and nothing that starts has to wait for the old ones. Resolves when all is forgotten.
-   */
-  forgetDatagrams(addresses: ReadonlySet<string>): Promise<void> {
-    for (const address of addresses) this.#gone.add(address);
-    if (this.#gone.size > 0) {
-      this.#forgetting ??= this.#forget().finally(() => {
-        this.#forgetting = undefined;
-      });
-    }
-    return this.#forgetting ?? Promise.resolve();
-  }
-
-  async #forget(): Promise<void> {
-    while (this.#gone.size > 0) {
-      const addresses = new Set(this.#gone);
-      this.#gone.clear();
-      const targets = udpFlowTargets(await this.#linesWith(' udp '), addresses);
-      // Exit code 1 says that no flow matched any more.
-      for (const target of targets) await runCommand('conntrack', ['-D', '-p', 'udp', '--reply-src', target]);
-    }
-  }
-
-  #linesWith(word: string): Promise<string> {
+  /** At least the lines of these families that contain one of the words. */
+  linesWith(words: readonly string[], families: readonly Family[]): Promise<string> {
     if (this.#next === undefined) {
-      const words = new Set<string>();
+      const wanted = { words: new Set<string>(), families: new Set<Family>() };
       const lines = this.#current.then(() => {
         this.#next = undefined;
-        const read = readLines(words);
+        const read = this.#read([...wanted.words], [...wanted.families]);
         this.#current = read.catch(() => undefined);
         return read;
       });
-      this.#next = { words, lines };
+      this.#next = { ...wanted, lines };
     }
-    this.#next.words.add(word);
+    for (const word of words) this.#next.words.add(word);
+    for (const family of families) this.#next.families.add(family);
     return this.#next.lines;
   }
-}
 
-/** Reads at least the lines that hold one of the words. */
-async function readLines(words: ReadonlySet<string>): Promise<string> {
-  const { code, stdout } = await runCommand('grep', ['-F', '-f', '-', tableFile], [...words].join('\n'));
-  // 1: no line matched. Kernels without the file tell the same over netlink, without the two leading columns.
-  if (code <= 1) return stdout;
-  const listed = await runCommand('conntrack', ['-L', '-f', 'ipv4']);
-  return listed.stdout.replace(/^/gm, 'ipv4 2 ');
+  async #read(words: readonly string[], families: readonly Family[]): Promise<string> {
+    if (existsSync(this.#file)) {
+      const { code, stdout } = await runCommand('grep', ['-F', '-f', '-', this.#file], words.join('\n'));
+      // 1: no line matched.
+      if (code <= 1) return stdout;
+    }
+    // Ubuntu's kernels have no such file. A pipeline has only the exit code of its last command, so a failure is sent down it.
+    const list = `for family in $1; do conntrack -L -f $family -o extended || echo ${listFailed}; done`;
+    const script = `${list} | grep -F -e ${listFailed} -e "$2"`;
+    const { stdout, stderr } = await runCommand('sh', [
+      '-c',
+      script,
+      'sh',
+      families.join(' '),
+      words.join('\n'),
+    ]);
+    if (stdout.includes(listFailed)) throw new EnxameError('internal', `cannot list connections: ${stderr}`);
+    return stdout;
+  }
 }

@@ -1,6 +1,8 @@
 /** Open connections to an address, from the kernel's connection table. Parsing is pure. */
 import { readFile } from 'node:fs/promises';
+import { probePort } from '#libs/balancer';
 import type { ConnectionCount } from '../contract.js';
+import { formatIpv6, isIpv6, parseIpv6 } from '../ipv6.js';
 
 /** The kernel's timeouts in seconds: a connection's idle time is what its countdown has lost. */
 export interface ConntrackTimeouts {
@@ -30,32 +32,72 @@ export async function readConntrackTimeouts(): Promise<ConntrackTimeouts> {
   return Object.fromEntries(entries) as unknown as ConntrackTimeouts;
 }
 
-interface Connection {
+export type Family = 'ipv4' | 'ipv6';
+
+export interface Connection {
+  family: Family;
   protocol: string;
   /** The flow table has it: there is no countdown, and no state. */
   isOffloaded: boolean;
   remainingSeconds: number;
   state: string;
-  replySource: string;
-  originalDestination: string;
+  client: Peer;
+  /** Where the client sends to. */
+  destination: Peer;
+  /** Where that leads, after any translation. */
+  server: Peer;
 }
 
-function parseLine(line: string): Connection | undefined {
-  const fields = line.trim().split(/\s+/);
-  if (fields[0] !== 'ipv4') return undefined;
-  const isOffloaded = fields.includes('[OFFLOAD]');
-  const [, , protocol = '', , remaining = '0', state = ''] = fields;
-  const sources = fields.filter((field) => field.startsWith('src='));
-  const destinations = fields.filter((field) => field.startsWith('dst='));
-  if (sources.length < 2) return undefined;
-  return {
-    protocol,
-    isOffloaded,
-    remainingSeconds: Number(remaining),
-    state: protocol === 'tcp' ? state : fields.includes('[UNREPLIED]') ? 'UNREPLIED' : 'REPLIED',
-    replySource: sources[1]?.slice(4) ?? '',
-    originalDestination: destinations[0]?.slice(4) ?? '',
-  };
+interface Peer {
+  address: string;
+  port: number;
+}
+
+/** `/proc` prints IPv6 addresses with all their zeros, and `conntrack` without. */
+function shortAddress(text = ''): string {
+  const value = isIpv6(text) ? parseIpv6(text) : undefined;
+  return value === undefined ? text : formatIpv6(value);
+}
+
+/** The words of which every line about a connection served by this address has one. */
+export function serverWords(address: string): string[] {
+  const value = isIpv6(address) ? parseIpv6(address) : undefined;
+  const long = value
+    ?.toString(16)
+    .padStart(32, '0')
+    .replace(/.{4}(?!$)/g, '$&:');
+  return [address, ...(long === undefined ? [] : [long])].map((text) => `src=${text} `);
+}
+
+/** Lines of `/proc/net/nf_conntrack`, or of `conntrack -L -o extended`. */
+export function* parseConnections(table: string): Generator<Connection> {
+  for (const line of table.split('\n')) {
+    const fields = line.trim().split(/\s+/);
+    const [family, , protocol = '', , remaining = '0', state = ''] = fields;
+    if (family !== 'ipv4' && family !== 'ipv6') continue;
+    const values = (name: string): string[] =>
+      fields.filter((field) => field.startsWith(name)).map((field) => field.slice(name.length));
+    const [sources, sourcePorts] = [values('src='), values('sport=')];
+    if (sources.length < 2) continue;
+    const peer = (address?: string, port = '0'): Peer => ({
+      address: shortAddress(address),
+      port: Number(port),
+    });
+    yield {
+      family,
+      protocol,
+      isOffloaded: fields.includes('[OFFLOAD]'),
+      remainingSeconds: Number(remaining),
+      state: protocol === 'tcp' ? state : fields.includes('[UNREPLIED]') ? 'UNREPLIED' : 'REPLIED',
+      client: peer(sources[0], sourcePorts[0]),
+      destination: peer(values('dst=')[0], values('dport=')[0]),
+      server: peer(sources[1], sourcePorts[1]),
+    };
+  }
+}
+
+export function isTranslated({ destination, server }: Connection): boolean {
+  return destination.address !== server.address || destination.port !== server.port;
 }
 
 /** Seconds since the last packet, or undefined for a connection that carries nothing any more. */
@@ -87,37 +129,35 @@ function idleSeconds(connection: Connection, timeouts: ConntrackTimeouts): numbe
   }
 }
 
+export interface CountQuery {
+  /** Of one interface of a container. */
+  addresses: readonly string[];
+  idleMs: number;
+  isContainer(client: string): boolean;
+}
+
 /**
- * Connections whose server is `address`, translated to it or not. Active ones moved a packet within `idleMs`; the
+ * Connections whose server has one of the addresses, translated to it or not. Active ones moved a packet within `idleMs`; the
  * kernel counts whole seconds, so one may be counted up to a second too long. Of those in the flow table it knows nothing.
  */
 export function countConnections(
   table: string,
   timeouts: ConntrackTimeouts,
-  query: { address: string; idleMs: number },
+  { addresses, idleMs, isContainer }: CountQuery,
 ): ConnectionCount & { offloaded: number } {
-  const needle = `src=${query.address} `;
-  const count = { active: 0, known: 0, offloaded: 0 };
-  for (const line of table.split('\n')) {
-    if (!line.includes(needle)) continue;
-    const connection = parseLine(line);
-    if (connection?.replySource !== query.address) continue;
+  const words = addresses.flatMap(serverWords);
+  const lines = table.split('\n').filter((line) => words.some((word) => line.includes(word)));
+  const count = { active: 0, known: 0, offloaded: 0, direct: [] as string[] };
+  for (const connection of parseConnections(lines.join('\n'))) {
+    const { server, client } = connection;
+    if (!addresses.includes(server.address) || (connection.protocol === 'tcp' && server.port === probePort))
+      continue;
     count.known++;
     if (connection.isOffloaded) count.offloaded++;
+    if (!isTranslated(connection) && isContainer(client.address))
+      count.direct.push(`${client.address} ${client.port}`);
     const idle = idleSeconds(connection, timeouts);
-    if (idle !== undefined && idle * 1000 <= query.idleMs) count.active++;
+    if (idle !== undefined && idle * 1000 <= idleMs) count.active++;
   }
   return count;
-}
-
-/** The given addresses that translated UDP flows still lead to. */
-export function udpFlowTargets(table: string, addresses: ReadonlySet<string>): string[] {
-  const found = new Set<string>();
-  for (const line of table.split('\n')) {
-    if (!line.includes(' udp ')) continue;
-    const connection = parseLine(line);
-    if (!connection || connection.replySource === connection.originalDestination) continue;
-    if (addresses.has(connection.replySource)) found.add(connection.replySource);
-  }
-  return [...found].sort();
 }

@@ -4,13 +4,13 @@ import { buildRuleset, diffRulesets, readGeneration, removalScript, tableName } 
 import type { BalancerProgram, Ruleset } from '#libs/balancer';
 import { containerTable, describeError, EnxameError, type NetworkItem } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions } from '../contract.js';
-import { balancerProgramOf, ipv6ProgramOf, vanishedBackends } from './balancer-program.js';
+import { balancerProgramOf, ipv6ProgramOf } from './balancer-program.js';
 import { removeObjects, runBatch, runCommand } from './command.js';
 import type { ConnectionTable } from './connection-table.js';
 import { desiredKernelState, desiredLocalState, emptyKernelState } from './desired-state.js';
 import type { KernelState } from './desired-state.js';
 import type { EncryptedLinks } from './encrypted-links.js';
-import { FlowTable } from './flow-table.js';
+import { emptyFlowTable, FlowTable } from './flow-table.js';
 import { hostRoutesKey, isFreeOnHost, isFreeOnSite, readHostRoutes } from './host-routes.js';
 import { claimBridges } from './interface-managers.js';
 import { partsOf } from '../subnet-parts.js';
@@ -18,10 +18,13 @@ import { hasOwnIpv6, Ipv6Ports, ipv6PortsOf } from './ipv6-ports.js';
 import { Ipv6Table } from './ipv6-table.js';
 import { linkedNodes } from './link-plan.js';
 import type { LocalNetwork } from './local-network.js';
+import { LostEndpoints } from './lost-endpoints.js';
 import { containerPrefix, deviceAlias } from './names.js';
 import { NftScripts } from './nft-scripts.js';
 import { containerDevices, hasDevice, hasRules, readKernelState } from './observed-state.js';
 import { PacedWork } from './paced-work.js';
+import { withoutKept, type SharedPorts } from './shared-ports.js';
+import { StaleFlows } from './stale-flows.js';
 import { diffKernelStates, forwardingRemovals, movedRoutes, parentAdditions } from './reconcile.js';
 import { RefusedOverlays } from './refused-overlays.js';
 import { SingleRouteTable } from './single-routes.js';
@@ -41,6 +44,7 @@ export interface KernelKeeperOptions {
   local: LocalNetwork;
   links: EncryptedLinks;
   connections: ConnectionTable;
+  sharedPorts: SharedPorts;
   /** The kernel has this program; `whole`: with what this node refuses. */
   done(program: NetworkProgram, whole: NetworkProgram): void;
 }
@@ -55,6 +59,10 @@ export class KernelKeeper {
   /** Containers waiting for the balancer. */
   readonly #waiting = new Set<() => void>();
   readonly #ipv6: Ipv6Table;
+  readonly #lost = new LostEndpoints();
+  readonly #staleFlows: Record<'ipv4' | 'ipv6', StaleFlows>;
+  /** The nodes that were unreachable when the balancer was last programmed. */
+  #unreachable: ReadonlySet<string> = new Set();
   readonly #flows: FlowTable;
   readonly #underlayGuard: UnderlayGuard;
   /** Absent: this node has no IPv6 addresses, or no program to answer there. */
@@ -74,6 +82,10 @@ export class KernelKeeper {
     const warn = (reason: string): void => node.warn?.(reason);
     this.#nft = new NftScripts(node.stateDir);
     this.#ipv6 = new Ipv6Table(node, this.#nft);
+    this.#staleFlows = {
+      ipv4: new StaleFlows('ipv4', options.connections, warn),
+      ipv6: new StaleFlows('ipv6', options.connections, warn),
+    };
     this.#flows = new FlowTable(node.tag, () => void this.bring().catch(() => undefined));
     this.#underlayGuard = new UnderlayGuard(node.tag, this.#nft);
     if (node.ports !== undefined && hasOwnIpv6()) this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
@@ -104,6 +116,7 @@ export class KernelKeeper {
     clearInterval(this.#auditTimer);
     await this.#work.idle();
     await this.#flows.close();
+    await Promise.all(Object.values(this.#staleFlows).map((flows) => flows.idle()));
     this.#nft.close();
     this.#ipv6Ports?.close();
   }
@@ -247,7 +260,7 @@ export class KernelKeeper {
   }
 
   async #reconcileOnce(): Promise<void> {
-    const { node, wanted, local, links } = this.#options;
+    const { node, wanted, local, links, withdrawals, sharedPorts } = this.#options;
     const { tag, markBase } = node;
     const { program: whole, address } = wanted;
     if (!whole) return;
@@ -294,15 +307,24 @@ export class KernelKeeper {
     else await acceptAnySource(...changes.newDevices, ...wanted.bridges);
     failures.push(...(await runBatch('bridge', changes.addBridge)));
     const own = { ...node, address: wanted.innerAddress(program) };
-    const balancer = balancerProgramOf(program, own, this.#options.withdrawals.tasks, {
+    const kept = await sharedPorts.follow(wanted.publishedPorts);
+    const flowTable = await this.#flows.use();
+    const { unreachable, isStopping } = withdrawals;
+    const balanced = balancerProgramOf(program, own, withdrawals.tasksIn(program), {
       ...wanted.local,
+      kept,
       bridge: local.subnet,
       isBridgeClosed: node.own?.isBridgeClosed,
       overlapping,
       linked,
       adoptsConnections: this.#adoptsConnections,
-      flowTable: await this.#flows.use(),
+      flowTable,
     });
+    const balancer = { ...balanced, isStopping, lostBackends: this.#lost.update(program, Date.now()) };
+    const relay = (): Promise<void> | undefined =>
+      this.#ipv6Ports?.bring(ipv6PortsOf(withoutKept(wanted.publishedPorts, kept), wanted.local));
+    // The relay goes first here, so that it never leads IPv6 clients to a program that listens on 127.0.0.1 only.
+    if (kept.length > 0) await relay();
     // A container may have tens of thousands of ports: each of these steps takes its time then.
     await othersHaveTheirTurn();
     const ruleset = buildRuleset(balancer);
@@ -311,17 +333,20 @@ export class KernelKeeper {
     if (script !== '') await this.#nft.run(script);
     await this.#flows.follow(this.#balancer?.ruleset.fixed !== ruleset.fixed);
     await this.#underlayGuard.bring(program, balancer, { address, linked, fresh });
-    await this.#ipv6.bring(
-      ipv6ProgramOf({ tag, own: node.own, ipv6Bridge: local.ipv6?.subnet }, wanted.local, program, balancer),
-      fresh,
-    );
+    const ipv6Options = { tag, own: node.own, ipv6Bridge: local.ipv6?.subnet };
+    const ipv6 = ipv6ProgramOf(ipv6Options, wanted.local, program, balancer);
+    await this.#ipv6.bring(ipv6, fresh);
     await othersHaveTheirTurn();
-    await this.#ipv6Ports?.bring(ipv6PortsOf(wanted.publishedPorts, wanted.local));
+    await relay();
     await othersHaveTheirTurn();
-    // If it fails, UDP flows to vanished backends stay until their clients pause.
-    void this.#options.connections
-      .forgetDatagrams(vanishedBackends(this.#balancer?.program, balancer))
-      .catch(() => undefined);
+    const change = { fresh, hasLostPeer: [...unreachable].some((id) => !this.#unreachable.has(id)) };
+    this.#unreachable = unreachable;
+    this.#staleFlows.ipv4.follow(balancer, change);
+    this.#staleFlows.ipv6.follow(ipv6, change);
+    // Connections in the flow table would not meet the rule that resets them.
+    const lostBefore = new Set(this.#balancer?.program.lostBackends);
+    if (flowTable === 'open' && balancer.lostBackends.some((address) => !lostBefore.has(address)))
+      await emptyFlowTable().catch(() => undefined);
     // The balancer comes first: a route that cannot be set must not keep dead endpoints in it.
     if (failures.length > 0) throw new EnxameError('internal', failures.join('; '));
     this.#kernel = next;

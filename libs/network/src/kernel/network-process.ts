@@ -17,6 +17,8 @@ export type NetworkCommand =
   | ({ verb: 'localInterface'; taken: string[] } & Omit<LocalInterfaceRequest, 'taken'>)
   | { verb: 'plug'; pid: number; link: ContainerInterface; others: ContainerInterface[] }
   | { verb: 'unplug'; pid: number; link: ContainerInterface; left: ContainerInterface[] }
+  | { verb: 'announceStopping' }
+  | { verb: 'portConflicts' }
   | { verb: 'linkKey' }
   | { verb: 'destroy' };
 
@@ -43,6 +45,10 @@ async function main(options: NodeNetworkOptions): Promise<void> {
         return network.plug(command.pid, command.link, command.others);
       case 'unplug':
         return network.unplug(command.pid, command.link, command.left);
+      case 'announceStopping':
+        return network.announceStopping();
+      case 'portConflicts':
+        return network.portConflicts();
       case 'linkKey':
         return network.links.publicKey;
       case 'destroy':

@@ -1,8 +1,10 @@
 /** The node's network: takes programs for the kernel, and answers questions about what is there. */
 import { makeFolderSync } from '#libs/files';
 import { containerTable, describeError, EnxameError } from '#libs/model';
-import { partsOf } from '../subnet-parts.js';
-import type { ContainerInterface, NetworkItem, TaskNetwork } from '#libs/model';
+import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
+import { partsOf, twinOn } from '../subnet-parts.js';
+import type { ContainerInterface, NetworkItem, PortConflict, TaskNetwork } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { NameService } from '../dns/name-service.js';
 import { Zone } from '../dns/zone.js';
@@ -20,6 +22,7 @@ import type {
   PeerLink,
   ServicePort,
 } from '../contract.js';
+import { servicePortsOf } from './balancer-program.js';
 import { mustRun, runCommand } from './command.js';
 import { ConnectionTable } from './connection-table.js';
 import { EncryptedLinks } from './encrypted-links.js';
@@ -36,8 +39,11 @@ import { bridgeDevice, containerPrefix } from './names.js';
 import { othersShareNamespace, underlayMtu } from './observed-state.js';
 import { taskInterfaces } from './overlay-places.js';
 import { peerLinks } from './peer-links.js';
+import { probeTask, readUnanswered } from './peer-probes.js';
+import { noticeMsMax, PeerWatch } from './peer-watch.js';
 import { plug, unplug } from './plug.js';
 import { SavedProgram } from './saved-program.js';
+import { SharedPorts } from './shared-ports.js';
 import { applySysctls, restoreSysctls } from './sysctls.js';
 import { WantedNetwork } from './wanted-network.js';
 import { Withdrawals } from './withdrawals.js';
@@ -53,6 +59,8 @@ class KernelNodeNetwork implements NodeNetwork {
   readonly #withdrawals = new Withdrawals();
   readonly #wanted: WantedNetwork;
   readonly #keeper: KernelKeeper;
+  readonly #peers: PeerWatch;
+  readonly #sharedPorts: SharedPorts;
   readonly links: EncryptedLinks;
   readonly #firewall: Firewall;
 
@@ -69,7 +77,20 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#saved = new SavedProgram(options.stateDir);
     this.links = new EncryptedLinks(options);
     this.#names = new NameService(options);
+    // If this fails, the next program or audit tries again.
+    const reprogram = (): void => void this.#keeper.bring({ isUrgent: true }).catch(() => undefined);
+    this.#peers = new PeerWatch({
+      probe: (address, program, signal) => probeTask(address, this.#wanted.innerAddress(program), signal),
+      unanswered: () => readUnanswered(options.tag),
+      changed: (unreachable) => {
+        this.#withdrawals.unreachable = unreachable;
+        reprogram();
+      },
+      warn: (reason) => options.warn?.(reason),
+    });
+    this.#sharedPorts = new SharedPorts({ ...options, local: () => this.#wanted.local, changed: reprogram });
     this.#keeper = new KernelKeeper({
+      sharedPorts: this.#sharedPorts,
       node: options,
       wanted: this.#wanted,
       withdrawals: this.#withdrawals,
@@ -80,6 +101,7 @@ class KernelNodeNetwork implements NodeNetwork {
         const { local } = this.#wanted;
         this.#names.setZone(() => new Zone(this.#withdrawals.without(program), local));
         this.#saved.save(whole);
+        this.#peers.follow(program);
       },
     });
     this.#firewall = new Firewall(
@@ -103,11 +125,15 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.#firewall.start();
     await this.#names.start();
     this.#keeper.watch();
+    this.#peers.start();
+    this.#sharedPorts.start();
   }
 
   async #restoreSavedProgram(): Promise<void> {
     try {
-      await this.apply(this.#saved.read());
+      const program = this.#saved.read();
+      this.#sharedPorts.restore(servicePortsOf(program));
+      await this.apply(program);
     } catch {
       // No copy, a damaged one, or one that no longer fits this machine: the leader sends the program anyway, and if
       // the kernel refuses that one too, its caller hears why.
@@ -121,10 +147,11 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   async close(): Promise<void> {
+    this.#peers.stop();
+    this.#sharedPorts.stop();
     await this.#keeper.close();
     await this.#firewall.stop();
     await this.#saved.settled();
-    await this.#connections.forgetDatagrams(new Set()).catch(() => undefined);
     await this.#names.close();
   }
 
@@ -140,6 +167,7 @@ class KernelNodeNetwork implements NodeNetwork {
     // Another cluster in this namespace still needs the settings; the last one to leave restores the machine's own.
     if (!(await othersShareNamespace())) await restoreSysctls(stateDir);
     await this.#saved.remove();
+    await this.#sharedPorts.remove();
     this.#wanted.program = undefined;
   }
 
@@ -208,6 +236,14 @@ class KernelNodeNetwork implements NodeNetwork {
     return this.#keeper.bring({ isUrgent: true });
   }
 
+  async announceStopping(): Promise<void> {
+    this.#withdrawals.isStopping = true;
+    const { program } = this.#wanted;
+    if (program === undefined) return;
+    await this.#keeper.bring({ isUrgent: true });
+    if (program.peers.length > 1) await sleep(noticeMsMax);
+  }
+
   interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
@@ -262,7 +298,23 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   countConnections(address: string, idleMs: number): Promise<ConnectionCount> {
-    return this.#connections.count(address, idleMs);
+    const subnetsOf = (network: NetworkItem) =>
+      partsOf(network).flatMap(({ subnet }) => parsePrefix(subnet) ?? []);
+    const own = parseIpv4(address) ?? 0;
+    const network = this.clusterNetworks().find((each) =>
+      subnetsOf(each).some((subnet) => contains(subnet, own)),
+    );
+    const twin = network && twinOn(network, address);
+    const subnets = network === undefined ? [] : subnetsOf(network);
+    return this.#connections.count({
+      addresses: twin === undefined ? [address] : [address, twin],
+      idleMs,
+      // Services have no published ports in IPv6, so all of those clients are containers.
+      isContainer: (client) => {
+        const value = parseIpv4(client);
+        return value === undefined || subnets.some((subnet) => contains(subnet, value));
+      },
+    });
   }
 
   nameservers(): string[] {
@@ -275,6 +327,14 @@ class KernelNodeNetwork implements NodeNetwork {
 
   publishedPorts(): ServicePort[] {
     return this.#wanted.publishedPorts;
+  }
+
+  portConflicts(): Promise<PortConflict[]> {
+    return this.#sharedPorts.conflicts(this.#wanted.program?.balance ?? []);
+  }
+
+  requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void> {
+    return this.#sharedPorts.requireFree(ports);
   }
 
   firewallWarnings(tcpPorts: readonly number[]): string[] {

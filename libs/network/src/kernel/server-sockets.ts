@@ -11,7 +11,16 @@ export interface ServerSocket {
   sent: number;
   /** Since data last came or went. */
   idleMs: number;
+  /** The client sent data last. */
+  awaitsAnswer: boolean;
+  /** The server has written data that the client has not taken yet. */
+  hasUnsent: boolean;
 }
+
+/** In CLOSE-WAIT the client has nothing more to send, but may still be waiting for its answer. */
+const openStates = new Set(['ESTAB', 'CLOSE-WAIT']);
+/** Health checks, and processes of the container talking to each other. */
+const loopback = /^(127\.|\[::1\]|\[::ffff:127\.)/;
 
 /** Connections served in the network namespace of a process; none when the process is gone. */
 export async function readServerSockets(pid: number): Promise<ServerSocket[]> {
@@ -25,16 +34,27 @@ export function parseServerSockets(text: string): ServerSocket[] {
   const lines = text.split('\n').map((line) => line.trim().split(/\s+/));
   const ports = new Set(lines.filter(([state]) => state === 'LISTEN').map((fields) => portOf(fields[3])));
   return lines
-    .filter(([state, , , local]) => state === 'ESTAB' && ports.has(portOf(local)))
+    .filter(
+      ([state = '', , , local = '']) =>
+        openStates.has(state) && ports.has(portOf(local)) && !loopback.test(local),
+    )
     .map((fields) => {
       const counts = new Map(fields.map((field) => field.split(':', 2) as [string, string]));
       // A count that is nought is left out.
       const count = (name: string): number => Number(counts.get(name) ?? 0);
+      const [received, sent] = [count('data_segs_in'), count('data_segs_out')];
+      const [receivedMs, sentMs] = [count('lastrcv'), count('lastsnd')];
+      // The kernel's clock ticks every few milliseconds, so a quick answer, or a request right after one, has the same age. An
+      // acknowledgement that came later was for an answer; without one, the side that sent more segments sent the last.
+      const isClientLast =
+        receivedMs === sentMs ? count('lastack') >= receivedMs && received > sent : receivedMs < sentMs;
       return {
         name: `${fields[3]} ${fields[4]}`,
-        received: count('data_segs_in'),
-        sent: count('data_segs_out'),
-        idleMs: Math.min(count('lastsnd'), count('lastrcv')),
+        received,
+        sent,
+        idleMs: Math.min(sentMs, receivedMs),
+        awaitsAnswer: received > 0 && (sent === 0 || isClientLast),
+        hasUnsent: fields[2] !== '0',
       };
     });
 }

@@ -1,4 +1,4 @@
-/** Tasks whose endpoint is dead although the leader does not know it yet. */
+/** Endpoints that this node does not use although the leader still lists them: dead tasks, and tasks on unreachable nodes. */
 import type { BalanceItem } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 
@@ -7,8 +7,21 @@ export class Withdrawals {
   /** Tasks that are endpoints in the newest program. */
   #endpoints: ReadonlySet<string> = new Set();
 
-  get tasks(): ReadonlySet<string> {
-    return this.#withdrawn;
+  /** Nodes that do not answer probes. */
+  unreachable: ReadonlySet<string> = new Set();
+  /** This machine is shutting down. */
+  isStopping = false;
+
+  /** The tasks to leave out. A service with no endpoint on a reachable node keeps them all: the probes may be wrong. */
+  tasksIn({ balance, self }: NetworkProgram): ReadonlySet<string> {
+    const avoided = this.isStopping ? new Set([...this.unreachable, self]) : this.unreachable;
+    if (avoided.size === 0) return this.#withdrawn;
+    const tasks = new Set(this.#withdrawn);
+    for (const { endpoints } of balance) {
+      if (endpoints.every(({ nodeId, taskId }) => avoided.has(nodeId) || tasks.has(taskId))) continue;
+      for (const { nodeId, taskId } of endpoints) if (avoided.has(nodeId)) tasks.add(taskId);
+    }
+    return tasks;
   }
 
   /** Follows a program of the leader's. True when an endpoint has gone with it. */
@@ -33,8 +46,9 @@ export class Withdrawals {
 
   /** The program without the endpoints of withdrawn tasks. */
   without(program: NetworkProgram): NetworkProgram {
-    if (this.#withdrawn.size === 0) return program;
-    return { ...program, balance: program.balance.map((item) => withoutEndpoints(item, this.#withdrawn)) };
+    const tasks = this.tasksIn(program);
+    if (tasks.size === 0) return program;
+    return { ...program, balance: program.balance.map((item) => withoutEndpoints(item, tasks)) };
   }
 }
 

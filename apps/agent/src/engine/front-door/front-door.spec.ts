@@ -104,6 +104,7 @@ describe('FrontDoor', () => {
       links: { look: async () => undefined, heard: async () => [] },
       probeStart: async () => undefined,
       warnings: () => [],
+      portConflicts: async () => [],
       encrypted: () => undefined,
       pluginsFor: () => [],
       networkRoutes: (forward) => {

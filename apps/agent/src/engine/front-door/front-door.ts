@@ -17,6 +17,7 @@ import {
   type ApiListener,
   type FaultDomains,
   type NodeConfig,
+  type PortConflict,
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
 import type { Socket } from 'node:net';
@@ -54,6 +55,7 @@ export interface FrontDoorOptions {
   local: LocalContainers;
   swarm: SwarmVerbs;
   links: LinkTrials;
+  portConflicts(): Promise<PortConflict[]>;
   probeStart(): Promise<void>;
   status(): NodeStatus;
   managers(): KnownRoster;
@@ -253,6 +255,7 @@ function createEngine(options: FrontDoorOptions, forward: ClusterForward): Route
       config,
       forward,
       links: options.links,
+      portConflicts: () => options.portConflicts(),
       probeStart: () => options.probeStart(),
       nowMs: () => options.nowMs(),
     }),

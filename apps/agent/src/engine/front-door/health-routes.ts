@@ -10,6 +10,7 @@ import {
   type NodeConfig,
   type NodeHealth,
   type NodeId,
+  type PortConflict,
 } from '#libs/model';
 import { readStoredIdentity } from '#libs/pki';
 import { statfs } from 'node:fs/promises';
@@ -31,6 +32,7 @@ export function healthRoutes(options: {
   links: LinkTrials;
   /** Starts a container of nothing; throws with the node's reason. */
   probeStart(): Promise<void>;
+  portConflicts(): Promise<PortConflict[]>;
   nowMs(): number;
 }): Route[] {
   const { config, forward, links, probeStart, nowMs } = options;
@@ -43,11 +45,14 @@ export function healthRoutes(options: {
         const startFault = queryFlag(request.query, 'start')
           ? await probeStart().then(() => undefined, describeError)
           : undefined;
+        // The rest of the report is still worth having.
+        const portConflicts = await options.portConflicts().catch(() => []);
         const health: NodeHealth = {
           ...(await healthIn(config.stateDir)),
           ...(report === undefined ? {} : { links: report }),
           heard: await links.heard(),
           ...(startFault === undefined ? {} : { startFault }),
+          ...(portConflicts.length === 0 ? {} : { portConflicts }),
           nowMs: nowMs(),
         };
         response.json(200, health);

@@ -1,0 +1,112 @@
+/** Decides, from one look at its connections after another, when a draining task may get its stop signal. Pure. */
+import type { BalanceItem, RevisionItem, TaskItem } from '#libs/model';
+import type { ConnectionCount, ServerSocket } from '#libs/network';
+import { stopGraceMsOf } from './create-request.js';
+import { Dialogues } from './dialogues.js';
+
+export interface DrainLimits {
+  /** The longest wait for connections. */
+  graceMs: number;
+  /** How long a proxy that the service's labels ask for may go on sending to the task's own address. */
+  proxyMs: number;
+}
+
+/** Times count from the start of the drain. */
+export interface Look {
+  /** When the look began and ended. */
+  fromMs: number;
+  toMs: number;
+  connections: ConnectionCount;
+  /** Absent: they were not read this time. */
+  sockets?: readonly ServerSocket[];
+  isLast: boolean;
+}
+
+/** A connection that a balancer sent here just before it let go may still be on its way, so the quiet must last. */
+const quietMs = 200;
+/** Quiet after which a task counts as idle when no connection came in the last minutes. */
+const idleQuietMs = 40;
+/** A connection that arrives later than this did not come through a balancer. */
+const stragglersMs = 500;
+/** How long to wait for the next connection of a client that may know the task's address, and of one that certainly does. */
+const directClientMs = { possible: 2_000, certain: 5_000 };
+/** What the last task of a service gets to finish its answers: new clients are refused meanwhile. */
+const lastTaskMs = 2_000;
+/** Traefik reads the tasks' addresses every 15 s, and applies a change up to 2 s later. */
+const traefikRefreshMs = 18_000;
+
+export function drainLimitsOf(revision: RevisionItem): DrainLimits {
+  const graceMs = stopGraceMsOf(revision);
+  const labels = Object.entries(revision.serviceLabels).filter(([name]) => /^traefik\./i.test(name));
+  const has = (name: RegExp, value: RegExp): boolean =>
+    labels.some((label) => name.test(label[0]) && value.test(label[1]));
+  const usesVirtualIp = has(/^traefik\.(swarm|docker)\.lbswarm$/i, /^(1|t|true)$/i);
+  if (labels.length === 0 || usesVirtualIp || has(/^traefik\.enable$/i, /^(0|f|false)$/i))
+    return { graceMs, proxyMs: 0 };
+  // The default grace period is shorter than Traefik's interval. One that the user chose is a limit.
+  const isChosen = revision.taskTemplate.ContainerSpec?.StopGracePeriod !== undefined;
+  return { graceMs, proxyMs: isChosen ? Math.min(graceMs, traefikRefreshMs) : traefikRefreshMs };
+}
+
+/** Whether no other task takes this one's clients. Those of a host-mode port have no other: it leads to one node's task. */
+export function isLastTask(task: Pick<TaskItem, 'id'>, service: BalanceItem | undefined): boolean {
+  if (service === undefined || service.endpoints.every(({ taskId }) => taskId === task.id)) return true;
+  return service.endpoint.ports.some(({ PublishMode }) => PublishMode === 'host');
+}
+
+export class DrainProgress {
+  readonly #limits: DrainLimits;
+  readonly #dialogues = new Dialogues();
+  #areAllDialogues = false;
+  /** Whether a client is waiting for an answer or for the rest of one, by the latest sockets. */
+  #isAnswerOwed = false;
+  /** When a request from before the drain was last seen unanswered. */
+  #oldRequestAtMs = 0;
+  #hasOldRequest = false;
+  #quietSinceMs: number | undefined;
+  #direct: ReadonlySet<string> | undefined;
+  #directUntilMs = 0;
+
+  constructor(limits: DrainLimits) {
+    this.#limits = limits;
+  }
+
+  isDone(look: Look): boolean {
+    const { fromMs, toMs, connections, isLast } = look;
+    this.#noteSockets(look);
+    this.#noteDirectClients(look);
+    if (connections.active > 0 || this.#isAnswerOwed) this.#quietSinceMs = undefined;
+    else this.#quietSinceMs ??= toMs;
+    const isQuiet =
+      this.#quietSinceMs !== undefined &&
+      fromMs - this.#quietSinceMs >= (connections.known > 0 ? quietMs : idleQuietMs);
+    const areConnectionsDone = isQuiet || this.#areAllDialogues || toMs >= this.#limits.graceMs;
+    // A stream never ends by itself, and would keep the whole service down. Only a request is worth that.
+    if (isLast)
+      return areConnectionsDone || (!this.#hasOldRequest && toMs - this.#oldRequestAtMs >= lastTaskMs);
+    return areConnectionsDone && toMs >= Math.max(this.#limits.proxyMs, this.#directUntilMs);
+  }
+
+  #noteSockets({ sockets, connections, fromMs }: Look): void {
+    const seen = connections.known === 0 ? [] : sockets;
+    if (seen === undefined) return;
+    this.#areAllDialogues = this.#dialogues.areAll(seen, fromMs);
+    this.#isAnswerOwed = seen.some(({ awaitsAnswer, hasUnsent }) => awaitsAnswer || hasUnsent);
+    // Not a client that keeps sending, nor one whose last message is so old that it evidently needs no answer.
+    this.#hasOldRequest = seen.some(
+      ({ awaitsAnswer, idleMs }) =>
+        awaitsAnswer && idleMs >= fromMs - stragglersMs && idleMs < this.#limits.graceMs,
+    );
+    if (this.#hasOldRequest) this.#oldRequestAtMs = fromMs;
+  }
+
+  /** Proxies and clients of `tasks.NAME` keep the task's address until they look it up again. */
+  #noteDirectClients({ connections: { direct }, fromMs }: Look): void {
+    const before = this.#direct;
+    this.#direct = new Set(direct);
+    if (direct.every((client) => before?.has(client))) return;
+    const isCertain = before !== undefined && fromMs > stragglersMs;
+    const untilMs = fromMs + (isCertain ? directClientMs.certain : directClientMs.possible);
+    this.#directUntilMs = Math.min(untilMs, this.#limits.graceMs);
+  }
+}

@@ -1,0 +1,30 @@
+/** Checks of published ports. */
+import type { PortConflict } from '#libs/model';
+import type { ClusterFacts, NodeAloneFacts } from '../facts.js';
+import { listed, problem, type Found } from './finding.js';
+
+/** One finding for each port, however many nodes have a program there. */
+export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | NodeAloneFacts): Found[] {
+  const groups = new Map<string, { conflict: PortConflict; holders: string[] }>();
+  for (const { name, health } of facts.kind === 'cluster' ? facts.nodes : [facts]) {
+    for (const conflict of health?.portConflicts ?? []) {
+      const { service, port, protocol, address, isKept, holder } = conflict;
+      const key = `${service} ${port}/${protocol} ${address} ${isKept}`;
+      groups.set(key, { conflict, holders: [...(groups.get(key)?.holders ?? []), `${holder} on ${name}`] });
+    }
+  }
+  return [...groups.values()].map(({ conflict, holders }) => finding(conflict, listed(holders)));
+}
+
+function finding({ service, port, protocol, address, isKept }: PortConflict, holders: string): Found {
+  const where = address === undefined ? '' : ` at ${address}`;
+  const outcome = isKept
+    ? `The service does not get the port${where} there`
+    : 'The service had it first, and gets all IPv4 connections';
+  const found = problem(
+    `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,
+    `docker service update --publish-rm TARGET/${protocol} --publish-add OTHER:TARGET/${protocol} ${service}   # or stop the program, or move it to another port`,
+  );
+  // Clients outside never use a loopback address, so both get what is meant for them.
+  return isKept && address?.startsWith('127.') ? { ...found, kind: 'advice' } : found;
+}

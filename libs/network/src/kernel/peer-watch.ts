@@ -1,0 +1,181 @@
+/**
+ * Finds the nodes whose tasks this node cannot reach, without a leader. Only nodes with endpoints are probed, and at most
+ * `checksPerRoundMax` in a round. If there are more, they take turns, and a node that leaves a client's SYN unanswered goes first.
+ */
+import { setImmediate as afterPendingInput, setTimeout as sleep } from 'node:timers/promises';
+import type { NetworkProgram } from '../contract.js';
+
+/** `absent`: a kernel reported that nobody has the address, as it does after a reboot. */
+export type ProbeResult = 'answered' | 'absent' | 'silent';
+
+const roundMsDefault = 500;
+export const checksPerRoundMax = 32;
+/** A node is unreachable when so many probes, half a round apart, all stay unanswered. */
+const probesPerCheck = 4;
+/** From the moment that a node falls silent until others have stopped using it, with some time to spare. */
+export const noticeMsMax = 2_500;
+
+export interface PeerWatchOptions {
+  /** Resolves with `silent` when the signal is aborted. */
+  probe(address: string, program: NetworkProgram, signal: AbortSignal): Promise<ProbeResult>;
+  /** Addresses of tasks that clients are waiting for. */
+  unanswered(): Promise<string[]>;
+  changed(unreachable: ReadonlySet<string>): void;
+  warn(reason: string): void;
+  /** Shortened by tests. */
+  roundMs?: number;
+}
+
+interface Peer {
+  id: string;
+  /** One address for each of its endpoints. */
+  addresses: string[];
+  /** Index of the address to probe next. It stays with one that answers. */
+  turn: number;
+  result: ProbeResult;
+  checkedInRound: number;
+  isBeingChecked: boolean;
+}
+
+export class PeerWatch {
+  readonly #options: PeerWatchOptions;
+  readonly #roundMs: number;
+  #program: NetworkProgram | undefined;
+  /** The program that the two maps were built from. They are rebuilt once a round at most. */
+  #indexed: NetworkProgram | undefined;
+  #peers = new Map<string, Peer>();
+  #byAddress = new Map<string, Peer>();
+  #unreachable: ReadonlySet<string> = new Set();
+  #round = 0;
+  #isReadingUnanswered = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: PeerWatchOptions) {
+    this.#options = options;
+    this.#roundMs = options.roundMs ?? roundMsDefault;
+  }
+
+  /** The kernel has the routes of this program. */
+  follow(program: NetworkProgram): void {
+    this.#program = program;
+  }
+
+  start(): void {
+    this.#timer ??= setInterval(() => this.#runRound(), this.#roundMs).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #runRound(): void {
+    this.#index();
+    this.#round++;
+    const idle = [...this.#peers.values()].filter(({ isBeingChecked }) => !isBeingChecked);
+    if (this.#peers.size > checksPerRoundMax) {
+      idle.sort((a, b) => a.checkedInRound - b.checkedInRound);
+      // Up to half of a round goes to unreachable nodes, so that one that is back need not wait for its turn.
+      const first = idle.filter(({ result }) => result !== 'answered').slice(0, checksPerRoundMax / 2);
+      idle.unshift(...first);
+      void this.#checkUnanswered();
+    }
+    for (const peer of [...new Set(idle)].slice(0, checksPerRoundMax))
+      void this.#check(peer, this.#roundMs / 2);
+  }
+
+  async #checkUnanswered(): Promise<void> {
+    if (this.#isReadingUnanswered) return;
+    this.#isReadingUnanswered = true;
+    // Without this hint every node still gets its turn.
+    const addresses = await this.#options.unanswered().catch(() => []);
+    this.#isReadingUnanswered = false;
+    const suspects = [...new Set(addresses.flatMap((address) => this.#byAddress.get(address) ?? []))].filter(
+      ({ result, isBeingChecked }) => result === 'answered' && !isBeingChecked,
+    );
+    // The client has waited a second already, so these probes follow each other faster.
+    for (const peer of suspects.slice(0, checksPerRoundMax)) void this.#check(peer, this.#roundMs / 5);
+  }
+
+  #index(): void {
+    const program = this.#program;
+    if (program === undefined || program === this.#indexed) return;
+    this.#indexed = program;
+    const known = new Set(program.networks.map(({ id }) => id));
+    const before = this.#peers;
+    this.#peers = new Map();
+    this.#byAddress = new Map();
+    for (const { nodeId: id, networks } of program.balance.flatMap(({ endpoints }) => endpoints)) {
+      const addresses = networks
+        .filter(({ networkId }) => known.has(networkId))
+        .map(({ address }) => address);
+      if (addresses[0] === undefined) continue;
+      let peer = this.#peers.get(id);
+      if (peer === undefined) {
+        peer = before.get(id) ?? {
+          id,
+          addresses: [],
+          turn: 0,
+          result: 'answered',
+          checkedInRound: 0,
+          isBeingChecked: false,
+        };
+        peer.addresses = [];
+        this.#peers.set(id, peer);
+      }
+      peer.addresses.push(addresses[0]);
+      for (const address of addresses) this.#byAddress.set(address, peer);
+    }
+    // With all endpoints on one node there is nothing to choose from.
+    if (this.#peers.size < 2) this.#peers.clear();
+    this.#publish();
+  }
+
+  async #check(peer: Peer, pauseMs: number): Promise<void> {
+    peer.isBeingChecked = true;
+    peer.checkedInRound = this.#round;
+    const over = new AbortController();
+    let result = 'silent' as ProbeResult;
+    for (let sent = 0; sent < probesPerCheck && !over.signal.aborted; sent++) {
+      const turn = peer.turn++ % peer.addresses.length;
+      void this.#options.probe(peer.addresses[turn]!, this.#indexed!, over.signal).then((answer) => {
+        if (over.signal.aborted || answer === 'silent') return;
+        result = answer;
+        if (answer !== 'answered') return;
+        peer.turn = turn;
+        over.abort();
+      });
+      await sleep(pauseMs, undefined, { signal: over.signal, ref: false }).catch(() => undefined);
+    }
+    // If this process was held up, its timers fire before it reads the answers that arrived meanwhile.
+    await afterPendingInput();
+    over.abort();
+    peer.isBeingChecked = false;
+    if (peer.result === result) return;
+    peer.result = result;
+    this.#publish();
+  }
+
+  #publish(): void {
+    if (this.#timer === undefined) return;
+    const { self, peers = [] } = this.#indexed ?? {};
+    const failing = [...this.#peers.values()].filter(({ result }) => result !== 'answered');
+    // This node's own tasks are probed as a control: if nobody at all answers, its firewall probably drops the probes.
+    const isControlSilent = failing.some(({ id, result }) => id === self && result === 'silent');
+    const unreachable = new Set(
+      isControlSilent && failing.length === this.#peers.size
+        ? []
+        : failing.filter(({ id }) => !(id === self && isControlSilent)).map(({ id }) => id),
+    );
+    const before = this.#unreachable;
+    if (unreachable.size === before.size && [...unreachable].every((id) => before.has(id))) return;
+    this.#unreachable = unreachable;
+    this.#options.changed(unreachable);
+    for (const { id, hostname } of peers) {
+      if (unreachable.has(id) && !before.has(id))
+        this.#options.warn(`tasks on ${hostname} do not answer; new connections go to tasks on other nodes`);
+      else if (before.has(id) && !unreachable.has(id) && this.#peers.has(id))
+        this.#options.warn(`tasks on ${hostname} are used again`);
+    }
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Ports that a service publishes while a program or a container of this node uses them. The balancer holds no socket, so the kernel
+ * reports no conflict: without this, publishing port 22 would cut off sshd.
+ *
+ * Whoever was first keeps the port. A port that was in use when it was published is reserved: the service has it only while nobody
+ * else does. Reservations are stored, because after a reboot the agent may start before the program.
+ */
+import { readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { replaceWhole } from '#libs/files';
+import { describeError, EnxameError, type BalanceItem, type PortConflict } from '#libs/model';
+import type { LocalProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
+import { containerPorts, portName, readListeners, type PortHolder } from './port-holders.js';
+
+/** How often reserved ports are checked for a program that has started or exited. */
+const checkIntervalMs = 2_000;
+
+export interface SharedPortsOptions
+  extends Pick<NodeNetworkOptions, 'stateDir' | 'linkLocalGateway' | 'warn'> {
+  local(): LocalProgram;
+  /** `follow` would return something else now. */
+  changed(): void;
+}
+
+function nameOf({ protocol, publishedPort }: ServicePort): string {
+  return portName({ protocol, port: publishedPort });
+}
+
+function placesOf(holders: readonly PortHolder[]): string {
+  return [...new Set(holders.map((holder) => `${holder.address} ${portName(holder)}`))].sort().join();
+}
+
+/** The ports for the IPv6 relay, which connects to 127.0.0.1 and must reach the service there. */
+export function withoutKept(ports: readonly ServicePort[], kept: readonly PortHolder[]): ServicePort[] {
+  const names = new Set(kept.filter(({ address = '127.0.0.1' }) => address === '127.0.0.1').map(portName));
+  return ports.filter((port) => !names.has(nameOf(port)));
+}
+
+export class SharedPorts {
+  readonly #options: SharedPortsOptions;
+  readonly #file: string;
+  #published = new Map<string, ServicePort>();
+  #reserved = new Set<string>();
+  /** Programs on reserved ports. */
+  #listeners: PortHolder[] = [];
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: SharedPortsOptions) {
+    this.#options = options;
+    this.#file = join(options.stateDir, 'reserved-ports');
+  }
+
+  /** `ports` were published before this agent started: a program that uses one without a reservation came later. */
+  restore(ports: readonly ServicePort[]): void {
+    try {
+      this.#reserved = new Set(readFileSync(this.#file, 'utf8').split('\n').filter(Boolean));
+    } catch {
+      // No port was ever reserved.
+    }
+    // Reserved ones count as new, so that `follow` checks them before it publishes anything.
+    const settled = ports.filter((port) => !this.#reserved.has(nameOf(port)));
+    this.#published = new Map(settled.map((port) => [nameOf(port), port]));
+  }
+
+  start(): void {
+    this.#timer ??= setInterval(() => void this.#check().catch(() => undefined), checkIntervalMs).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  async remove(): Promise<void> {
+    this.#published.clear();
+    this.#reserved.clear();
+    await rm(this.#file, { force: true });
+  }
+
+  /** Takes the ports that services publish now, and returns those that the balancer must leave alone. */
+  async follow(ports: readonly ServicePort[]): Promise<PortHolder[]> {
+    const published = new Map(ports.map((port) => [nameOf(port), port]));
+    const added = new Set([...published.keys()].filter((name) => !this.#published.has(name)));
+    const reserved = new Set([...this.#reserved].filter((name) => published.has(name)));
+    if (added.size > 0) {
+      this.#listeners = await this.#readListeners(false);
+      for (const holder of [...this.#listeners, ...containerPorts(this.#options.local())])
+        if (added.has(portName(holder))) reserved.add(portName(holder));
+    }
+    this.#published = published;
+    this.#reserve(reserved);
+    if (reserved.size === 0) return [];
+    return this.#onReserved([...this.#listeners, ...containerPorts(this.#options.local())]);
+  }
+
+  async conflicts(services: readonly BalanceItem[]): Promise<PortConflict[]> {
+    const holders = await this.#holdersOf(this.#published);
+    const conflicts = holders.flatMap((holder) => {
+      const serviceId = this.#published.get(portName(holder))?.serviceId;
+      const service = services.find(({ id }) => id === serviceId)?.name;
+      const isKept = this.#reserved.has(portName(holder));
+      return service === undefined ? [] : { ...holder, service, isKept };
+    });
+    // One for each port: a server may have many sockets.
+    return [...new Map(conflicts.map((conflict) => [portName(conflict), conflict])).values()];
+  }
+
+  async requireFree(ports: readonly Pick<PortHolder, 'protocol' | 'port'>[]): Promise<void> {
+    const [used] = await this.#holdersOf(new Set(ports.map(portName)));
+    if (used === undefined) return;
+    const place = `${used.address ?? '0.0.0.0'}:${portName(used)}`;
+    throw new EnxameError(
+      'conflict',
+      `failed to bind host port for ${place}: address already in use by ${used.holder}`,
+    );
+  }
+
+  async #holdersOf(names: { has(name: string): boolean; size: number }): Promise<PortHolder[]> {
+    if (names.size === 0) return [];
+    const isWanted = (holder: PortHolder): boolean => names.has(portName(holder));
+    const listeners = (await this.#readListeners(false)).some(isWanted)
+      ? await this.#readListeners(true)
+      : [];
+    return [...containerPorts(this.#options.local()), ...listeners].filter(isWanted);
+  }
+
+  /** Without the node's DNS server, whose port the balancer never takes. */
+  async #readListeners(withNames: boolean): Promise<PortHolder[]> {
+    // The balancer and the tasks must work even if this does not.
+    const listeners = await readListeners(withNames).catch((error: unknown) => {
+      this.#options.warn?.(`cannot check whether published ports are in use: ${describeError(error)}`);
+      return [];
+    });
+    return listeners.filter(({ address, port }) => address !== this.#options.linkLocalGateway || port !== 53);
+  }
+
+  #onReserved(holders: readonly PortHolder[]): PortHolder[] {
+    return holders.filter((holder) => this.#reserved.has(portName(holder)));
+  }
+
+  #reserve(reserved: Set<string>): void {
+    const added = [...reserved].filter((name) => !this.#reserved.has(name));
+    if (added.length === 0 && reserved.size === this.#reserved.size) return;
+    this.#reserved = reserved;
+    for (const name of added)
+      this.#options.warn?.(
+        `a service publishes port ${name}, which is in use on this node; see "enxame status"`,
+      );
+    try {
+      replaceWhole(this.#file, [...reserved].join('\n'));
+    } catch (error) {
+      // A full disk must not stop the balancer.
+      this.#options.warn?.(`cannot save ${this.#file}: ${describeError(error)}`);
+    }
+  }
+
+  async #check(): Promise<void> {
+    if (this.#reserved.size === 0) return;
+    const listeners = await this.#readListeners(false);
+    const isSame = placesOf(this.#onReserved(listeners)) === placesOf(this.#onReserved(this.#listeners));
+    this.#listeners = listeners;
+    if (!isSame) this.#options.changed();
+  }
+}
