@@ -71,7 +71,7 @@ export class LiveAgent {
       }),
       appliedGeneration: () => 0,
       statuses: () => [],
-      images: () => [],
+      images: () => ({ images: [], tags: [], listsTags: true }),
       claims: () => [],
       startFault: () => undefined,
       onAssignment: () => undefined,

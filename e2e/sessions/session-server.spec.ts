@@ -14,7 +14,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { createCertificateRequest, readNodeIdentity, writeNodeIdentity, type NodeIdentity } from '#libs/pki';
-import { RpcServer, session } from '#libs/rpc';
+import { RpcServer } from '#libs/rpc';
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -546,20 +546,19 @@ describe('sessions', () => {
     manager.images = [{ id: 'sha256:1', references: ['demo:1'] }];
     await until('both', () => manager.client.connected && worker.client.connected);
     manager.client.imagesChanged();
-    let found: session.ImageLocation[] = [];
-    for (let attempt = 0; attempt < 100 && found.length === 0; attempt++) {
-      found = await worker.client.locateImage('demo:1');
-    }
-    expect(found).to.deep.equal([
-      { nodeId: membership.identity().nodeId, address: '127.0.0.1', enginePort: 2378 },
-    ]);
-    expect(await worker.client.locateImage('demo:2')).to.deep.equal([]);
+    const holders = async (reference: string, isHeld = false): Promise<string[] | undefined> =>
+      (await worker.client.locateImage(reference, { isHeld }))?.peers.map(
+        ({ baseUrl, tls }) => `${tls.servername} ${baseUrl}`,
+      );
+    const found = [`${membership.identity().nodeId} https://127.0.0.1:2378`];
+    expect(await holders('demo:1')).to.deep.equal(found);
+    expect(await holders('demo:2', true)).to.deep.equal([]);
     elsewhere = `localhost:${port}`;
     server.stop();
     await until('left', () => !worker.client.connected);
-    const peers = worker.client.peersFor('demo:1');
+    const peers = holders('demo:1');
     await server.start(++term, new AbortController().signal);
-    expect((await peers).map(({ baseUrl }) => baseUrl)).to.deep.equal(['https://127.0.0.1:2378']);
+    expect(await peers).to.deep.equal(found);
     await until('both again', () => manager.client.connected && worker.client.connected);
     const networks = ['xy1', 'xy2'].map((id) => ({ id, spec: { Name: `net-${id}` }, blocks: {} }));
     await store.propose(

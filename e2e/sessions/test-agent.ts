@@ -43,7 +43,7 @@ export class TestAgent {
       }),
       appliedGeneration: () => this.set.generation,
       statuses: () => [...this.statuses].map(([taskId, state]) => this.reportOf(taskId, state)),
-      images: () => this.images,
+      images: () => ({ images: this.images, tags: [], listsTags: true }),
       claims: () => this.claims,
       startFault: () => this.startFault,
       onAssignment: (delta) => {

@@ -51,6 +51,8 @@ export interface Image {
   parent?: ImageId;
   /** When a name was last given to it here; 0: never. */
   lastTaggedAtMs: number;
+  /** It was fetched for a task, and no user has pulled, loaded, built or tagged it here. */
+  isFetchedForTask?: true;
   /** Bytes of all unpacked layers. */
   sizeBytes: number;
   /** Bottom first. `sizeBytes` is that of the unpacked files. */
@@ -77,6 +79,59 @@ export interface PeerSource {
   baseUrl: string;
   /** TLS material for an undici Agent or node:https. */
   tls: { ca: string; cert: string; key: string; servername: string };
+  /** Set for a node before 0.3.0, whose tags are missing from the leader's claims: its role. */
+  unlisted?: 'manager' | 'worker';
+}
+
+/**
+ * How a node came by a tag. `user`: built, loaded or tagged there. `pull`: a user pulled or pushed it. `registry`: pulled for
+ * a task. `manager`, `worker`: copied from another node, on the word of a manager or only of a worker.
+ */
+export const tagSources = ['user', 'pull', 'registry', 'manager', 'worker'] as const;
+export type TagSource = (typeof tagSources)[number];
+
+/** What a tag means on one node. */
+export interface HeldTag {
+  /** Of its manifest or index. */
+  digest: Digest;
+  imageId: ImageId;
+  source: TagSource;
+  /** When it got this meaning; a copy keeps the time of its original. */
+  namedAtMs: number;
+  /** Empty for an image that was built for several platforms. */
+  architecture: string;
+}
+
+export interface TagClaim extends HeldTag {
+  /** The node that says so is a manager. */
+  isManager: boolean;
+}
+
+export interface LocatedImage {
+  /** Some of the nodes that have the reference. */
+  peers: PeerSource[];
+  /** What the tag means on other nodes; empty for a digest. */
+  claims: TagClaim[];
+  /** This node is a manager. */
+  isManager: boolean;
+}
+
+export interface ClusterImages {
+  /** Undefined outside a cluster, and when no leader answers. `isHeld`: this node has it, and need not wait for workers' lists. */
+  locateImage(reference: string, options: { isHeld: boolean }): Promise<LocatedImage | undefined>;
+}
+
+export interface PullOptions {
+  auth?: RegistryAuth | undefined;
+  cluster?: ClusterImages;
+  /** Absent: this machine's. */
+  platform?: Platform | undefined;
+  /** The reference stays with what it leads to, if to nothing: the image is only for a build. */
+  keepsNames?: boolean;
+  /** For a task: the image that this node has is good enough when it is current, or when the registry fails. */
+  forTask?: boolean;
+  progress?: (line: Progress) => void;
+  signal?: AbortSignal;
 }
 
 export interface ImportOptions {
@@ -252,22 +307,10 @@ export interface ImageStore {
    */
   load(archive: Readable, progress: (line: Progress) => void, platform?: Platform): Promise<Image[]>;
   /**
-   * Makes an image present: from the peers named first, then from the registry. Work on one image is shared.
-   * Rejects with `not-found` or `unavailable` in the registry's own words.
+   * Makes an image present and current. A tag means what a user made it on a manager, else what the registry says, else what
+   * other nodes have. Work on one image is shared. Rejects with `not-found` or `unavailable` in the registry's own words.
    */
-  pull(
-    reference: string,
-    options: {
-      auth?: RegistryAuth;
-      peers?: PeerSource[];
-      /** Absent: this machine's. */
-      platform?: Platform | undefined;
-      /** The reference stays with what it leads to, if to nothing: the image is for a build alone. */
-      keepsNames?: boolean;
-      progress?: (line: Progress) => void;
-      signal?: AbortSignal;
-    },
-  ): Promise<Image>;
+  pull(reference: string, options: PullOptions): Promise<Image>;
   /**
    * Sends an image to the registry its name says: one tag, or without one all tags of the repository. Blobs that the
    * registry has are not sent again.
@@ -303,13 +346,13 @@ export interface ImageStore {
    */
   save(names: readonly string[]): Promise<Readable>;
   /**
-   * Resolves a reference without fetching layers, for `/distribution/{name}/json`. A name that this node or one of the
-   * peers has loaded or tagged itself is answered from there, every other one by its registry.
+   * Resolves a reference without fetching layers, for `/distribution/{name}/json`. Sources are asked in
+   * the order of `pull`.
    */
   describeRemote(
     reference: string,
     auth?: RegistryAuth,
-    peers?: readonly PeerSource[],
+    cluster?: ClusterImages,
   ): Promise<{
     mediaType: string;
     digest: Digest;
@@ -343,6 +386,13 @@ export interface ImageStore {
   ): Promise<({ Untagged: string } | { Deleted: string })[]>;
   /** Digest of the manifest or index that a name stands for here, and whether it came from a registry. */
   resolve(reference: string): { digest: Digest; origin: 'registry' | 'local' } | undefined;
+  /** Every tag of this node, by its familiar name. */
+  heldTags(): Map<string, HeldTag>;
+  /**
+   * For a blob that only private images have: the references under which a task may use one of them. Undefined for every other
+   * blob. An image is private when it was pulled with credentials, or is built on one that was.
+   */
+  privateNamesOf(blob: Digest): string[] | undefined;
   /** A blob's bytes (manifest, config or layer) from an offset on, for peers. `sizeBytes` is the whole blob's. */
   readBlob(
     digest: Digest,

@@ -9,23 +9,25 @@ import { Readable } from 'node:stream';
 import { importArchive } from './archive/import.js';
 import { loadArchive } from './archive/load.js';
 import { saveArchive, selectSaved } from './archive/save.js';
+import { ClusterPulls } from './cluster/cluster-pulls.js';
 import type { ContentSource, ContentTarget } from './content/content-place.js';
 import { ContentStore } from './content/content-store.js';
 import { Limiter } from '#libs/concurrency';
 import { Settling } from './content/settling.js';
-import { parseManifest } from './content/manifest.js';
 import { fitsPlatform, type Platform } from './content/platform.js';
 import { Outbound } from './outbound/outbound.js';
 import { LayerStore } from './layers/layer-store.js';
 import { defaultUnpackProgram, removeTree, syncFileSystem } from './layers/unpack-program.js';
 import type {
+  ClusterImages,
+  HeldTag,
   Image,
   ImageWork,
   ImageEvent,
   ImageStore,
   ImportOptions,
-  PeerSource,
   Progress,
+  PullOptions,
   RegistryAuth,
   SearchResult,
   StoredIndex,
@@ -38,10 +40,9 @@ import {
   repositoryOf,
   withDefaultTag,
 } from './reference/reference.js';
-import { describeAtPeers, describeRemote, type RemoteDescription } from './registry/describe.js';
+import type { RemoteDescription } from './registry/describe.js';
 import type { RegistryOptions } from './registry/endpoint.js';
 import type { RegistryContext } from './registry/context.js';
-import { pullImage } from './registry/pull.js';
 import { pushImage } from './registry/push.js';
 import { openRepository, type RepositoryRequest } from './registry/repository.js';
 import { checkLogin, type LoginRequest } from './registry/login.js';
@@ -88,7 +89,7 @@ class DiskImageStore implements ImageStore {
   readonly #garbage: Garbage;
   readonly outbound: Outbound;
   readonly #context: RegistryContext & { uploads: Limiter };
-  readonly #pulls: SharedWork<ImageId, Progress>;
+  readonly #pulls: ClusterPulls;
   readonly #listeners = new Set<(event: ImageEvent) => void>();
   readonly #options: ImageStoreOptions;
 
@@ -96,7 +97,6 @@ class DiskImageStore implements ImageStore {
     this.#options = options;
 
     const { dir, clock, log = () => undefined, registry = {}, faults = undivided } = options;
-    this.#pulls = new SharedWork('pull', faults);
     const downloadsMax = (): number => registry.downloadsMax ?? defaultDownloadsMax;
     this.#temporaryDir = join(dir, 'tmp');
     this.#emptyDir = join(dir, 'empty');
@@ -126,6 +126,12 @@ class DiskImageStore implements ImageStore {
       uploads: new Limiter(() => registry.uploadsMax ?? defaultUploadsMax),
       log,
     };
+    this.#pulls = new ClusterPulls({
+      context: this.#context,
+      garbage: this.#garbage,
+      faults,
+      pulled: (id, name) => this.#emit('pull', id, name),
+    });
   }
 
   async start(): Promise<void> {
@@ -147,7 +153,7 @@ class DiskImageStore implements ImageStore {
   }
 
   async close(): Promise<void> {
-    this.#pulls.abortAll(new EnxameError('unavailable', 'the image store is closing'));
+    this.#pulls.close();
     await this.outbound.close();
     await this.#settling.close();
   }
@@ -190,41 +196,25 @@ class DiskImageStore implements ImageStore {
     }
   }
 
-  async pull(
-    text: string,
-    options: {
-      auth?: RegistryAuth;
-      peers?: PeerSource[];
-      platform?: Platform | undefined;
-      keepsNames?: boolean;
-      progress?: (line: Progress) => void;
-      signal?: AbortSignal;
-    },
-  ): Promise<Image> {
+  async pull(text: string, options: PullOptions): Promise<Image> {
+    const { catalog } = this.#storage;
+    const { platform, forTask = false, progress } = options;
+    const present = this.find(text);
+    // A task may name its image by id.
+    if (forTask && present !== undefined && catalog.nameOf(text) === undefined) return present;
     const reference = withDefaultTag(parseReference(text));
-    const { auth, peers = [], platform, keepsNames = false, progress = () => undefined, signal } = options;
-    const name = familiarString(reference);
-    const present = reference.digest === undefined ? undefined : this.find(text);
-    if (present !== undefined && (platform === undefined || fitsPlatform(present, platform))) {
-      // A digest never changes what it stands for: there is nothing to ask anybody.
-      progress({ status: `Digest: ${reference.digest}` });
-      progress({ status: `Status: Image is up to date for ${name}` });
-      return present;
+    if (
+      reference.digest !== undefined &&
+      present &&
+      (platform === undefined || fitsPlatform(present, platform))
+    ) {
+      // A digest never changes its meaning, so there is nothing to ask.
+      if (present.isFetchedForTask && !forTask) await catalog.markWanted(present.id);
+      progress?.({ status: `Digest: ${reference.digest}` });
+      progress?.({ status: `Status: Image is up to date for ${familiarString(reference)}` });
+      return this.#imageOf(present.id);
     }
-    const key = JSON.stringify([canonicalString(reference), auth ?? null, platform ?? null, keepsNames]);
-    const id = await this.#pulls.run(key, { listener: progress, signal }, async (emit, sharedSignal) => {
-      const lease = this.#garbage.lease();
-      try {
-        const asked = { reference, auth, peers, platform, keepsNames };
-        const request = { ...asked, progress: emit, signal: sharedSignal };
-        const pulled = await pullImage(this.#context, request, lease);
-        this.#emit('pull', pulled, name);
-        return pulled;
-      } finally {
-        await this.#garbage.collect(lease.release());
-      }
-    });
-    return this.#imageOf(id);
+    return this.#imageOf(await this.#pulls.pull(reference, options));
   }
 
   async push(
@@ -292,30 +282,8 @@ class DiskImageStore implements ImageStore {
     return stream;
   }
 
-  async describeRemote(
-    text: string,
-    auth?: RegistryAuth,
-    peers: readonly PeerSource[] = [],
-  ): Promise<RemoteDescription> {
-    const reference = withDefaultTag(parseReference(text));
-    const local = await this.#describeLocal(text);
-    return (
-      local ??
-      (await describeAtPeers(this.#context, { reference, peers })) ??
-      describeRemote(this.#context, { reference, auth })
-    );
-  }
-
-  /** A name that this node gave or loaded itself: no registry knows better what it stands for. */
-  async #describeLocal(text: string): Promise<RemoteDescription | undefined> {
-    const { catalog, content } = this.#storage;
-    const name = catalog.nameOf(text);
-    const image = name && catalog.get(name.imageId);
-    if (name === undefined || image === undefined || name.origin !== 'local') return undefined;
-    const bytes = await content.read(name.digest, Number.MAX_SAFE_INTEGER);
-    const { mediaType } = parseManifest(bytes, catalog.mediaTypeOf(name.digest));
-    const platforms = [{ architecture: image.architecture, os: image.os }];
-    return { mediaType, digest: name.digest, size: bytes.length, platforms };
+  describeRemote(text: string, auth?: RegistryAuth, cluster?: ClusterImages): Promise<RemoteDescription> {
+    return this.#pulls.describe(text, auth, cluster);
   }
 
   async rootLayers(id: ImageId): Promise<string[]> {
@@ -367,12 +335,13 @@ class DiskImageStore implements ImageStore {
       );
     }
     const reference = withDefaultTag(parsed);
-    const name = { imageId: id, digest, origin: 'local' as const };
+    const namedAtMs = this.#options.clock.nowMs();
+    const name = { imageId: id, digest, origin: 'local', source: 'user', namedAtMs } as const;
     await catalog.changeNames(({ tags, digests }) => {
       tags[canonicalString(reference)] = name;
       digests[`${repositoryOf(reference)}@${digest}`] ??= name;
     });
-    await catalog.markTagged(id, this.#options.clock.nowMs());
+    await catalog.markWanted(id, { lastTaggedAtMs: namedAtMs });
     this.#emit('tag', id, familiarString(reference));
   }
 
@@ -395,6 +364,14 @@ class DiskImageStore implements ImageStore {
 
   resolve(reference: string): { digest: Digest; origin: Origin } | undefined {
     return this.#storage.catalog.nameOf(reference);
+  }
+
+  heldTags(): Map<string, HeldTag> {
+    return this.#storage.catalog.heldTags();
+  }
+
+  privateNamesOf(blob: Digest): string[] | undefined {
+    return this.#storage.catalog.privateNamesOf(blob);
   }
 
   async importArchive(archive: Readable, options: ImportOptions): Promise<ImageId> {

@@ -98,7 +98,7 @@ export { Outbound, type OutboundOptions } from './outbound/outbound.js';
 export { proxySettings, proxyVariables, withoutCredentials } from './outbound/proxy-rules.js';
 export * from './contract.js';
 export { insecureEntry, loopbackRanges } from './registry/endpoint.js';
-export { originHeader } from './registry/client.js';
+export { originHeader, privateHeader } from './registry/client.js';
 export {
   canonicalString,
   familiarName,

@@ -189,7 +189,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...buildkit.routes,
       ...pluginRoutes(managed),
     ],
-    peerRoutes: distributionRoutes(images),
+    peerRoutes: distributionRoutes({ images, cluster: options.cluster }),
     local: containers.local,
     networks: { list: networks, configs, maker, containers: containerNetworks, ofCluster: clusterNetworks },
     plugins: managed,

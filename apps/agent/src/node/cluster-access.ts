@@ -1,5 +1,5 @@
 /** The way to the cluster's leader, for parts of the agent that are there before the node has a cluster. */
-import type { PeerSource } from '#libs/images';
+import type { ClusterImages, LocatedImage } from '#libs/images';
 import type { ClusterHistory, NodeLocalNetwork } from '#libs/model';
 
 /** A network of the cluster, as the leader knows it. */
@@ -11,13 +11,20 @@ export interface FoundNetwork {
   nodeLocal?: NodeLocalNetwork;
 }
 
-export interface LeaderSession {
+/** What the leader says of a node that wants to fetch an image. */
+export interface ImageAccess {
+  isMember: boolean;
+  /** One of its tasks uses the image. */
+  hasTask: boolean;
+}
+
+export interface LeaderSession extends ClusterImages {
   /** True while the node is registered with a leader. */
   readonly connected: boolean;
   /** Undefined when the cluster has no such network, or nobody can be asked. */
   findNetwork(reference: string): Promise<FoundNetwork | undefined>;
-  /** Nodes that hold an image, as sources to fetch it from. Empty when nobody has it, or nobody can be asked. */
-  peersFor(reference: string): Promise<PeerSource[]>;
+  /** `references`: the names of a private image. Undefined when no leader can be asked. */
+  imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined>;
   /** Other containers than before are to be on networks of the cluster. */
   claimsChanged(): void;
   /** A manager says that it leads now. */
@@ -26,7 +33,9 @@ export interface LeaderSession {
   restarting(): Promise<void>;
 }
 
-export class ClusterAccess implements Pick<LeaderSession, 'findNetwork' | 'peersFor' | 'claimsChanged'> {
+export class ClusterAccess
+  implements Pick<LeaderSession, 'findNetwork' | 'locateImage' | 'imageAccess' | 'claimsChanged'>
+{
   /** Set for as long as the node is in a cluster. */
   session: LeaderSession | undefined;
 
@@ -34,8 +43,12 @@ export class ClusterAccess implements Pick<LeaderSession, 'findNetwork' | 'peers
     return this.session?.findNetwork(reference);
   }
 
-  async peersFor(reference: string): Promise<PeerSource[]> {
-    return this.session?.peersFor(reference) ?? [];
+  async locateImage(reference: string, options: { isHeld: boolean }): Promise<LocatedImage | undefined> {
+    return this.session?.locateImage(reference, options);
+  }
+
+  async imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined> {
+    return this.session?.imageAccess(nodeId, references);
   }
 
   claimsChanged(): void {

@@ -6,7 +6,6 @@ import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
 import type { EnxameError, FaultDomains, NodeConfig, NodeDescription } from '#libs/model';
 import { readServerSockets, type NodeNetwork } from '#libs/network';
-import type { session } from '#libs/rpc';
 import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
@@ -25,6 +24,7 @@ import { AssignmentSet } from './assignment-set.js';
 import type { FollowedCluster } from './followed-cluster.js';
 import { Consumers, type Consumer } from './consumers.js';
 import { networkConsumer } from './network-consumer.js';
+import { imageListOf } from './image-queries.js';
 import { SessionClient, type NodeStanding } from './session-client.js';
 
 export interface ClusterConnectionOptions {
@@ -121,7 +121,7 @@ export class ClusterConnection {
       describe: () => this.#plugins.added(description),
       appliedGeneration: () => this.#set.generation,
       statuses: () => this.#worker.reports(),
-      images: () => imageEntries(images),
+      images: () => imageListOf(images),
       claims: () => options.attachments.claims(),
       startFault: () => this.#starts.fault,
       onAssignment: (delta) => this.#consumers.update(this.#set.apply(delta)),
@@ -223,11 +223,4 @@ export class ClusterConnection {
     this.#worker.close();
     this.#consumers.close();
   }
-}
-
-function imageEntries(images: ImageStore): session.ImageEntry[] {
-  return images.list().map((image) => ({
-    id: image.id,
-    references: [...image.tags, ...image.repoDigests, `manifest@${image.manifestDigest}`],
-  }));
 }

@@ -13,18 +13,17 @@ import {
   type StatsSample,
   type TaskId,
   type TaskStatusReport,
-  joinHostPort,
 } from '#libs/model';
-import type { PeerSource } from '#libs/images';
+import type { LocatedImage } from '#libs/images';
 import type { LearnedLinks } from '#libs/network';
 import { heldTls, managerServerName, type NodeIdentity, type NodeRole } from '#libs/pki';
 import { createRpcClient, fromServiceError, session, unpackedAssignment } from '#libs/rpc';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { throttled, type Log } from '#libs/log';
-import type { FoundNetwork, LeaderSession } from '../node/cluster-access.js';
+import type { FoundNetwork, ImageAccess, LeaderSession } from '../node/cluster-access.js';
 import { assignmentOf, json, linksOf, networkOf, type AgentBody } from './messages.js';
+import { ImageQueries } from './image-queries.js';
 import { Outbox } from './outbox.js';
 import { Questions } from './questions.js';
 import type { KnownManagers } from './known-managers.js';
@@ -53,7 +52,7 @@ export interface SessionClientOptions {
   appliedGeneration(): number;
   /** Statuses of all tasks, which every session begins with. */
   statuses(): TaskStatusReport[];
-  images(): session.ImageEntry[];
+  images(): session.ImageList;
   /** Containers that are to be on networks of the cluster. */
   claims(): readonly AttachmentClaim[];
   /** Why the node cannot start containers now; absent when it can. */
@@ -90,10 +89,6 @@ const silenceMsMin = 6_000;
 const backoffLimits = { firstMs: 100, maxMs: 1_000 };
 const redirectSpreadMs = 100;
 const farewellWaitMs = 1_000;
-/** How long a new leader may take to lead, and then to hear from all nodes which images they have. */
-const nextLeaderWaitMs = 5_000;
-const imagesToldWaitMs = 2_000;
-const locationRetryMs = 100;
 
 export class SessionClient implements LeaderSession {
   readonly #options: SessionClientOptions;
@@ -104,6 +99,14 @@ export class SessionClient implements LeaderSession {
     send: (body) => this.#send(body),
   });
   readonly #questions = new Questions();
+  readonly #images = new ImageQueries({
+    questions: this.#questions,
+    send: (body) => this.#send(body),
+    sessionAgeMs: () => (this.#registered ? performance.now() - this.#registeredAtMs : undefined),
+    isStopped: () => !this.#started,
+    identity: () => this.#options.identity(),
+    isManager: (nodeId) => this.#options.managers.roster.managerIds.includes(nodeId),
+  });
   #client: InstanceType<typeof session.AgentSessionClient> | undefined;
   #stream: Stream | undefined;
   /** Where the stream goes to. */
@@ -237,7 +240,7 @@ export class SessionClient implements LeaderSession {
 
   /** Tells the leader which images this node has now. */
   imagesChanged(): void {
-    if (this.#registered) this.#send({ $case: 'images', images: { images: this.#options.images() } });
+    if (this.#registered) this.#send({ $case: 'images', images: this.#options.images() });
   }
 
   /** Tells the leader which containers are to be on networks of the cluster now. */
@@ -246,34 +249,12 @@ export class SessionClient implements LeaderSession {
     this.#send({ $case: 'attachments', attachments: { claims: this.#options.claims().map(json) } });
   }
 
-  /** Where else an image is. Empty when nobody has it, or nobody answers. */
-  async locateImage(reference: string): Promise<session.ImageLocation[]> {
-    if (!this.#registered) return [];
-    const answer = await this.#questions.ask<session.ImageLocations>((queryId) =>
-      this.#send({ $case: 'imageQuery', imageQuery: { queryId, reference } }),
-    );
-    return answer?.locations ?? [];
+  locateImage(reference: string, options: { isHeld: boolean }): Promise<LocatedImage | undefined> {
+    return this.#images.locate(reference, options);
   }
 
-  async peersFor(reference: string): Promise<PeerSource[]> {
-    const { keyPem, certificatePem, rootCertificatePem } = this.#options.identity();
-    const locations = await this.#locateOverLeaders(reference);
-    return locations.map(({ nodeId, address, enginePort }) => ({
-      baseUrl: `https://${joinHostPort(address, enginePort)}`,
-      tls: { ca: rootCertificatePem, cert: certificatePem, key: keyPem, servername: nodeId },
-    }));
-  }
-
-  /** Asks until a leader can answer: else an image that only nodes have would be looked for at a registry. */
-  async #locateOverLeaders(reference: string): Promise<session.ImageLocation[]> {
-    const untilMs = performance.now() + nextLeaderWaitMs;
-    for (;;) {
-      const locations = await this.locateImage(reference);
-      const nowMs = performance.now();
-      const isKnown = this.#registered && nowMs - this.#registeredAtMs > imagesToldWaitMs;
-      if (locations.length > 0 || isKnown || !this.#started || nowMs >= untilMs) return locations;
-      await sleep(locationRetryMs);
-    }
+  imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined> {
+    return this.#images.access(nodeId, references);
   }
 
   async findNetwork(reference: string): Promise<FoundNetwork | undefined> {
@@ -377,6 +358,7 @@ export class SessionClient implements LeaderSession {
       switch (body.$case) {
         case 'registered':
           if (!this.#isFollowed(body.registered.history)) return this.#reconnectLater();
+          this.#images.leaderChecksAccess = body.registered.checksImageAccess;
           this.#beginSession(body.registered.heartbeatPeriodMs);
           break;
         case 'heartbeat':
@@ -390,6 +372,9 @@ export class SessionClient implements LeaderSession {
           break;
         case 'imageLocations':
           this.#questions.answered(body.imageLocations);
+          break;
+        case 'imageAccess':
+          this.#questions.answered(body.imageAccess);
           break;
         case 'networkAnswer':
           this.#questions.answered(body.networkAnswer);

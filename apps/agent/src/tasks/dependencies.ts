@@ -16,7 +16,7 @@ export interface TaskDependencies {
   runtime: Pick<ContainerRuntime, 'run' | 'stop' | 'get'>;
   containers: Pick<ContainerEngine, 'check' | 'create' | 'remove'>;
   plugins: Pick<ServicePlugins, 'install' | 'enable' | 'isEnabled' | 'keepOnly' | 'watch'>;
-  images: Pick<ImageStore, 'find' | 'pull'>;
+  images: Pick<ImageStore, 'pull'>;
   network: Pick<
     NodeNetwork,
     'clusterNetworks' | 'interfacesFor' | 'withdraw' | 'countConnections' | 'requireFreePorts'
@@ -25,7 +25,7 @@ export interface TaskDependencies {
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   /** A secret or config that a task of this node refers to, as the leader told it. */
   payload: FindPayload;
-  cluster: Pick<ClusterAccess, 'peersFor'>;
+  cluster: Pick<ClusterAccess, 'locateImage'>;
   /** Resolves when the kernel has the newest network program this node has been given so far. Never rejects. */
   networkSettled(): Promise<void>;
   /** The service's endpoints. Undefined when no client can find its tasks, as after its removal. */

@@ -16,7 +16,7 @@ export interface Preparation {
 
 /** Makes the task's container, unless it is there. Rejects with words for the task's status. */
 export async function prepareContainer(deps: TaskDependencies, work: Preparation): Promise<void> {
-  const { containers, network, node } = deps;
+  const { cluster, containers, images, network, node } = deps;
   const { containerId, revision, signal, task } = work;
   if (deps.runtime.get(containerId)) return;
   const place = { task, revision, node };
@@ -25,7 +25,7 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
   containers.check(body);
   filesOf(deps, work);
   for (const reference of [containerSpecOf(revision).Image, ...mountedImagesOf(body)])
-    await ensureImage(deps, reference, work);
+    await images.pull(reference, { auth: revision.registryAuth, cluster, forTask: true, signal });
   signal.throwIfAborted();
   await containers.create(body, {
     id: containerId,
@@ -49,13 +49,4 @@ export function filesOf(
 
 function mountedImagesOf({ HostConfig: host }: ContainerCreateDto): string[] {
   return (host?.Mounts ?? []).flatMap(({ Type, Source }) => (Type === 'image' && Source ? [Source] : []));
-}
-
-/** The image this node has, else the one other nodes or the registry have. */
-async function ensureImage(deps: TaskDependencies, reference: string, work: Preparation): Promise<void> {
-  const { signal } = work;
-  if (deps.images.find(reference)) return;
-  const peers = await deps.cluster.peersFor(reference);
-  signal.throwIfAborted();
-  await deps.images.pull(reference, { auth: work.revision.registryAuth, peers, signal });
 }

@@ -69,7 +69,7 @@ describe('tasks of a node', () => {
   /** Containers have a writable mount. */
   let writes: boolean;
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
-  let pulled: { reference: string; peers: number }[];
+  let pulled: object[];
   let worker: TaskWorker;
   /** Plugins of services, and whether they are enabled. */
   const installed = new Map<ServiceId, boolean>();
@@ -106,9 +106,9 @@ describe('tasks of a node', () => {
         },
       },
       images: {
-        find: () => (local ? image : undefined),
-        pull: (reference, { peers, signal }) => {
-          pulled.push({ reference, peers: peers?.length ?? 0 });
+        pull: (reference, { cluster, forTask, signal }) => {
+          if (local) return Promise.resolve(image);
+          pulled.push({ reference, forTask, asksCluster: cluster !== undefined });
           return pull(reference, signal);
         },
       },
@@ -126,12 +126,7 @@ describe('tasks of a node', () => {
         requireFreePorts: async () => undefined,
       },
       serverSockets: async () => [],
-      cluster: {
-        peersFor: () =>
-          Promise.resolve([
-            { baseUrl: 'https://10.0.0.2:2378', tls: { ca: '', cert: '', key: '', servername: 'n2' } },
-          ]),
-      },
+      cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,
       balanceOf: (id) => ({
         kind: 'balance',
@@ -353,7 +348,7 @@ describe('tasks of a node', () => {
     assign(taskOf('running'));
     await until('rejected', () => last()?.state === 'rejected');
     expect(last()?.error).to.equal('manifest unknown: demo:1');
-    expect(pulled).to.deep.equal([{ reference: 'demo:1', peers: 1 }]);
+    expect(pulled).to.deep.equal([{ reference: 'demo:1', forTask: true, asksCluster: true }]);
     expect(runtime.calls).to.deep.equal([]);
   });
 

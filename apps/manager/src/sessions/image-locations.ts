@@ -46,6 +46,15 @@ export class ImageLocations {
     this.#byNode.delete(nodeId);
   }
 
+  /** True once the node has sent its list. */
+  has(nodeId: NodeId): boolean {
+    return this.#byNode.has(nodeId);
+  }
+
+  holds(nodeId: NodeId, reference: string): boolean {
+    return this.#byNode.get(nodeId)?.has(comparableReference(reference)) === true;
+  }
+
   /** Nodes that hold the image, in ascending order of id. Where many do they take turns: else one would serve the whole cluster. */
   holders(reference: string): NodeId[] {
     const holders = this.#byName.get(comparableReference(reference)) ?? new Set<NodeId>();

@@ -37,7 +37,7 @@ import { managersOf, roleOf } from '../membership/role.js';
 import { managerLinks } from './assignment-items.js';
 import { AttachmentWriter } from './attachment-writer.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
-import { ImageLocations } from './image-locations.js';
+import { ImageDirectory } from './image-directory.js';
 import { networkAnswer } from './network-answer.js';
 import { NodeObserver } from './node-observer.js';
 import { missedPeriodsMax } from './node-states.js';
@@ -90,7 +90,7 @@ export class SessionServer {
   readonly #dispatcher: Dispatcher;
   readonly #statuses: StatusWriter;
   readonly #attachments: AttachmentWriter;
-  readonly #images = new ImageLocations();
+  readonly #images: ImageDirectory;
   readonly #sessions = new Map<NodeId, LiveSession>();
   readonly #nodes: NodeObserver;
   readonly #standings: StandingTeller;
@@ -106,6 +106,7 @@ export class SessionServer {
     const heartbeatPeriodMs = (): number => this.heartbeatPeriodMs();
     this.#nodes = new NodeObserver({ store, clock, log, heartbeatPeriodMs });
     this.#standings = new StandingTeller({ store, clock, sessions: this.#sessions });
+    this.#images = new ImageDirectory({ store, engineOf: (nodeId) => this.#sessions.get(nodeId)?.engine });
     this.#dispatcher = new Dispatcher({
       store,
       clock,
@@ -177,6 +178,7 @@ export class SessionServer {
     this.#attachments.stop();
     const sessions = [...this.#sessions.values()];
     this.#sessions.clear();
+    this.#images.clear();
     this.#nodes.stop();
     this.#standings.stop();
     for (const { stream } of sessions) stream.end(notLeading());
@@ -282,7 +284,7 @@ export class SessionServer {
     }
     this.#nodes.registered(nodeId, registration);
     const periodMs = this.heartbeatPeriodMs();
-    const registered = { heartbeatPeriodMs: periodMs, history: this.#history() };
+    const registered = { heartbeatPeriodMs: periodMs, history: this.#history(), checksImageAccess: true };
     stream.send({ $case: 'registered', registered });
     const feed = this.#dispatcher.attach(nodeId, {
       appliedGeneration: register.appliedGeneration,
@@ -328,7 +330,7 @@ export class SessionServer {
         this.#dispatcher.acknowledge(live.feed, body.applied.generation);
         return;
       case 'images':
-        this.#images.set(live.nodeId, body.images.images);
+        this.#images.set(live.nodeId, body.images);
         return;
       case 'events':
         for (const event of body.events.events) {
@@ -370,7 +372,13 @@ export class SessionServer {
         if (observation) observation.restarting = true;
         return;
       case 'imageQuery':
-        this.#answerImageQuery(live, body.imageQuery);
+        live.stream.send({
+          $case: 'imageLocations',
+          imageLocations: this.#images.locate(live.nodeId, body.imageQuery),
+        });
+        return;
+      case 'imageAccessQuery':
+        live.stream.send({ $case: 'imageAccess', imageAccess: this.#images.access(body.imageAccessQuery) });
         return;
       case 'attachments':
         this.#attachments.set(live.nodeId, body.attachments.claims.map(decodeClaim));
@@ -382,19 +390,6 @@ export class SessionServer {
         });
         return;
     }
-  }
-
-  #answerImageQuery(live: LiveSession, query: session.ImageQuery): void {
-    const locations: session.ImageLocation[] = [];
-    for (const nodeId of this.#images.holders(query.reference)) {
-      const engine = this.#sessions.get(nodeId)?.engine;
-      if (!engine || nodeId === live.nodeId) continue;
-      locations.push({ nodeId, address: engine.host, enginePort: engine.port });
-    }
-    live.stream.send({
-      $case: 'imageLocations',
-      imageLocations: { queryId: query.queryId, locations },
-    });
   }
 
   #forget(nodeId: NodeId, taskId: TaskId): void {
@@ -409,7 +404,7 @@ export class SessionServer {
     // A session that was replaced says nothing about its node.
     if (this.#sessions.get(live.nodeId) !== live) return;
     this.#sessions.delete(live.nodeId);
-    this.#images.delete(live.nodeId);
+    this.#images.disconnect(live.nodeId);
     this.#attachments.delete(live.nodeId);
     const observation = this.#nodes.of(live.nodeId);
     if (observation) {
@@ -427,6 +422,7 @@ export class SessionServer {
     for (const task of view.tasksOfNode(nodeId)) if (isWriter(view, task)) this.#forget(nodeId, task.id);
     live?.stream.end(new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`));
     this.#nodes.forget(nodeId);
+    this.#images.forget(nodeId);
   }
 
   #scheduleCheck(): void {

@@ -14,6 +14,8 @@ import { pause, retryPauseMs } from './pause.js';
 
 /** `local` or `registry`: how the answering node came to the name that was asked for. */
 export const originHeader = 'enxame-image-origin';
+/** `true` or `false`: whether the answering node keeps the image from nodes without a task for it. */
+export const privateHeader = 'enxame-image-private';
 
 const errorBodyBytesMax = 16 * 1024;
 
@@ -23,6 +25,8 @@ export interface FetchedManifest {
   digest: Digest;
   /** Peers say how they came to the name; see `originHeader`. */
   origin: string | undefined;
+  /** See `privateHeader`. Undefined from registries, and from nodes before 0.3.0. */
+  isPrivate: boolean | undefined;
 }
 
 export interface OpenedBlob {
@@ -127,13 +131,26 @@ export class RegistryClient {
           `manifest verification failed for digest ${said}: its content has ${digest}`,
         );
       }
+      const isPrivate = headerOf(answer, privateHeader);
       return {
         bytes,
         digest,
         mediaType: headerOf(answer, 'content-type'),
         origin: headerOf(answer, originHeader),
+        isPrivate: isPrivate === undefined ? undefined : isPrivate === 'true',
       };
     });
+  }
+
+  /** By HEAD where the registry supports it: Docker Hub does not count those against its pull limit. */
+  async manifestDigest(tag: string): Promise<Digest> {
+    const said = await this.retried(async () => {
+      const answer = await this.send('HEAD', this.#url('manifests', tag), { accept: manifestAccept });
+      if (answer.statusCode === 401 || answer.statusCode === 404) await this.expect(answer, [], tag);
+      await answer.body.dump();
+      return answer.statusCode === 200 ? headerOf(answer, 'docker-content-digest') : undefined;
+    });
+    return said !== undefined && isDigest(said) ? said : (await this.manifest(tag)).digest;
   }
 
   async smallBlob(digest: Digest, bytesMax: number): Promise<Buffer> {

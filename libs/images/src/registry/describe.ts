@@ -1,8 +1,8 @@
 /** Resolves a name to its present digest in the registry: for `service create`, which pins it. */
-import { EnxameError, type Digest } from '#libs/model';
+import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { configBytesMax, parseManifest } from '../content/manifest.js';
 import { parseImageConfig } from '../content/image-config.js';
-import type { PeerSource, RegistryAuth } from '../contract.js';
+import type { PeerSource, RegistryAuth, TagClaim } from '../contract.js';
 import { familiarString, type Reference } from '../reference/reference.js';
 import { peerEndpoint } from './endpoint.js';
 import { fromMirrorsFirst } from './mirrors.js';
@@ -28,25 +28,73 @@ export async function describeRemote(
   });
 }
 
-/** Asks the nodes that have loaded an image under this name. Undefined when none has: then the registry decides. */
+/** For a pinned reference to an image that did not come from a registry. */
+export async function describeLocal(
+  { storage: { catalog, content } }: RegistryContext,
+  pinned: string,
+): Promise<RemoteDescription | undefined> {
+  const name = catalog.nameOf(pinned);
+  const image = name && catalog.get(name.imageId);
+  if (name === undefined || image === undefined || name.origin !== 'local') return undefined;
+  const bytes = await content.read(name.digest, Number.MAX_SAFE_INTEGER);
+  const { mediaType } = parseManifest(bytes, catalog.mediaTypeOf(name.digest));
+  const platforms = [{ architecture: image.architecture, os: image.os }];
+  return { mediaType, digest: name.digest, size: bytes.length, platforms };
+}
+
+/** `describeLocal` on other nodes. Undefined when none of them has the image other than from its registry. */
 export async function describeAtPeers(
   context: RegistryContext,
   { reference, peers }: { reference: Reference; peers: readonly PeerSource[] },
 ): Promise<RemoteDescription | undefined> {
   for (const peer of peers) {
-    const endpoint = peerEndpoint(peer, reference, context);
-    try {
-      const client = clientFor(context, endpoint, { reference, peers: [], progress: () => undefined });
-      const manifest = await client.manifest(referenceSuffix(reference));
-      if (manifest.origin === 'local') return await describe(client, manifest);
-    } catch (error) {
-      if (error instanceof EnxameError && error.code === 'not-found') continue;
-      context.log(`cannot ask ${peer.baseUrl} about ${familiarString(reference)}`, error);
-    } finally {
-      await endpoint.close();
-    }
+    const described = await askPeer(context, reference, peer, async (client, manifest) =>
+      manifest.origin === 'local' ? describe(client, manifest) : undefined,
+    );
+    if (described !== undefined) return described;
   }
   return undefined;
+}
+
+/** What a tag means on a node before 0.3.0. It does not say when the tag was given, so the image's age stands in. */
+export function claimAtPeer(
+  context: RegistryContext,
+  reference: Reference,
+  peer: PeerSource,
+): Promise<TagClaim | undefined> {
+  return askPeer(context, reference, peer, async (client, { bytes, digest, mediaType, origin }) => {
+    const document = parseManifest(bytes, mediaType);
+    const configDigest = document.kind === 'manifest' ? document.config.digest : undefined;
+    const config = configDigest && parseImageConfig(await client.smallBlob(configDigest, configBytesMax));
+    return {
+      digest,
+      imageId: (configDigest ?? digest) as string as ImageId,
+      source: origin === 'local' ? 'user' : 'registry',
+      namedAtMs: config?.createdAtMs ?? 0,
+      architecture: config?.architecture ?? '',
+      isManager: peer.unlisted === 'manager',
+    };
+  });
+}
+
+/** Undefined when the peer does not have the reference, or fails. */
+async function askPeer<T>(
+  context: RegistryContext,
+  reference: Reference,
+  peer: PeerSource,
+  read: (client: RegistryClient, manifest: FetchedManifest) => Promise<T>,
+): Promise<T | undefined> {
+  const endpoint = peerEndpoint(peer, reference, context);
+  try {
+    const client = clientFor(context, endpoint, { reference, peers: [], progress: () => undefined });
+    return await read(client, await client.manifest(referenceSuffix(reference)));
+  } catch (error) {
+    if (!(error instanceof EnxameError && error.code === 'not-found'))
+      context.log(`cannot ask ${peer.baseUrl} about ${familiarString(reference)}`, error);
+    return undefined;
+  } finally {
+    await endpoint.close();
+  }
 }
 
 async function describe(client: RegistryClient, manifest: FetchedManifest): Promise<RemoteDescription> {

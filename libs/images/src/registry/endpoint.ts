@@ -21,6 +21,8 @@ export interface RegistryOptions {
   headersTimeoutMs?: number;
   /** The longest silence within an answer. */
   idleTimeoutMs?: number;
+  /** How long a start waits for a registry to confirm a tag, when there is an image to fall back on. */
+  probeWaitMs?: number;
   /** First pause between attempts; it doubles up to 16 times this. */
   retryDelayMs?: number;
   attemptsMax?: number | undefined;

@@ -1,4 +1,4 @@
-/** `docker pull`: from the peers named first, then from the registry. */
+/** Fetches one image, from other nodes or from its registry. */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { digestOf } from '../content/digest.js';
 import type { ImageConfig } from '../content/image-config.js';
@@ -12,7 +12,7 @@ import {
   type Manifest,
 } from '../content/manifest.js';
 import { choosePlatform, hostPlatform, platformText, type Platform } from '../content/platform.js';
-import type { PeerSource, Progress, RegistryAuth } from '../contract.js';
+import type { PeerSource, Progress, RegistryAuth, TagClaim } from '../contract.js';
 import { canonicalString, familiarString, type Reference } from '../reference/reference.js';
 import type { Origin } from '../store/image-records.js';
 import { checkParts, publish, type ImageParts } from '../store/assembly.js';
@@ -31,8 +31,13 @@ const sharingPeersMax = 8;
 export interface PullRequest {
   /** With a tag or a digest. */
   reference: Reference;
-  auth?: RegistryAuth;
+  auth?: RegistryAuth | undefined;
   peers: readonly PeerSource[];
+  /** What the tag is already known to mean. */
+  digest?: Digest | undefined;
+  /** The tag is copied from another node: only peers are asked, for `digest`. */
+  copy?: Pick<TagClaim, 'source' | 'namedAtMs'>;
+  forTask?: boolean;
   /** Absent: this machine's. */
   platform?: Platform | undefined;
   /** The image gets no name. */
@@ -62,8 +67,8 @@ export function clientFor(
 }
 
 /**
- * From the peers that have loaded the image themselves, else from a mirror, else from its registry; each layer then
- * from a peer that has it, whichever image brought it there. Rejects with the registry's own words; what the others
+ * Peers are only asked by digest, which they cannot forge. Otherwise the manifest comes from a mirror or the registry, and each
+ * layer from a peer that has it, whichever image brought it there. Rejects with the registry's own words; what the others
  * answered is in the log.
  */
 export async function pullImage(
@@ -71,12 +76,14 @@ export async function pullImage(
   request: PullRequest,
   lease: Lease,
 ): Promise<ImageId> {
-  const { reference, peers, signal } = request;
+  const { reference, peers, copy, signal } = request;
   const endpoints = peers.map((peer) => peerEndpoint(peer, reference, context));
   try {
     const clients = endpoints.map((endpoint) => clientFor(context, endpoint, request));
-    // Peers have images of their own platform alone.
-    for (const client of request.platform === undefined ? clients : []) {
+    // Peers only have images of their own platform.
+    const asksPeers =
+      copy !== undefined || (reference.digest !== undefined && request.platform === undefined);
+    for (const client of asksPeers ? clients : []) {
       try {
         return await new Pull(context, request, client, new SharingPeers([]), lease).run();
       } catch (error) {
@@ -84,6 +91,12 @@ export async function pullImage(
         if (error instanceof EnxameError && error.code === 'not-found') continue;
         context.log(`cannot pull ${familiarString(reference)} from ${client.endpoint.baseUrl}`, error);
       }
+    }
+    if (copy !== undefined) {
+      throw new EnxameError(
+        'unavailable',
+        `cannot fetch ${familiarString(reference)} (${request.digest}): no node that has it can be reached`,
+      );
     }
     const sharing = new SharingPeers(clients.slice(0, sharingPeersMax));
     const pull = (endpoint: Endpoint): Promise<ImageId> =>
@@ -99,6 +112,7 @@ interface Resolved {
   manifestDigest: Digest;
   topDigest: Digest;
   origin: Origin;
+  isPrivate: boolean;
   indexes: { digest: Digest; mediaType: string }[];
 }
 
@@ -122,7 +136,7 @@ class Pull {
   }
 
   async run(): Promise<ImageId> {
-    const { reference, keepsNames, progress } = this.#request;
+    const { reference, keepsNames, copy, forTask = false, progress } = this.#request;
     const { storage } = this.#context;
     const resolved = await this.#resolve();
     progress({ status: `Pulling from ${reference.path}`, id: referenceSuffix(reference) });
@@ -137,8 +151,9 @@ class Pull {
       references: keepsNames === true ? [] : [reference],
       digest: resolved.topDigest,
       origin: resolved.origin,
+      ...(copy ?? { source: forTask ? ('registry' as const) : ('pull' as const) }),
     };
-    const id = await publish(storage, parts, config, names);
+    const id = await publish(storage, { ...parts, isPrivate: resolved.isPrivate, forTask }, config, names);
     progress({ status: `Digest: ${resolved.topDigest}` });
     // The name counts: an image that was there under another one alone is new.
     const verb = before === imageId ? 'Image is up to date for' : 'Downloaded newer image for';
@@ -162,22 +177,18 @@ class Pull {
 
   /** From the name through indexes to the manifest for this machine; each is stored, for peers to ask for. */
   async #resolve(): Promise<Resolved> {
-    const { reference } = this.#request;
+    const { reference, auth } = this.#request;
     const indexes: Resolved['indexes'] = [];
     let topDigest: Digest | undefined;
     let origin: Origin | undefined;
-    let next = reference.digest ?? reference.tag ?? 'latest';
+    let next = this.#request.digest ?? reference.digest ?? reference.tag ?? 'latest';
     for (;;) {
-      const { bytes, digest, mediaType, origin: said } = await this.client.manifest(next);
+      const fetched = await this.client.manifest(next);
+      const { bytes, digest, mediaType } = fetched;
       const document = parseManifest(bytes, mediaType);
       topDigest ??= digest;
-      origin ??= said === 'local' ? 'local' : 'registry';
-      if (this.client.endpoint.kind === 'peer' && reference.digest === undefined && origin !== 'local') {
-        throw new EnxameError(
-          'not-found',
-          "the peer's image is its registry's: the registry knows the newest",
-        );
-      }
+      const isPeer = this.client.endpoint.kind === 'peer';
+      origin ??= isPeer && fetched.origin === 'local' ? 'local' : 'registry';
       this.#lease.hold(digest);
       await this.#context.storage.content.put(bytes);
       if (document.kind === 'manifest') {
@@ -187,7 +198,8 @@ class Pull {
             `Encountered remote "${pluginConfigType}"(plugin config) when fetching`,
           );
         }
-        return { manifest: document, manifestDigest: digest, topDigest, origin, indexes };
+        const isPrivate = (isPeer ? fetched.isPrivate : undefined) ?? auth !== undefined;
+        return { manifest: document, manifestDigest: digest, topDigest, origin, isPrivate, indexes };
       }
       indexes.push({ digest, mediaType: document.mediaType });
       const platform = this.#request.platform ?? hostPlatform();

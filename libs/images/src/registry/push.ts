@@ -82,7 +82,8 @@ export async function pushImage(
   const bytes = await content.read(top.digest, manifestBytesMax);
   await client.manifest(bytes, top.mediaType, reference.tag ?? 'latest');
   await catalog.add({ ...catalog.imageOf(record.id), manifest }, context.storage.nowMs(), (names) => {
-    const name = { imageId: record.id, digest: top.digest, origin: 'registry' as const };
+    const pushed = { origin: 'registry', source: 'pull', namedAtMs: context.storage.nowMs() } as const;
+    const name = { imageId: record.id, digest: top.digest, ...pushed };
     names.digests[`${repositoryOf(reference)}@${top.digest}`] = name;
     const tag = `${repositoryOf(reference)}:${reference.tag ?? 'latest'}`;
     // A tag that was moved meanwhile is another image's.

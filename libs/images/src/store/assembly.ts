@@ -6,7 +6,7 @@ import type { Lease } from '../content/leases.js';
 import type { LayerStore } from '../layers/layer-store.js';
 import { canonicalString, repositoryOf, type Reference } from '../reference/reference.js';
 import type { Catalog } from './catalog.js';
-import type { ManifestRecord, NameRecord, Origin } from './image-records.js';
+import type { ManifestRecord, NameRecord } from './image-records.js';
 
 export interface ImageStorage {
   content: ContentStore;
@@ -22,6 +22,9 @@ export interface ImageParts {
   manifest: ManifestRecord;
   /** Digest of the config of the image that it was built on. */
   parent?: Digest | undefined;
+  /** See `NewImage`. */
+  isPrivate?: boolean;
+  forTask?: boolean;
 }
 
 /** Reads the config and checks it against the manifest, before anything is unpacked. */
@@ -55,13 +58,14 @@ export async function publish(
   { catalog, nowMs }: ImageStorage,
   parts: ImageParts,
   config: ImageConfig,
-  names: { references: readonly Reference[]; digest: Digest; origin: Origin },
+  { references, ...names }: { references: readonly Reference[] } & Omit<NameRecord, 'imageId'>,
 ): Promise<ImageId> {
   const id = parts.configDigest as string as ImageId;
-  const name: NameRecord = { imageId: id, digest: names.digest, origin: names.origin };
+  const name: NameRecord = { imageId: id, source: 'user', namedAtMs: nowMs(), ...names };
+  const { manifest, isPrivate, forTask } = parts;
   const parent = parts.parent === undefined ? {} : { parent: parts.parent as string as ImageId };
-  await catalog.add({ id, config, manifest: parts.manifest, ...parent }, nowMs(), ({ tags, digests }) => {
-    for (const reference of names.references) {
+  await catalog.add({ id, config, manifest, isPrivate, forTask, ...parent }, nowMs(), ({ tags, digests }) => {
+    for (const reference of references) {
       if (reference.tag !== undefined && reference.digest === undefined)
         tags[canonicalString(reference)] = name;
       digests[`${repositoryOf(reference)}@${names.digest}`] = name;

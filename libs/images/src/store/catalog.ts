@@ -5,7 +5,7 @@ import type { ContentStore } from '../content/content-store.js';
 import { configBytesMax, manifestBytesMax } from '../content/manifest.js';
 import { Limiter } from '#libs/concurrency';
 import type { LayerStore } from '../layers/layer-store.js';
-import type { Image } from '../contract.js';
+import type { HeldTag, Image } from '../contract.js';
 import {
   canonicalString,
   familiarString,
@@ -35,6 +35,9 @@ export interface NewImage {
   manifest: ManifestRecord;
   parent?: ImageId;
   buildKey?: string;
+  /** Known for pulled images. Absent: it is private if it is built on a private image. */
+  isPrivate?: boolean | undefined;
+  forTask?: boolean | undefined;
 }
 
 /** All blobs an image needs to be whole on this node and for its peers. */
@@ -163,6 +166,7 @@ export class Catalog {
       dockerVersion: config.dockerVersion ?? '',
       ...(record.parent !== undefined && this.#entries.has(record.parent) ? { parent: record.parent } : {}),
       lastTaggedAtMs: record.lastTaggedAtMs ?? 0,
+      ...(record.fetchedForTask ? { isFetchedForTask: true } : {}),
       sizeBytes: config.diffIds.reduce((sum, diffId) => sum + this.#layers.sizeOf(diffId), 0),
       layers: manifest.layers.map((layer, i) => ({
         digest: layer.digest,
@@ -201,6 +205,62 @@ export class Catalog {
     if (reference.digest === undefined) return own(this.#names.tags, canonicalString(reference));
     // Docker ignores the tag beside a digest: the digest says it all.
     return own(this.#names.digests, `${repositoryOf(reference)}@${reference.digest}`);
+  }
+
+  heldTag(text: string): HeldTag | undefined {
+    const name = this.nameOf(text);
+    return name && this.#held(name);
+  }
+
+  heldTags(): Map<string, HeldTag> {
+    const tags = new Map<string, HeldTag>();
+    for (const [canonical, name] of Object.entries(this.#names.tags)) {
+      const held = this.#held(name);
+      if (held !== undefined) tags.set(familiarString(parseReference(canonical)), held);
+    }
+    return tags;
+  }
+
+  #held(name: NameRecord): HeldTag | undefined {
+    const { imageId, digest, origin } = name;
+    const entry = this.#entries.get(imageId);
+    if (entry === undefined) return undefined;
+    const { record, config } = entry;
+    return {
+      digest,
+      imageId,
+      source: name.source ?? (origin === 'local' ? 'user' : 'registry'),
+      namedAtMs: name.namedAtMs ?? Math.max(record.lastTaggedAtMs ?? 0, config.createdAtMs),
+      architecture: this.furtherImages(name).length > 0 ? '' : config.architecture,
+    };
+  }
+
+  /** See `ImageStore.privateNamesOf`. */
+  privateNamesOf(blob: Digest): string[] | undefined {
+    const owners = [...this.#entries.values()].filter(({ record }) => blobsOf(record).includes(blob));
+    if (owners.length === 0 || !owners.every(({ record }) => this.#isPrivate(record))) return undefined;
+    return owners.flatMap((entry) => {
+      const { id, tags, repoDigests } = this.#present(entry);
+      return [id, ...tags, ...repoDigests, ...entry.record.manifests.map(({ digest }) => digest)];
+    });
+  }
+
+  /** Old records do not say whether credentials were used: an image that only has names of a registry may have needed them. */
+  #isPrivate({ id, isPrivate }: ImageRecord): boolean {
+    if (isPrivate !== undefined) return isPrivate;
+    const names = [...Object.values(this.#names.tags), ...Object.values(this.#names.digests)].filter(
+      ({ imageId }) => imageId === id,
+    );
+    return names.length > 0 && names.every(({ origin }) => origin === 'registry');
+  }
+
+  #isOnPrivateBase({ diffIds }: ImageConfig): boolean {
+    return [...this.#entries.values()].some(
+      ({ record, config: base }) =>
+        record.isPrivate === true &&
+        base.diffIds.length > 0 &&
+        base.diffIds.every((id, at) => id === diffIds[at]),
+    );
   }
 
   /** The tags a text means: one when it names a tag, all of its repository when it names none. */
@@ -325,12 +385,17 @@ export class Catalog {
       const manifests = mergeManifest(before?.manifests ?? [], image.manifest);
       const parent = before?.parent ?? image.parent;
       const buildKey = before?.buildKey ?? image.buildKey;
+      const isForTask = image.forTask === true && (before === undefined || before.fetchedForTask === true);
+      // A pull with credentials of an image that was already here without them reveals nothing new.
+      const isPrivate = before?.isPrivate ?? image.isPrivate ?? this.#isOnPrivateBase(image.config);
       const record: ImageRecord = {
         id: image.id,
         addedAtMs: before?.addedAtMs ?? nowMs,
         ...(parent === undefined ? {} : { parent }),
         ...(buildKey === undefined ? {} : { buildKey }),
         ...(before?.lastTaggedAtMs === undefined ? {} : { lastTaggedAtMs: before.lastTaggedAtMs }),
+        ...(isForTask ? { fetchedForTask: true } : {}),
+        isPrivate,
         manifests,
       };
       await this.#records.writeImage(record);
@@ -343,12 +408,13 @@ export class Catalog {
     });
   }
 
-  /** Notes that a name has just been given to it. */
-  async markTagged(id: ImageId, nowMs: number): Promise<void> {
+  /** Notes that a user has asked for the image: by tagging it at `lastTaggedAtMs`, or by a pull. */
+  async markWanted(id: ImageId, tagged: Pick<ImageRecord, 'lastTaggedAtMs'> = {}): Promise<void> {
     await this.#changes.run(async () => {
       const entry = this.#entries.get(id);
       if (entry === undefined) return;
-      const record = { ...entry.record, lastTaggedAtMs: nowMs };
+      const { fetchedForTask: _noLonger, ...kept } = entry.record;
+      const record = { ...kept, ...tagged };
       await this.#records.writeImage(record);
       this.#entries.set(id, { ...entry, record });
     });

@@ -6,7 +6,7 @@ import { makeFolderSync } from '#libs/files';
 import type { Digest, ImageId } from '#libs/model';
 import { readFile, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { IndexedBlob } from '../contract.js';
+import type { IndexedBlob, TagSource } from '../contract.js';
 import { hexOf } from '../content/digest.js';
 import { errnoOf, writeFileWhole } from '../content/disk.js';
 
@@ -31,6 +31,10 @@ export interface ImageRecord {
   /** Key of the build cache: names the step that made the image of its parent. */
   buildKey?: string;
   lastTaggedAtMs?: number;
+  /** See `Image.isFetchedForTask`. */
+  fetchedForTask?: true;
+  /** Pulled with credentials, or built on an image that was. Absent in records from before 0.3.0. */
+  isPrivate?: boolean;
   /** The same config can stand in several manifests (other compression). The first one is the image's. */
   manifests: ManifestRecord[];
 }
@@ -43,6 +47,9 @@ export interface NameRecord {
   /** Manifest or index that the name stands for in the registry. */
   digest: Digest;
   origin: Origin;
+  /** Both are absent in records from before 0.3.0. */
+  source?: TagSource;
+  namedAtMs?: number;
 }
 
 export interface Names {

@@ -54,6 +54,7 @@ export interface AgentMessage {
     | //
     /** After every change. */
     { $case: "described"; described: Described }
+    | { $case: "imageAccessQuery"; imageAccessQuery: ImageAccessQuery }
     | undefined;
 }
 
@@ -69,6 +70,7 @@ export interface LeaderMessage {
     | { $case: "standing"; standing: Standing }
     | { $case: "redirect"; redirect: Redirect }
     | { $case: "networkAnswer"; networkAnswer: NetworkAnswer }
+    | { $case: "imageAccess"; imageAccess: ImageAccess }
     | undefined;
 }
 
@@ -120,7 +122,11 @@ export interface HeldTls {
 export interface Registered {
   heartbeatPeriodMs: number;
   /** Absent from managers of before it was told. */
-  history?: History | undefined;
+  history?:
+    | History
+    | undefined;
+  /** It answers an ImageAccessQuery. */
+  checksImageAccess: boolean;
 }
 
 /** Which of several clusters with one id this is: a backup that was restored goes on beside the cluster it was made of. */
@@ -244,6 +250,9 @@ export interface UnknownTasks {
 
 export interface ImageList {
   images: ImageEntry[];
+  tags: ImageTag[];
+  /** False from agents before 0.3.0. */
+  listsTags: boolean;
 }
 
 export interface ImageEntry {
@@ -292,12 +301,45 @@ export interface ImageQuery {
 export interface ImageLocations {
   queryId: number;
   locations: ImageLocation[];
+  /** What the tag means on other nodes: on each manager, and the newest meanings among workers. */
+  tags: ImageTag[];
+  /** A manager has not sent its images to this leader yet. */
+  awaitsManagers: boolean;
 }
 
 export interface ImageLocation {
   nodeId: string;
   address: string;
   enginePort: number;
+  /** As in its ImageList. */
+  listsTags: boolean;
+}
+
+/** What a tag means on one node; see HeldTag in libs/images. */
+export interface ImageTag {
+  reference: string;
+  digest: string;
+  imageId: string;
+  source: string;
+  namedAtMs: number;
+  architecture: string;
+  /** Set by the leader; ignored from agents. */
+  isManager: boolean;
+}
+
+/** Another node wants to fetch an image from this one. */
+export interface ImageAccessQuery {
+  queryId: number;
+  nodeId: string;
+  /** Names of the image, if it is private. */
+  references: string[];
+}
+
+export interface ImageAccess {
+  queryId: number;
+  isMember: boolean;
+  /** A task of the node uses one of the references. */
+  hasTask: boolean;
 }
 
 function createBaseAgentMessage(): AgentMessage {
@@ -354,6 +396,9 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         break;
       case "described":
         Described.encode(message.body.described, writer.uint32(130).fork()).join();
+        break;
+      case "imageAccessQuery":
+        ImageAccessQuery.encode(message.body.imageAccessQuery, writer.uint32(138).fork()).join();
         break;
     }
     return writer;
@@ -500,6 +545,17 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             message.body = { $case: "described", described: Described.decode(reader, reader.uint32()) };
             continue;
           }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.body = {
+              $case: "imageAccessQuery",
+              imageAccessQuery: ImageAccessQuery.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -614,6 +670,15 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         }
         break;
       }
+      case "imageAccessQuery": {
+        if (object.body?.imageAccessQuery !== undefined && object.body?.imageAccessQuery !== null) {
+          message.body = {
+            $case: "imageAccessQuery",
+            imageAccessQuery: ImageAccessQuery.fromPartial(object.body.imageAccessQuery),
+          };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -649,6 +714,9 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
         break;
       case "networkAnswer":
         NetworkAnswer.encode(message.body.networkAnswer, writer.uint32(66).fork()).join();
+        break;
+      case "imageAccess":
+        ImageAccess.encode(message.body.imageAccess, writer.uint32(74).fork()).join();
         break;
     }
     return writer;
@@ -731,6 +799,14 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
             message.body = { $case: "networkAnswer", networkAnswer: NetworkAnswer.decode(reader, reader.uint32()) };
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.body = { $case: "imageAccess", imageAccess: ImageAccess.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -800,6 +876,12 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
             $case: "networkAnswer",
             networkAnswer: NetworkAnswer.fromPartial(object.body.networkAnswer),
           };
+        }
+        break;
+      }
+      case "imageAccess": {
+        if (object.body?.imageAccess !== undefined && object.body?.imageAccess !== null) {
+          message.body = { $case: "imageAccess", imageAccess: ImageAccess.fromPartial(object.body.imageAccess) };
         }
         break;
       }
@@ -1198,7 +1280,7 @@ export const HeldTls: MessageFns<HeldTls> = {
 };
 
 function createBaseRegistered(): Registered {
-  return { heartbeatPeriodMs: 0, history: undefined };
+  return { heartbeatPeriodMs: 0, history: undefined, checksImageAccess: false };
 }
 
 export const Registered: MessageFns<Registered> = {
@@ -1208,6 +1290,9 @@ export const Registered: MessageFns<Registered> = {
     }
     if (message.history !== undefined) {
       History.encode(message.history, writer.uint32(18).fork()).join();
+    }
+    if (message.checksImageAccess !== false) {
+      writer.uint32(24).bool(message.checksImageAccess);
     }
     return writer;
   },
@@ -1241,6 +1326,14 @@ export const Registered: MessageFns<Registered> = {
             message.history = History.decode(reader, reader.uint32());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.checksImageAccess = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1262,6 +1355,7 @@ export const Registered: MessageFns<Registered> = {
     message.history = (object.history !== undefined && object.history !== null)
       ? History.fromPartial(object.history)
       : undefined;
+    message.checksImageAccess = object.checksImageAccess ?? false;
     return message;
   },
 };
@@ -2406,13 +2500,19 @@ export const UnknownTasks: MessageFns<UnknownTasks> = {
 };
 
 function createBaseImageList(): ImageList {
-  return { images: [] };
+  return { images: [], tags: [], listsTags: false };
 }
 
 export const ImageList: MessageFns<ImageList> = {
   encode(message: ImageList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.images) {
       ImageEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.tags) {
+      ImageTag.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.listsTags !== false) {
+      writer.uint32(24).bool(message.listsTags);
     }
     return writer;
   },
@@ -2438,6 +2538,22 @@ export const ImageList: MessageFns<ImageList> = {
             message.images.push(ImageEntry.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.tags.push(ImageTag.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.listsTags = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2456,6 +2572,8 @@ export const ImageList: MessageFns<ImageList> = {
   fromPartial<I extends Exact<DeepPartial<ImageList>, I>>(object: I): ImageList {
     const message = createBaseImageList();
     message.images = object.images?.map((e) => ImageEntry.fromPartial(e)) || [];
+    message.tags = object.tags?.map((e) => ImageTag.fromPartial(e)) || [];
+    message.listsTags = object.listsTags ?? false;
     return message;
   },
 };
@@ -2930,7 +3048,7 @@ export const ImageQuery: MessageFns<ImageQuery> = {
 };
 
 function createBaseImageLocations(): ImageLocations {
-  return { queryId: 0, locations: [] };
+  return { queryId: 0, locations: [], tags: [], awaitsManagers: false };
 }
 
 export const ImageLocations: MessageFns<ImageLocations> = {
@@ -2940,6 +3058,12 @@ export const ImageLocations: MessageFns<ImageLocations> = {
     }
     for (const v of message.locations) {
       ImageLocation.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.tags) {
+      ImageTag.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.awaitsManagers !== false) {
+      writer.uint32(32).bool(message.awaitsManagers);
     }
     return writer;
   },
@@ -2973,6 +3097,22 @@ export const ImageLocations: MessageFns<ImageLocations> = {
             message.locations.push(ImageLocation.decode(reader, reader.uint32()));
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.tags.push(ImageTag.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.awaitsManagers = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2992,12 +3132,14 @@ export const ImageLocations: MessageFns<ImageLocations> = {
     const message = createBaseImageLocations();
     message.queryId = object.queryId ?? 0;
     message.locations = object.locations?.map((e) => ImageLocation.fromPartial(e)) || [];
+    message.tags = object.tags?.map((e) => ImageTag.fromPartial(e)) || [];
+    message.awaitsManagers = object.awaitsManagers ?? false;
     return message;
   },
 };
 
 function createBaseImageLocation(): ImageLocation {
-  return { nodeId: "", address: "", enginePort: 0 };
+  return { nodeId: "", address: "", enginePort: 0, listsTags: false };
 }
 
 export const ImageLocation: MessageFns<ImageLocation> = {
@@ -3010,6 +3152,9 @@ export const ImageLocation: MessageFns<ImageLocation> = {
     }
     if (message.enginePort !== 0) {
       writer.uint32(24).uint32(message.enginePort);
+    }
+    if (message.listsTags !== false) {
+      writer.uint32(32).bool(message.listsTags);
     }
     return writer;
   },
@@ -3051,6 +3196,14 @@ export const ImageLocation: MessageFns<ImageLocation> = {
             message.enginePort = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.listsTags = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3071,6 +3224,292 @@ export const ImageLocation: MessageFns<ImageLocation> = {
     message.nodeId = object.nodeId ?? "";
     message.address = object.address ?? "";
     message.enginePort = object.enginePort ?? 0;
+    message.listsTags = object.listsTags ?? false;
+    return message;
+  },
+};
+
+function createBaseImageTag(): ImageTag {
+  return { reference: "", digest: "", imageId: "", source: "", namedAtMs: 0, architecture: "", isManager: false };
+}
+
+export const ImageTag: MessageFns<ImageTag> = {
+  encode(message: ImageTag, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reference !== "") {
+      writer.uint32(10).string(message.reference);
+    }
+    if (message.digest !== "") {
+      writer.uint32(18).string(message.digest);
+    }
+    if (message.imageId !== "") {
+      writer.uint32(26).string(message.imageId);
+    }
+    if (message.source !== "") {
+      writer.uint32(34).string(message.source);
+    }
+    if (message.namedAtMs !== 0) {
+      writer.uint32(40).uint64(message.namedAtMs);
+    }
+    if (message.architecture !== "") {
+      writer.uint32(50).string(message.architecture);
+    }
+    if (message.isManager !== false) {
+      writer.uint32(56).bool(message.isManager);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImageTag {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImageTag();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reference = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.digest = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.imageId = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.source = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.namedAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.architecture = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isManager = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ImageTag>, I>>(base?: I): ImageTag {
+    return ImageTag.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageTag>, I>>(object: I): ImageTag {
+    const message = createBaseImageTag();
+    message.reference = object.reference ?? "";
+    message.digest = object.digest ?? "";
+    message.imageId = object.imageId ?? "";
+    message.source = object.source ?? "";
+    message.namedAtMs = object.namedAtMs ?? 0;
+    message.architecture = object.architecture ?? "";
+    message.isManager = object.isManager ?? false;
+    return message;
+  },
+};
+
+function createBaseImageAccessQuery(): ImageAccessQuery {
+  return { queryId: 0, nodeId: "", references: [] };
+}
+
+export const ImageAccessQuery: MessageFns<ImageAccessQuery> = {
+  encode(message: ImageAccessQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    for (const v of message.references) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImageAccessQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImageAccessQuery();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.references.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ImageAccessQuery>, I>>(base?: I): ImageAccessQuery {
+    return ImageAccessQuery.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageAccessQuery>, I>>(object: I): ImageAccessQuery {
+    const message = createBaseImageAccessQuery();
+    message.queryId = object.queryId ?? 0;
+    message.nodeId = object.nodeId ?? "";
+    message.references = object.references?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseImageAccess(): ImageAccess {
+  return { queryId: 0, isMember: false, hasTask: false };
+}
+
+export const ImageAccess: MessageFns<ImageAccess> = {
+  encode(message: ImageAccess, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    if (message.isMember !== false) {
+      writer.uint32(16).bool(message.isMember);
+    }
+    if (message.hasTask !== false) {
+      writer.uint32(24).bool(message.hasTask);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImageAccess {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImageAccess();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isMember = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hasTask = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ImageAccess>, I>>(base?: I): ImageAccess {
+    return ImageAccess.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageAccess>, I>>(object: I): ImageAccess {
+    const message = createBaseImageAccess();
+    message.queryId = object.queryId ?? 0;
+    message.isMember = object.isMember ?? false;
+    message.hasTask = object.hasTask ?? false;
     return message;
   },
 };

@@ -29,7 +29,7 @@ async function pullOf(
       return (platform ?? own) as Image;
     },
   };
-  const deps = { images, cluster: { peersFor: async () => [] } } as unknown as BuildDependencies;
+  const deps = { images, cluster: { locateImage: async () => undefined } } as unknown as BuildDependencies;
   const { signal } = new AbortController();
   const parts = { request: { rules, platform }, client: { credentials: async () => undefined }, signal };
   await new BaseImages(deps, parts as unknown as ConstructorParameters<typeof BaseImages>[1]).find('app', '');

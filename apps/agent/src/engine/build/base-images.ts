@@ -107,7 +107,7 @@ export class BaseImages {
     const auth = await client.credentials(parseReference(name).domain);
     const pulling = this.#deps.images.pull(name, {
       ...(auth === undefined ? {} : { auth }),
-      peers: await this.#deps.cluster.peersFor(name),
+      cluster: this.#deps.cluster,
       platform: asked,
       // `docker run` of the name goes on running what it did.
       keepsNames: basesFitTheNode && (isForeign || other !== undefined),

@@ -1,22 +1,32 @@
 /** The read half of the OCI distribution protocol over this node's own images, for the other nodes. */
 import type { ApiRequest, ApiResponse, Route } from '#libs/docker-api';
-import { isDigest, originHeader, type ImageStore } from '#libs/images';
+import { isDigest, originHeader, privateHeader, type ImageStore } from '#libs/images';
 import { EnxameError, type Digest } from '#libs/model';
 import { pipeline } from 'node:stream/promises';
+import type { ClusterAccess } from '../../node/cluster-access.js';
 
 const defaultDomain = 'docker.io';
 const manifestTypes =
   /^application\/vnd\.(?:oci\.image\.(?:manifest|index)\.v1|docker\.distribution\.manifest(?:\.list)?\.v2)\+json$/;
 
-export function distributionRoutes(images: Pick<ImageStore, 'resolve' | 'readBlob'>): Route[] {
+export interface DistributionDependencies {
+  images: Pick<ImageStore, 'resolve' | 'readBlob' | 'privateNamesOf'>;
+  cluster: Pick<ClusterAccess, 'imageAccess'>;
+}
+
+export function distributionRoutes(deps: DistributionDependencies): Route[] {
+  const ping = async (request: ApiRequest, response: ApiResponse): Promise<void> => {
+    await mayFetch(deps, request, undefined);
+    response.json(200, {});
+  };
   const manifests = (request: ApiRequest, response: ApiResponse): Promise<void> =>
-    sendManifest(images, request, response);
+    sendManifest(deps, request, response);
   const blobs = (request: ApiRequest, response: ApiResponse): Promise<void> => {
     const digest = request.params['digest'] ?? '';
-    return send(images, request, response, isDigest(digest) ? digest : undefined, {});
+    return send(deps, request, response, isDigest(digest) ? digest : undefined, {});
   };
   return [
-    { method: 'GET', path: '/v2/', handler: async (_request, response) => response.json(200, {}) },
+    { method: 'GET', path: '/v2/', handler: ping },
     { method: 'GET', path: '/v2/:name+/manifests/:reference', handler: manifests },
     { method: 'HEAD', path: '/v2/:name+/manifests/:reference', handler: manifests },
     { method: 'GET', path: '/v2/:name+/blobs/:digest', handler: blobs },
@@ -24,28 +34,53 @@ export function distributionRoutes(images: Pick<ImageStore, 'resolve' | 'readBlo
   ];
 }
 
+/**
+ * A certificate outlives its node's membership, so the leader is asked about every caller but a manager. Throws for a node
+ * that was removed. False for a private image that no task of the caller uses.
+ */
+async function mayFetch(
+  { cluster }: DistributionDependencies,
+  { caller }: ApiRequest,
+  privateNames: string[] | undefined,
+): Promise<boolean> {
+  if (caller.kind === 'local' || caller.role === 'manager') return true;
+  const { nodeId } = caller;
+  const access = await cluster.imageAccess(nodeId, privateNames ?? []);
+  if (access === undefined) {
+    throw new EnxameError(
+      'unavailable',
+      `cannot check the access of node ${nodeId}: this node has no leader`,
+    );
+  }
+  if (!access.isMember) throw new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`);
+  return privateNames === undefined || access.hasTask;
+}
+
 async function sendManifest(
-  images: Pick<ImageStore, 'resolve' | 'readBlob'>,
+  deps: DistributionDependencies,
   request: ApiRequest,
   response: ApiResponse,
 ): Promise<void> {
   const reference = request.params['reference'] ?? '';
   // `ns` says which registry the name is of, as containerd tells its mirrors.
   const repository = `${request.query.get('ns') ?? defaultDomain}/${request.params['name'] ?? ''}`;
-  const named = images.resolve(`${repository}${isDigest(reference) ? '@' : ':'}${reference}`);
+  const named = deps.images.resolve(`${repository}${isDigest(reference) ? '@' : ':'}${reference}`);
   const digest = named?.digest ?? (isDigest(reference) ? reference : undefined);
-  await send(images, request, response, digest, { manifest: true, origin: named?.origin });
+  await send(deps, request, response, digest, { manifest: true, origin: named?.origin });
 }
 
 async function send(
-  images: Pick<ImageStore, 'readBlob'>,
+  deps: DistributionDependencies,
   request: ApiRequest,
   response: ApiResponse,
   digest: Digest | undefined,
   options: { manifest?: boolean; origin?: string },
 ): Promise<void> {
   const from = rangeStartOf(request);
-  const blob = digest === undefined ? undefined : images.readBlob(digest, from);
+  const privateNames = digest && deps.images.privateNamesOf(digest);
+  // A refusal looks like a missing image, which sends the caller on to the registry.
+  const isAllowed = await mayFetch(deps, request, privateNames);
+  const blob = digest === undefined || !isAllowed ? undefined : deps.images.readBlob(digest, from);
   if (
     digest === undefined ||
     blob === undefined ||
@@ -67,6 +102,7 @@ async function send(
     'Content-Length': String(blob.sizeBytes - from),
     'Docker-Content-Digest': digest,
     'Accept-Ranges': 'bytes',
+    [privateHeader]: String(privateNames !== undefined),
     ...(from > 0 ? { 'Content-Range': `bytes ${from}-${blob.sizeBytes - 1}/${blob.sizeBytes}` } : {}),
     ...(options.origin === undefined ? {} : { [originHeader]: options.origin }),
   };

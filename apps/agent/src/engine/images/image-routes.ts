@@ -35,7 +35,7 @@ export interface ImageRouteDependencies {
   images: ImageStore;
   /** The container of this node that was made of the image; a running one before others. */
   inUse(id: ImageId): ImageUse | undefined;
-  cluster: Pick<ClusterAccess, 'peersFor'>;
+  cluster: Pick<ClusterAccess, 'locateImage'>;
   nowMs(): number;
 }
 
@@ -44,7 +44,7 @@ function authOf(request: ApiRequest): RegistryAuth | undefined {
 }
 
 export function imageRoutes(deps: ImageRouteDependencies): Route[] {
-  const { images } = deps;
+  const { images, cluster } = deps;
   return [
     {
       method: 'GET',
@@ -153,8 +153,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
             ? (await images.remoteTags(name, { auth, signal })).map((tag) => `${name}:${tag}`)
             : [name];
           for (const reference of references) {
-            const peers = await deps.cluster.peersFor(reference);
-            await images.pull(reference, { auth, peers, platform, progress: write, signal });
+            await images.pull(reference, { auth, cluster, platform, progress: write, signal });
           }
         });
       },
@@ -198,8 +197,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       async handler(request, response) {
         const name = nameOf(request);
         const auth = authOf(request);
-        const peers = await deps.cluster.peersFor(name);
-        const { mediaType, digest, size, platforms } = await images.describeRemote(name, auth, peers);
+        const { mediaType, digest, size, platforms } = await images.describeRemote(name, auth, cluster);
         response.json(200, { Descriptor: { mediaType, digest, size }, Platforms: platforms });
       },
     },

@@ -1,5 +1,5 @@
 import { createApiServer, type ApiServer } from '#libs/docker-api';
-import { createImageStore, type ImageStore, type PeerSource } from '#libs/images';
+import { createImageStore, type ClusterImages, type ImageStore, type PeerSource } from '#libs/images';
 import type { ClusterId, Digest, NodeId } from '#libs/model';
 import {
   checkCertificateRequest,
@@ -79,6 +79,14 @@ describe('images between nodes', () => {
     return { key: keyPem, cert };
   }
 
+  /** As a leader would answer, with `near` as a manager. */
+  const clusterOf = (peers: PeerSource[]): ClusterImages => ({
+    locateImage: async (reference) => {
+      const tag = near.heldTags().get(reference.replace('docker.io/', ''));
+      return { peers, claims: tag === undefined ? [] : [{ ...tag, isManager: true }], isManager: false };
+    },
+  });
+
   async function openStore(name: string): Promise<ImageStore> {
     const store = createImageStore({
       dir: join(folder, name),
@@ -98,7 +106,9 @@ describe('images between nodes', () => {
     farIdentity = await issue('b'.repeat(25));
     near = await openStore('near');
     far = await openStore('far');
-    api = createApiServer({ routes: distributionRoutes(near) });
+    api = createApiServer({
+      routes: distributionRoutes({ images: near, cluster: { imageAccess: async () => undefined } }),
+    });
     server = createServer({ ...here, ca: ca.certificatePem, requestCert: true, rejectUnauthorized: true });
     api.attach(server);
     await new Promise<void>((fulfil) => server.listen(0, '127.0.0.1', fulfil));
@@ -155,13 +165,13 @@ describe('images between nodes', () => {
   });
 
   it('brings an image that only another node has, by name and by digest', async () => {
-    const described = await far.describeRemote('enxame/hello:1', undefined, [peer]);
-    const pulled = await far.pull(`enxame/hello:1@${described.digest}`, { peers: [peer] });
+    const described = await far.describeRemote('enxame/hello:1', undefined, clusterOf([peer]));
+    const pulled = await far.pull(`enxame/hello:1@${described.digest}`, { cluster: clusterOf([peer]) });
     expect(pulled.manifestDigest).to.equal(described.digest);
     const [layer = ''] = await far.rootLayers(pulled.id);
     expect(readFileSync(join(layer, 'hello'), 'utf8')).to.equal('hello from afar');
     await far.remove(pulled.id, { force: true, inUse: () => undefined });
-    const again = await far.pull('enxame/hello:1', { peers: [peer] });
+    const again = await far.pull('enxame/hello:1', { cluster: clusterOf([peer]) });
     expect(again.tags).to.deep.equal(['enxame/hello:1']);
     expect(far.resolve('enxame/hello:1')?.origin).to.equal('local');
     await far.remove('enxame/hello:1', { force: true, inUse: () => undefined });
@@ -184,14 +194,14 @@ describe('images between nodes', () => {
     const layer = image?.layers[0]?.digest ?? '';
     const fresh = await openStore('fresh');
     try {
-      const pulled = await fresh.pull(name, { peers: [peer] });
+      const pulled = await fresh.pull(name, { cluster: clusterOf([peer]) });
       expect(pulled.id).to.equal(image?.id);
       expect(served.filter((path) => path.includes(layer))).to.deep.equal([]);
       // The registry is the image's origin although a peer sent the layers.
       expect(fresh.resolve(name)?.origin).to.equal('registry');
       await fresh.remove(name, { force: true, inUse: () => undefined });
       const gone = { ...peer, baseUrl: 'https://127.0.0.1:1' };
-      await fresh.pull(name, { peers: [gone] });
+      await fresh.pull(name, { cluster: clusterOf([gone]) });
       expect(served.filter((path) => path.includes(layer)).length).to.equal(1);
     } finally {
       await fresh.close();
@@ -214,7 +224,7 @@ describe('images between nodes', () => {
       peer,
     ];
     complaints = [];
-    const pulled = await far.pull('enxame/hello:1', { peers });
+    const pulled = await far.pull('enxame/hello:1', { cluster: clusterOf(peers) });
     expect(pulled.tags).to.deep.equal(['enxame/hello:1']);
     expect(complaints.length).to.equal(4);
     for (const socket of sockets) socket.destroy();
@@ -239,7 +249,7 @@ describe('image routes', () => {
         inUse.has(id)
           ? { container: 'c'.repeat(64), running: false, references: ['docker.io/team/hello:1'] }
           : undefined,
-      cluster: { peersFor: async () => [] },
+      cluster: { locateImage: async () => undefined },
       nowMs: () => Date.now(),
     });
     api = createApiServer({ routes });

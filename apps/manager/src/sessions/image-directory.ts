@@ -1,0 +1,87 @@
+/** The leader's answers about images: who has one, what its tag means there, and who may fetch it. */
+import type { ClusterStore, ClusterView, NodeId, Task } from '#libs/model';
+import type { session } from '#libs/rpc';
+import { comparableReference, ImageLocations } from './image-locations.js';
+import { ImageTags } from './image-tags.js';
+
+export interface ImageDirectoryOptions {
+  store: Pick<ClusterStore, 'view'>;
+  /** Engine port of a node that has a session. */
+  engineOf(nodeId: NodeId): { host: string; port: number } | undefined;
+}
+
+export class ImageDirectory {
+  readonly #options: ImageDirectoryOptions;
+  #locations = new ImageLocations();
+  #tags = new ImageTags();
+
+  constructor(options: ImageDirectoryOptions) {
+    this.#options = options;
+  }
+
+  set(nodeId: NodeId, { images, tags, listsTags }: session.ImageList): void {
+    this.#locations.set(nodeId, images);
+    if (listsTags) this.#tags.set(nodeId, tags);
+    else this.#tags.delete(nodeId);
+  }
+
+  disconnect(nodeId: NodeId): void {
+    this.#locations.delete(nodeId);
+    this.#tags.disconnect(nodeId);
+  }
+
+  forget(nodeId: NodeId): void {
+    this.#tags.delete(nodeId);
+  }
+
+  clear(): void {
+    this.#locations = new ImageLocations();
+    this.#tags = new ImageTags();
+  }
+
+  locate(asker: NodeId, { queryId, reference }: session.ImageQuery): session.ImageLocations {
+    const { store, engineOf } = this.#options;
+    const managers = store
+      .view()
+      .managers()
+      .filter(({ status }) => status.state !== 'down');
+    const managerIds = managers.map(({ id }) => id);
+    // Nodes before 0.3.0 believe the first holder that answers, and have to be asked directly what their tags mean.
+    const first = managerIds.filter(
+      (id) => !(this.#tags.has(id) && this.#tags.has(asker)) && this.#locations.holds(id, reference),
+    );
+    const locations: session.ImageLocation[] = [];
+    for (const nodeId of new Set([...first, ...this.#locations.holders(reference)])) {
+      const engine = nodeId === asker ? undefined : engineOf(nodeId);
+      if (engine === undefined) continue;
+      locations.push({
+        nodeId,
+        address: engine.host,
+        enginePort: engine.port,
+        listsTags: this.#tags.has(nodeId),
+      });
+    }
+    const awaitsManagers = managers.some(
+      ({ id, manager }) =>
+        manager?.reachability !== 'unreachable' && !this.#tags.has(id) && !this.#locations.has(id),
+    );
+    return { queryId, locations, tags: this.#tags.claims(reference, asker, managerIds), awaitsManagers };
+  }
+
+  access({ queryId, nodeId, references }: session.ImageAccessQuery): session.ImageAccess {
+    const view = this.#options.store.view();
+    const node = view.nodes.get(nodeId);
+    const names = new Set(references.map(comparableReference));
+    const uses = (task: Readonly<Task>): boolean =>
+      imagesOf(view, task).some((image) => names.has(comparableReference(image)));
+    const hasTask = node !== undefined && names.size > 0 && view.tasksOfNode(node.id).some(uses);
+    return { queryId, isMember: node !== undefined, hasTask };
+  }
+}
+
+/** The image of a task and those that it mounts; none once the task is to stop. */
+function imagesOf(view: ClusterView, { desiredState, revisionId }: Readonly<Task>): string[] {
+  if (desiredState === 'shutdown' || desiredState === 'remove') return [];
+  const { Image = '', Mounts = [] } = view.revisions.get(revisionId)?.taskTemplate.ContainerSpec ?? {};
+  return [Image, ...Mounts.flatMap(({ Type, Source }) => (Type === 'image' && Source ? [Source] : []))];
+}

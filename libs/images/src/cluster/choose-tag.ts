@@ -1,0 +1,53 @@
+/** Whose word counts when the nodes of a cluster and the registry disagree on what a tag means. Pure. */
+import type { TagClaim } from '../contract.js';
+
+export interface TagQuestion {
+  /** This node's tag. */
+  own: TagClaim | undefined;
+  /** Undefined when no leader could be asked. */
+  others: readonly TagClaim[] | undefined;
+  architecture: string;
+}
+
+export interface TagChoice {
+  claim: TagClaim;
+  /** False: it only counts if the registry does not have the tag or cannot be reached. */
+  overridesRegistry: boolean;
+}
+
+/** Managers first, then the registry, then workers. Undefined when no node has the tag. */
+export function chooseTag({ own, others, architecture }: TagQuestion): TagChoice | undefined {
+  // Without the managers' word, a locally built image must not be replaced by the registry's.
+  if (others === undefined) return own && { claim: own, overridesRegistry: !isFromRegistry(own) };
+  const all = own === undefined ? others : [own, ...others];
+  const native = all.filter((claim) => claim.architecture === '' || claim.architecture === architecture);
+  const claims = (native.length > 0 ? native : all).toSorted(newestFirst);
+  // A pull or push on a manager hands the tag back to the registry.
+  const decided = claims.find(
+    ({ isManager, source }) => isManager && (source === 'user' || source === 'pull'),
+  );
+  if (decided?.source === 'user') return { claim: decided, overridesRegistry: true };
+  const rank = (claim: TagClaim): number => {
+    if (claim.source === 'worker' || (claim.source === 'user' && !claim.isManager)) return 2;
+    return claim.isManager || claim === own ? 0 : 1;
+  };
+  // What a user built or loaded on this node is never replaced by something older.
+  const oldestMs = own?.source === 'user' && claims.includes(own) ? own.namedAtMs : 0;
+  const [claim] = claims.filter(({ namedAtMs }) => namedAtMs >= oldestMs).sort((a, b) => rank(a) - rank(b));
+  return claim && { claim, overridesRegistry: false };
+}
+
+/** Ties are broken the same way on every node. */
+function newestFirst(a: TagClaim, b: TagClaim): number {
+  return b.namedAtMs - a.namedAtMs || (a.digest < b.digest ? -1 : Number(a.digest > b.digest));
+}
+
+export function isFromRegistry({ source }: Pick<TagClaim, 'source'>): boolean {
+  return source === 'pull' || source === 'registry';
+}
+
+/** Source of a copy of this tag. A worker's word does not gain weight by being copied, not even to a manager. */
+export function sourceOfCopy(claim: TagClaim): TagClaim['source'] {
+  if (!claim.isManager || claim.source === 'worker') return 'worker';
+  return isFromRegistry(claim) ? 'registry' : 'manager';
+}

@@ -1,0 +1,101 @@
+/** Asks a registry what a tag means when there is an image to fall back on, without letting a silent registry delay every start. */
+import { EnxameError, type Digest, type RegistryAuth } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { canonicalString, familiarString, type Reference } from '../reference/reference.js';
+import { RegistryClient } from '../registry/client.js';
+import { retriesOf, type RegistryContext } from '../registry/context.js';
+import { fromMirrorsFirst } from '../registry/mirrors.js';
+
+const patienceMsDefault = 5_000;
+const requestMsMax = 30_000;
+/** A registry that fails faster than this is simply asked again at the next start. */
+const cheapFailureMsMax = 1_000;
+const retryPauseMs = 2_000;
+/** After this long one start waits again, so that a registry that nobody needs is not polled for ever. */
+const silenceMsMax = 10 * 60_000;
+
+interface Outcome {
+  digest?: Digest;
+  /** The request failed without an answer, and slowly. */
+  isSilent: boolean;
+}
+
+export class RegistryProbe {
+  readonly #context: RegistryContext;
+  readonly #closing = new AbortController();
+  readonly #running = new Map<string, Promise<Outcome>>();
+  /** Registries that nobody waits for until they answer in the background. */
+  readonly #silent = new Set<string>();
+  /** Duration of each registry's last answer: a slow one gets more time. */
+  readonly #tookMs = new Map<string, number>();
+
+  constructor(context: RegistryContext) {
+    this.#context = context;
+  }
+
+  /** Undefined when the registry does not have the tag, refuses to say, or does not answer in time. Never rejects. */
+  async digestOf(reference: Reference, auth: RegistryAuth | undefined): Promise<Digest | undefined> {
+    const { domain } = reference;
+    if (this.#silent.has(domain)) return undefined;
+    const { probeWaitMs = patienceMsDefault } = this.#context.options;
+    const asking = this.#shared(reference, auth);
+    const patienceMs = Math.max(probeWaitMs, 2 * (this.#tookMs.get(domain) ?? 0));
+    const outcome = await Promise.race([asking, sleep(patienceMs, undefined, { ref: false })]);
+    if (outcome?.isSilent !== false) void this.#watch(reference, auth, asking);
+    return outcome?.digest;
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #watch(reference: Reference, auth: RegistryAuth | undefined, first: Promise<Outcome>): Promise<void> {
+    const { domain } = reference;
+    if (this.#silent.has(domain)) return;
+    this.#silent.add(domain);
+    this.#context.log(
+      `registry ${domain} does not answer; using the cluster's copies of its images until it does`,
+      new EnxameError('unavailable', `no answer for ${familiarString(reference)}`),
+    );
+    const untilMs = performance.now() + silenceMsMax;
+    let { isSilent } = await first;
+    while (isSilent && performance.now() < untilMs && !this.#closing.signal.aborted) {
+      await sleep(retryPauseMs, undefined, { ref: false });
+      ({ isSilent } = await this.#shared(reference, auth));
+    }
+    this.#silent.delete(domain);
+  }
+
+  /** Replicas that start together share one request. */
+  #shared(reference: Reference, auth: RegistryAuth | undefined): Promise<Outcome> {
+    const key = JSON.stringify([canonicalString(reference), auth]);
+    const asking =
+      this.#running.get(key) ?? this.#ask(reference, auth).finally(() => this.#running.delete(key));
+    this.#running.set(key, asking);
+    return asking;
+  }
+
+  async #ask(reference: Reference, auth: RegistryAuth | undefined): Promise<Outcome> {
+    const context = this.#context;
+    const deadline = new AbortController();
+    const timer = setTimeout(() => deadline.abort(), requestMsMax).unref();
+    const signal = AbortSignal.any([this.#closing.signal, deadline.signal]);
+    const startMs = performance.now();
+    try {
+      const options = { ...retriesOf(context), attemptsMax: 2, reference, auth, signal };
+      const digest = await fromMirrorsFirst(
+        context,
+        reference,
+        (endpoint) => new RegistryClient({ ...options, endpoint }).manifestDigest(reference.tag ?? 'latest'),
+        signal,
+      );
+      this.#tookMs.set(reference.domain, performance.now() - startMs);
+      return { digest, isSilent: false };
+    } catch (error) {
+      const isAnswer = error instanceof EnxameError && error.code !== 'unavailable' && !signal.aborted;
+      return { isSilent: !isAnswer && performance.now() - startMs > cheapFailureMsMax };
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
