@@ -41,7 +41,7 @@ const questions: readonly [name: string, command: string, answer: RegExp][] = [
   [
     'which the kernel has',
     'cd $(dirname $(find /sys/fs/cgroup/enxame -name "memory.max" | xargs grep -l 67108864)) && cat memory.max memory.swap.max cpu.max cpu.weight pids.max; cd /enxame',
-    /^67108864\|33554432\|50000 100000\|20\|20$/,
+    /^67108864\|33554432\|50000 100000\|59\|20$/,
   ],
   ['serves its port', 'wget -q -O - http://127.0.0.1:8088/ | grep version', /^version 1$/],
   [

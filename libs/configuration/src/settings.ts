@@ -238,7 +238,7 @@ export const settings = {
     listOf('native.cgroupdriver=cgroupfs or =systemd', (value) =>
       /^native\.cgroupdriver=(cgroupfs|systemd)?$/.test(value),
     ),
-    'the node makes its cgroups itself, below those that systemd gives it',
+    'the node creates its cgroups itself, in /enxame/node; on cgroup v2, limits of enxame.service do not apply to containers',
     (value) =>
       (value as string[]).some((one) => one.endsWith('=systemd'))
         ? 'asks for systemd, and cgroups are made without it'

@@ -83,7 +83,7 @@ describe('limits of the real kernel', function () {
       fixture.shell('while true; do :; done', { resources: { nanoCpus: 100_000_000, cpuShares: 512 } }),
     );
     const shares = await control(id, 'cpu.shares', 'cpu.weight');
-    expect(shares).to.be.oneOf(['512', '20']);
+    expect(shares).to.be.oneOf(['512', '59']);
     await eventually('throttled periods', async () =>
       /nr_throttled [1-9]/.test(await control(id, 'cpu.stat')),
     );
@@ -156,6 +156,29 @@ describe('limits of the real kernel', function () {
     expect((await fixture.runtime.stats(id)).pids).to.equal(1);
     await fixture.removeAll();
     for (const folder of folders) await rmdir(folder);
+  });
+
+  it('cgroups of the container’s own: exec and health checks join its first process', async function () {
+    if (layout.version !== 2) this.skip();
+    const security = { ...fixture.config({ argv: [] }).security, privileged: true };
+    // As docker:dind and systemd do. The kernel refuses while a health check is still in the top cgroup.
+    const nest = `cd /sys/fs/cgroup; mkdir init; echo 1 > init/cgroup.procs
+      until echo +memory > cgroup.subtree_control; do sleep 0.1; done; exec sleep 600`;
+    const test = ['CMD-SHELL', 'grep -q memory /sys/fs/cgroup/cgroup.subtree_control'];
+    const health = {
+      test,
+      intervalMs: 1000,
+      timeoutMs: 20_000,
+      startPeriodMs: 0,
+      startIntervalMs: 1000,
+      retries: 50,
+    };
+    const id = await fixture.start(fixture.shell(nest, { security, health }));
+    await eventually('healthy', async () => fixture.runtime.get(id)?.health.status === 'healthy');
+    expect(await fixture.exec(id, ['/bin/cat', '/proc/self/cgroup'])).to.equal('0::/init\n[0]');
+    await fixture.runtime.stop(id, { graceMs: 0 });
+    await fixture.runtime.remove(id);
+    expect(cgroupDirectories(layout, fixture.cgroupParent, id).filter(existsSync)).to.deep.equal([]);
   });
 
   it('devices: the usual ones work, others can be made but not opened', async () => {

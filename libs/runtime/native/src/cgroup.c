@@ -50,6 +50,37 @@ int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err) {
   return 0;
 }
 
+/* Copies what follows `prefix` on the first line of a file that begins with it. */
+static bool read_line_after(const char *path, const char *prefix, char *rest, size_t size) {
+  char line[PATH_MAX];
+  bool found = false;
+  FILE *file = fopen(path, "re");
+  if (!file) return false;
+  while (!found && fgets(line, sizeof line, file)) found = !strncmp(line, prefix, strlen(prefix));
+  fclose(file);
+  if (!found) return false;
+  line[strcspn(line, "\n")] = 0;
+  return (size_t)snprintf(rest, size, "%s", line + strlen(prefix)) < size;
+}
+
+int open_nested_cgroup(const struct plan *plan, int pidfd) {
+  char file[64], pid[24], cgroup[PATH_MAX] = "/sys/fs/cgroup";
+  size_t mount_length = strlen(cgroup);
+  snprintf(file, sizeof file, "/proc/self/fdinfo/%d", pidfd);
+  if (!read_line_after(file, "Pid:\t", pid, sizeof pid)) return -1;
+  snprintf(file, sizeof file, "/proc/%s/cgroup", pid);
+  if (!read_line_after(file, "0::", cgroup + mount_length, sizeof cgroup - mount_length)) return -1;
+  for (uint32_t i = 0; i < plan->count; i++) {
+    const struct operation *operation = &plan->operations[i];
+    if (operation->kind != OP_CGROUP_JOIN || operation->cgroup_join.version != V2) continue;
+    size_t length = strlen(operation->cgroup_join.path);
+    /* Outside the container's own cgroup the new process would escape its limits. */
+    if (!strncmp(cgroup, operation->cgroup_join.path, length) && cgroup[length] == '/')
+      return open(cgroup, O_PATH | O_DIRECTORY | O_CLOEXEC);
+  }
+  return -1;
+}
+
 int join_cgroups(const struct plan *plan, pid_t pid, struct error *err) {
   char text[24];
   snprintf(text, sizeof text, "%d", pid);

@@ -11,6 +11,8 @@ int prepare_cgroups(const struct plan *plan, struct error *err);
 /* The v2 cgroup that clone3 puts the process into; -1 when the plan has none. */
 bool joins_unified_cgroup(const struct plan *plan);
 int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err);
+/* The v2 cgroup of this process, if that lies below the plan's; else -1. */
+int open_nested_cgroup(const struct plan *plan, int pidfd);
 /* Puts the process into its v1 cgroups. */
 int join_cgroups(const struct plan *plan, pid_t pid, struct error *err);
 /*

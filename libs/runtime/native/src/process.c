@@ -238,6 +238,13 @@ static int clone_process(const struct plan *plan, const struct container *contai
   if (!container && !has_user_namespace(plan) && take_mapped_binds(plan, &binds, err) < 0) return -1;
   if (!container && set_clocks_of_children(plan, &clocks, err) < 0) return -1;
   pid_t pid = clone_into(plan, container, &arguments, &process->pidfd, err);
+  /* A cgroup that hands controllers down takes no processes. Like runc, join the container's first process then. */
+  autoclose int nested = pid < 0 && container && err->code == EBUSY ? open_nested_cgroup(plan, container->pidfd) : -1;
+  if (nested >= 0) {
+    *err = (struct error){0};
+    arguments.cgroup = (uint64_t)nested;
+    pid = clone_into(plan, container, &arguments, &process->pidfd, err);
+  }
   if (pid != 0) return_to_clocks(clocks);
   if (pid < 0) return -1;
   if (pid == 0) {

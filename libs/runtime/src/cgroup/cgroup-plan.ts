@@ -267,9 +267,13 @@ export function cpuQuota(nanoCpus: number): { periodUs: number; quotaUs: number 
   return { periodUs: periodUsMax, quotaUs: Math.max(quotaUsMin, Math.round(share * periodUsMax)) };
 }
 
-/** The usual mapping from v1's shares (2 to 262144) to v2's weight (1 to 10000). */
+/**
+ * v1's shares as v2's weight, as runc 1.3.2 and later map them: the parabola between their logarithms through the minimums
+ * (2, 1), the defaults (1024, 100) and the maximums (262144, 10000). On a straight line, 2048 shares would weigh less than none.
+ */
 export function cpuWeight(shares: number): number {
-  return 1 + Math.floor(((clampShares(shares) - cpuSharesMin) * 9_999) / (cpuSharesMax - cpuSharesMin));
+  const bits = Math.log2(clampShares(shares));
+  return Math.ceil(10 ** (((bits - 1) * (bits + 126)) / 612));
 }
 
 function clampShares(shares: number): number {

@@ -121,7 +121,7 @@ describe('cgroup plans', () => {
   it('limits by v2 files', () => {
     expect(writes(v2, all)).to.deep.equal([
       'cpuset.cpus 0-1',
-      'cpu.weight 20',
+      'cpu.weight 59',
       'cpu.max 150000 100000',
       'memory.max 67108864',
       'memory.swap.max 67108864 ?',
@@ -175,7 +175,7 @@ describe('cgroup plans', () => {
   });
 
   it('turns shares and fractions of a processor into what the kernel takes', () => {
-    expect([2, 1024, 262_144, 1].map(cpuWeight)).to.deep.equal([1, 39, 10_000, 1]);
+    expect([2, 512, 1024, 2048, 262_144, 1].map(cpuWeight)).to.deep.equal([1, 59, 100, 174, 10_000, 1]);
     expect(cpuQuota(1_000_000)).to.deep.equal({ periodUs: 1_000_000, quotaUs: 1_000 });
     expect(cpuQuota(10_000_000)).to.deep.equal({ periodUs: 100_000, quotaUs: 1_000 });
   });
