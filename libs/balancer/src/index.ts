@@ -1,5 +1,12 @@
 export * from './program.js';
-export { buildRuleset, flowTableName, probePort, tableName, unansweredSetName } from './ruleset.js';
+export {
+  buildRuleset,
+  dnsServerPort,
+  flowTableName,
+  probePort,
+  tableName,
+  unansweredSetName,
+} from './ruleset.js';
 export type { ElementSet } from './element-set.js';
 export type { Ruleset } from './ruleset.js';
 export { buildIpv6Ruleset } from './ipv6-ruleset.js';

@@ -19,6 +19,12 @@ export function tableName(tag: string): string {
   return `enxame_${tag}`;
 }
 
+/**
+ * Where the node's DNS server listens. Queries for port 53 of the gateway are translated to it, so that another DNS server on
+ * the machine can listen on port 53 of all addresses. Above the ports that Linux gives to clients.
+ */
+export const dnsServerPort = 61053;
+
 function hex(value: number): string {
   return `0x${(value >>> 0).toString(16).padStart(8, '0')}`;
 }
@@ -109,6 +115,7 @@ function fixedChains(program: BalancerProgram): string {
   // The route is asked for last: it costs more than all the rest.
   const published = `${port} @ports_taken ip daddr . ${port} != @kept_ports fib daddr type local`;
   const gateway = program.linkLocalGateway;
+  const dns = `ip daddr ${gateway} meta l4proto { tcp, udp } th dport 53 dnat to ${gateway}:${dnsServerPort}`;
   const noteUnanswered = `meta l4proto tcp ct state new ct status dnat ct status confirmed update @${unansweredSetName} { ip daddr }`;
   const { inside, translated, mask, isOurs, isNotOurs } = marksOf(program);
   const known = `ct mark ${translated} goto translated_connection
@@ -173,6 +180,7 @@ function fixedChains(program: BalancerProgram): string {
   chain balance_incoming {
     type nat hook prerouting priority -105; policy accept;
     meta mark ${inside} ip daddr @vips goto to_service
+    ${dns}
     # Every container has a route to the gateway, but those on internal, macvlan and ipvlan networks may only use its DNS.
     ip daddr ${gateway} ip saddr != @subnets accept
     ip daddr ${gateway} ip saddr @internal_subnets accept
@@ -182,6 +190,7 @@ function fixedChains(program: BalancerProgram): string {
   chain balance_local {
     type nat hook output priority -105; policy accept;
     oifname ${overlay} ip daddr @vips goto to_service
+    ${dns}
     ip daddr . ${port} @addresses_taken jump published_at_address
     ${published} goto published_everywhere
   }

@@ -13,7 +13,6 @@ const bindRetryMs = 100;
 
 export interface DnsServerOptions {
   address: string;
-  /** 53; tests use others. */
   port: number;
   faults?: FaultDomains | undefined;
 }

@@ -1,4 +1,6 @@
 /** Names for a node's containers: asked at the node's own address, and through the sockets that shims hold for them. */
+import { dnsServerPort } from '#libs/balancer';
+import { describeError } from '#libs/model';
 import type { NodeNetworkOptions } from '../contract.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
@@ -6,7 +8,6 @@ import { Responder } from './responder.js';
 import { ShimQuestions } from './shim-questions.js';
 import type { Zone } from './zone.js';
 
-const dnsPort = 53;
 /** Containers whose addresses are remembered before the cluster lists them; the oldest are forgotten first. */
 const rememberedAddressesMax = 10_000;
 
@@ -16,11 +17,13 @@ export class NameService {
   readonly #shimQuestions: ShimQuestions | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
   readonly #gateway: string;
+  readonly #warn: NodeNetworkOptions['warn'];
   readonly #nodeAddresses: string[];
 
   constructor(options: NodeNetworkOptions) {
     const { address, dnsUpstreams, faults, linkLocalGateway, resolverSocket } = options;
     this.#gateway = linkLocalGateway;
+    this.#warn = options.warn;
     this.#nodeAddresses = [linkLocalGateway, address, '127.0.0.1'];
     const resolvers = new HostResolvers();
     this.#responder = new Responder({
@@ -28,13 +31,14 @@ export class NameService {
       networksOf: (asker) => this.#networksByAddress.get(asker),
       nodeAddresses: this.#nodeAddresses,
     });
-    this.#server = new DnsServer({ address: linkLocalGateway, port: dnsPort, faults }, this.#responder);
+    this.#server = new DnsServer({ address: linkLocalGateway, port: dnsServerPort, faults }, this.#responder);
     if (resolverSocket !== undefined)
       this.#shimQuestions = new ShimQuestions(resolverSocket, this.#responder, faults);
   }
 
   async start(): Promise<void> {
-    await this.#server.start();
+    // Only containers of the first version ask here: the node is of use without it.
+    await this.#server.start().catch((error: unknown) => this.#warn?.(describeError(error)));
     await this.#shimQuestions?.start();
   }
 

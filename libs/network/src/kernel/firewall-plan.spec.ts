@@ -12,7 +12,6 @@ import {
   type BaseChain,
   type FirewallTable,
 } from './firewall-plan.js';
-import { needsLegacyPortMarks, planLegacyPassage, planLegacyRemoval } from './legacy-firewall-plan.js';
 
 const folder = fileURLToPath(new URL('../../../../../libs/network/src/kernel/testdata', import.meta.url));
 const passage = { tag: 'node', devices: ['eabcd-*', 'br-own'], dnsAddress: '169.254.1.1' };
@@ -64,7 +63,7 @@ describe('containers` way through the machine`s firewall', () => {
     const rules = planPassage(...load('ufw', 'input'), passage).filter((line) => line.startsWith('add rule'));
     expect(rules).to.have.length(4);
     for (const rule of rules)
-      expect(rule).to.match(/ iifname "[^"]+" ip daddr 169\.254\.1\.1 (udp|tcp) dport 53 accept$/);
+      expect(rule).to.match(/ iifname "[^"]+" ip daddr 169\.254\.1\.1 (udp|tcp) dport 61053 accept$/);
   });
 
   it('lets IPv6 clients in to published ports by their mark', () => {
@@ -161,42 +160,35 @@ describe('containers` way through the machine`s firewall', () => {
     expect(devicesWithoutZone({ chains: [], rules: [] }, passage)).to.deep.equal(['eabcd-+', 'br-own']);
   });
 
-  it('is the same in the old tables of iptables', () => {
-    const rules = ['-P INPUT ACCEPT', '-P FORWARD DROP', '-N DOCKER-USER', '-A DOCKER-USER -j RETURN'];
-    const plan = planLegacyPassage(rules.join('\n'), passage);
-    const own = 'enxame_node_forward';
-    const wanted = [
-      `-A ${own} -j DOCKER-USER`,
-      `-A ${own} -i eabcd-+ -j ACCEPT`,
-      `-A ${own} -o eabcd-+ -j ACCEPT`,
-      `-A ${own} -i br-own -j ACCEPT`,
-      `-A ${own} -o br-own -j ACCEPT`,
+  it('replaces a chain with as many rules but other content, as saved rules may bring back', () => {
+    const base: BaseChain = { family: 'ip6', table: 'own', name: 'input', hook: 'input', policy: 'drop' };
+    const own = 'enxame_node_input';
+    const rules = [
+      { chain: 'input', handle: 1, expr: [{ jump: { target: own } }] },
+      { chain: own, handle: 2, expr: [{ accept: null }] },
     ];
-    expect(plan).to.deep.equal(['*filter', `:${own} - [0:0]`, ...wanted, `-I FORWARD 1 -j ${own}`, 'COMMIT']);
-    const standing = [...rules, `-N ${own}`, `-A FORWARD -j ${own}`, ...wanted].join('\n');
-    expect(planLegacyPassage(standing, passage)).to.deep.equal([]);
-    expect(planLegacyRemoval(standing, 'node')).to.deep.equal([
-      '*filter',
-      `-D FORWARD -j ${own}`,
-      `-F ${own}`,
-      `-X ${own}`,
-      'COMMIT',
-    ]);
+    expect(planPassage(base, { chains: ['input', own], rules }, passage).at(-1)).to.equal(
+      `add rule ip6 own ${own} meta mark 0x0de00006 accept`,
+    );
   });
 
-  it('is the same in the old tables of ip6tables, but for DNS', () => {
-    const rules = ['-P INPUT DROP', '-P FORWARD DROP'].join('\n');
-    expect(planLegacyPassage(rules, { ...passage, devices: ['eabcd-*'] }, 'ip6')).to.deep.equal([
-      '*filter',
-      ':enxame_node_forward - [0:0]',
-      '-A enxame_node_forward -i eabcd-+ -j ACCEPT',
-      '-A enxame_node_forward -o eabcd-+ -j ACCEPT',
-      '-I FORWARD 1 -j enxame_node_forward',
-      ':enxame_node_input - [0:0]',
-      '-A enxame_node_input -m mark --mark 0xde00006 -j ACCEPT',
-      '-I INPUT 1 -j enxame_node_input',
-      'COMMIT',
-    ]);
-    expect(needsLegacyPortMarks(rules)).to.equal(true);
+  it('comes before a last rule that refuses by iptables` REJECT, or by another chain', () => {
+    const base: BaseChain = {
+      family: 'ip',
+      table: 'own',
+      name: 'forward',
+      hook: 'forward',
+      policy: 'accept',
+    };
+    const refusing = { chain: 'log-and-drop', handle: 9, expr: [{ log: null }, { drop: null }] };
+    for (const verdict of [
+      { xt: { type: 'target', name: 'REJECT' } },
+      { jump: { target: 'log-and-drop' } },
+    ]) {
+      const rules = [{ chain: 'forward', handle: 4, expr: [{ counter: null }, verdict] }, refusing];
+      expect(planPassage(base, { chains: [], rules }, passage).at(-1)).to.equal(
+        'insert rule ip own forward position 4 jump enxame_node_forward',
+      );
+    }
   });
 });

@@ -3,7 +3,7 @@
  * so where another's base chain would drop them, that table gets a chain of ours and a jump to it. Pure: from the chains
  * and rules that nft lists to the script that is missing.
  */
-import { tableName } from '#libs/balancer';
+import { dnsServerPort, tableName } from '#libs/balancer';
 import { ipv6PortsMark } from './names.js';
 import type { NodePort } from '../contract.js';
 
@@ -95,7 +95,8 @@ function passageRules(base: BaseChain, passage: Passage, table: FirewallTable): 
   // Everything else that a container asks of the node itself is for the administrator to allow.
   const asked = devices.flatMap((device) =>
     ['udp', 'tcp'].map(
-      (protocol) => `iifname ${device} ip daddr ${passage.dnsAddress} ${protocol} dport 53 accept`,
+      (protocol) =>
+        `iifname ${device} ip daddr ${passage.dnsAddress} ${protocol} dport ${dnsServerPort} accept`,
     ),
   );
   const { links } = passage;
@@ -125,8 +126,8 @@ export function portMarksScript(tag: string): string[] {
 }
 
 /** Whether it refuses what no rule names. */
-function isClosing({ name, policy }: BaseChain, { rules }: FirewallTable): boolean {
-  return policy === 'drop' || rules.some((rule) => rule.chain === name && isCatchAll(rule));
+function isClosing({ name, policy }: BaseChain, table: FirewallTable): boolean {
+  return policy === 'drop' || catchAllOf(table, [name]) !== undefined;
 }
 
 /** Whether IPv6 clients get to published ports by their marks alone. */
@@ -134,9 +135,39 @@ export function needsPortMarks(base: BaseChain, table: FirewallTable): boolean {
   return base.hook === 'input' && base.family !== 'ip' && isClosing(base, table);
 }
 
-function isCatchAll({ expr }: Rule): boolean {
-  const verdicts = expr.filter((part) => 'drop' in part || 'reject' in part);
-  return verdicts.length > 0 && !expr.some((part) => 'match' in part || 'xt' in part || 'limit' in part);
+/** The first rule of the path's last chain that refuses every packet, itself or by the chain that it jumps to. */
+function catchAllOf(table: FirewallTable, path: readonly string[]): Rule | undefined {
+  const extension = (part: Record<string, unknown>): unknown =>
+    (part['xt'] as { name?: string } | null)?.name;
+  const refuses = (part: Record<string, unknown>): boolean => {
+    const { target } = (part['jump'] ?? part['goto'] ?? {}) as { target?: string };
+    if (target === undefined) return 'drop' in part || 'reject' in part || extension(part) === 'REJECT';
+    const hasWayOut = table.rules.some(
+      ({ chain, expr }) => chain === target && expr.some((each) => 'return' in each),
+    );
+    return !hasWayOut && !path.includes(target) && catchAllOf(table, [...path, target]) !== undefined;
+  };
+  const isCondition = (part: Record<string, unknown>): boolean =>
+    'match' in part ||
+    'limit' in part ||
+    ('xt' in part && !['REJECT', 'comment'].includes(String(extension(part))));
+  return table.rules.find(
+    ({ chain, expr }) => chain === path.at(-1) && !expr.some(isCondition) && expr.some(refuses),
+  );
+}
+
+/** A rule as `passageRules` writes it. Any other rule comes out as something that equals none of those. */
+function textOf({ expr }: Rule): string {
+  const parts = expr.map((part) => {
+    if ('accept' in part) return 'accept';
+    if ('jump' in part) return `jump ${(part['jump'] as { target: string }).target}`;
+    const { op, left, right } = (part['match'] ?? {}) as Match;
+    if (op !== '==') return JSON.stringify(part);
+    if (left?.payload) return `${left.payload.protocol} ${left.payload.field} ${String(right)}`;
+    if (left?.meta?.key === 'mark') return `meta mark 0x${Number(right).toString(16).padStart(8, '0')}`;
+    return `${left?.meta?.key} "${String(right)}"`;
+  });
+  return parts.join(' ');
 }
 
 function names(rules: readonly Rule[], device: string): boolean {
@@ -155,16 +186,16 @@ function jumpsTo(rule: Rule, chain: string): boolean {
 export function planPassage(base: BaseChain, table: FirewallTable, passage: Passage): string[] {
   const { family, name } = base;
   const inChain = table.rules.filter((rule) => rule.chain === name);
-  const lastRefusal = inChain.find(isCatchAll);
-  if (!isClosing(base, table)) return [];
-  const rules = passageRules(base, passage, table);
+  const lastRefusal = catchAllOf(table, [name]);
   const own = ownChain(passage.tag, base.hook);
+  // A chain restored from saved rules is corrected even where it is not needed any more.
+  if (!isClosing(base, table) && !table.chains.includes(own)) return [];
+  const rules = passageRules(base, passage, table);
   const path = `${family} ${base.table}`;
-  const standing = table.rules.filter((rule) => rule.chain === own);
-  const hasJump = inChain.some((rule) => jumpsTo(rule, own));
-  const named = passage.devices.filter((device) => rules.some((rule) => rule.includes(`"${device}"`)));
-  const isWhole = standing.length === rules.length && named.every((device) => names(standing, device));
-  if (hasJump && isWhole) return [];
+  const present = table.rules.filter((rule) => rule.chain === own).map(textOf);
+  const reached = lastRefusal === undefined ? inChain : inChain.slice(0, inChain.indexOf(lastRefusal));
+  const hasJump = reached.some((rule) => jumpsTo(rule, own));
+  if (hasJump && present.join('\n') === rules.join('\n')) return [];
   const isIptables = name === name.toUpperCase();
   let jump = `add rule ${path} ${name} jump ${own}`;
   if (isIptables) jump = `insert rule ${path} ${name} jump ${own}`;
@@ -218,6 +249,7 @@ function includesPort(right: unknown, port: number): boolean {
 }
 
 interface Match {
+  op?: string;
   left?: { payload?: { protocol: string; field: string }; meta?: { key: string }; ct?: { key: string } };
   right?: unknown;
 }

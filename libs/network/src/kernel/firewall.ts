@@ -20,8 +20,14 @@ import {
 } from './firewall-plan.js';
 import type { BaseChain, FirewallTable, Passage } from './firewall-plan.js';
 import { hasGlobalIpv6 } from './ipv6-ports.js';
-import { needsLegacyPortMarks, planLegacyPassage, planLegacyRemoval } from './legacy-firewall-plan.js';
-import type { LegacyFamily } from './legacy-firewall-plan.js';
+import {
+  iptablesTableOf,
+  needsIptablesPortMarks,
+  planIptablesPassage,
+  planIptablesRemoval,
+  type IptablesTable,
+} from './iptables-plan.js';
+import { portsClosedByIptables } from './iptables-rules.js';
 import { containerPrefix, namedBridges, overlayPrefix } from './names.js';
 import type { LocalNetworkItem, NodeNetworkOptions, NodePort } from '../contract.js';
 
@@ -45,21 +51,72 @@ interface SeenChain {
 /** Which commands bring each kind of firewall to what is wanted. */
 interface Edits {
   chain(base: BaseChain, table: FirewallTable): string[];
-  legacy(listing: string, family: LegacyFamily): string[];
+  iptables(table: IptablesTable): string[];
   zones(table: FirewallTable): string[];
   /** `areThere`: the table that gives packets their marks. */
   portMarks(areNeeded: boolean, areThere: boolean): string[];
 }
 
-const legacyFamilies: readonly LegacyFamily[] = ['ip', 'ip6'];
+function programOf({ family, backend }: Pick<IptablesTable, 'family' | 'backend'>): string {
+  return `${family}tables-${backend}`;
+}
+
+/** Undefined where iptables is not installed, or cannot read the table because somebody has changed it with nft. */
+async function listIptables(table: Omit<IptablesTable, 'listing'>): Promise<IptablesTable | undefined> {
+  try {
+    const { code, stdout } = await runCommand(programOf(table), ['-w', '5', '-t', table.name, '-S']);
+    return code === 0 && /^-P /m.test(stdout) ? { ...table, listing: stdout } : undefined;
+  } catch (error) {
+    if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** Only those that exist: iptables-legacy would create a table by listing it. */
+async function listLegacyTables(): Promise<IptablesTable[]> {
+  const found = [];
+  for (const family of ['ip', 'ip6'] as const) {
+    const names = await readFile(`/proc/net/${family}_tables_names`, 'utf8').catch(() => '');
+    if (names.split('\n').includes('filter'))
+      found.push(await listIptables({ family, backend: 'legacy', name: 'filter' }));
+  }
+  return found.filter((table) => table !== undefined);
+}
+
+/** Every chain is in one of the two lists. `listing`: what `nft -j list chains` prints. */
+async function readFirewalls(listing: string): Promise<{ chains: SeenChain[]; iptables: IptablesTable[] }> {
+  const chains: SeenChain[] = [];
+  const iptables = await listLegacyTables();
+  for (const base of foreignBaseChains(listing)) {
+    const place = iptablesTableOf(base);
+    if (place !== undefined) {
+      if (iptables.some((each) => programOf(each) === programOf(place) && each.name === place.name)) continue;
+      const table = await listIptables(place);
+      if (table !== undefined) {
+        iptables.push(table);
+        continue;
+      }
+    }
+    const { code, stdout } = await runCommand('nft', ['-j', '-t', 'list', 'table', base.family, base.table]);
+    // The table may have gone since the chains were listed.
+    if (code === 0) chains.push({ base, table: tableOf(stdout) });
+  }
+  return { chains, iptables };
+}
+
+function closedWarning(whom: string, closed: readonly NodePort[], chain: string): string[] {
+  if (closed.length === 0) return [];
+  const list = closed.map(({ port, protocol }) => `${port}/${protocol}`).join(', ');
+  return [`WARNING: The firewall keeps ${whom} from ${list}: chain ${chain} has no rule that accepts it`];
+}
 
 export class Firewall {
   readonly #passage: () => Passage;
   readonly #warn: (reason: string) => void;
   #timer: NodeJS.Timeout | undefined;
   #looking: Promise<void> | undefined;
-  /** Chains that the newest look found. */
-  #seen: readonly SeenChain[] = [];
+  /** What the newest look found. */
+  #seen: { chains: SeenChain[]; iptables: IptablesTable[] } = { chains: [], iptables: [] };
   #complaint = '';
 
   /** `passage`: as it is at each look. `warn`: told once about each failure. */
@@ -85,7 +142,7 @@ export class Firewall {
     const { tag } = this.#passage();
     await this.#edit({
       chain: (base, table) => planRemoval(base, table, tag),
-      legacy: (listing) => planLegacyRemoval(listing, tag),
+      iptables: (table) => planIptablesRemoval(table, tag),
       zones: () => zonedDevices(this.#passage()).map((device) => `--remove-interface=${withPlus(device)}`),
       portMarks: (_, areThere) => (areThere ? [`delete table inet ${portMarksTable(tag)}`] : []),
     });
@@ -95,7 +152,7 @@ export class Firewall {
   look(): Promise<void> {
     this.#looking ??= this.#edit({
       chain: (base, table) => planPassage(base, table, this.#passage()),
-      legacy: (listing, family) => planLegacyPassage(listing, this.#passage(), family),
+      iptables: (table) => planIptablesPassage(table, this.#passage()),
       zones: (table) =>
         devicesWithoutZone(table, this.#passage()).map((device) => `--add-interface=${device}`),
       portMarks: (areNeeded, areThere) =>
@@ -111,48 +168,39 @@ export class Firewall {
    * chain.
    */
   warnings(needed: readonly NodePort[], published: readonly NodePort[]): string[] {
-    return this.#seen.flatMap(({ base, table }) => [
-      ...this.#closed('other nodes', needed, { base, table }),
+    const ofIptables = this.#seen.iptables
+      .filter(({ family }) => family === 'ip')
+      .flatMap(({ listing, name, backend }) => {
+        const chain = `INPUT of table ip ${name}${backend === 'legacy' ? ' (iptables-legacy)' : ''}`;
+        return closedWarning('other nodes', portsClosedByIptables(listing, needed), chain);
+      });
+    const ofNft = this.#seen.chains.flatMap(({ base, table }) => {
+      const warn = (whom: string, ports: readonly NodePort[]): string[] => {
+        const closed = closedPorts(base, table, ports, zonedDevices(this.#passage()));
+        return closedWarning(whom, closed, `${base.name} of table ${base.family} ${base.table}`);
+      };
       // firewalld takes no rule of ours for packets to the node itself.
-      ...(base.table === firewalldTable && hasGlobalIpv6()
-        ? this.#closed('IPv6 clients', published, { base, table })
-        : []),
-    ]);
-  }
-
-  #closed(whom: string, ports: readonly NodePort[], { base, table }: SeenChain): string[] {
-    const closed = closedPorts(base, table, ports, zonedDevices(this.#passage()));
-    if (closed.length === 0) return [];
-    const list = closed.map(({ port, protocol }) => `${port}/${protocol}`).join(', ');
-    const chain = `chain ${base.name} of table ${base.family} ${base.table}`;
-    return [`WARNING: The firewall keeps ${whom} from ${list}: ${chain} has no rule that accepts it`];
+      const closesIpv6 = base.table === firewalldTable && hasGlobalIpv6();
+      return [...warn('other nodes', needed), ...(closesIpv6 ? warn('IPv6 clients', published) : [])];
+    });
+    return [...ofIptables, ...ofNft];
   }
 
   async #edit(edits: Edits): Promise<void> {
     try {
       const { stdout, code } = await runCommand('nft', ['-j', 'list', 'chains']);
       if (code !== 0) return;
-      const seen: SeenChain[] = [];
-      for (const base of foreignBaseChains(stdout)) {
-        const listing = await runCommand('nft', ['-j', '-t', 'list', 'table', base.family, base.table]);
-        // The table went since the chains were listed.
-        if (listing.code !== 0) continue;
-        const table = tableOf(listing.stdout);
-        seen.push({ base, table });
-        if (base.table === firewalldTable) {
-          if (base.hook === 'forward') await this.#editZones(edits.zones(table));
-          continue;
-        }
-        await this.#nft(edits.chain(base, table), `table ${base.family} ${base.table}, chain ${base.name}`);
+      this.#seen = await readFirewalls(stdout);
+      const { chains, iptables } = this.#seen;
+      for (const { base, table } of chains) {
+        if (base.table !== firewalldTable)
+          await this.#nft(edits.chain(base, table), `table ${base.family} ${base.table}, chain ${base.name}`);
+        else if (base.hook === 'forward') await this.#editZones(edits.zones(table));
       }
-      this.#seen = seen;
-      let areMarksNeeded = seen.some(
-        ({ base, table }) => base.table !== firewalldTable && needsPortMarks(base, table),
-      );
-      for (const family of legacyFamilies) {
-        const listing = await this.#editLegacy(family, edits.legacy);
-        if (family === 'ip6' && needsLegacyPortMarks(listing)) areMarksNeeded = true;
-      }
+      for (const table of iptables) await this.#restore(table, edits.iptables(table));
+      const areMarksNeeded =
+        iptables.some(needsIptablesPortMarks) ||
+        chains.some(({ base, table }) => base.table !== firewalldTable && needsPortMarks(base, table));
       const marks = portMarksTable(this.#passage().tag);
       await this.#nft(edits.portMarks(areMarksNeeded, stdout.includes(`"${marks}"`)), `table inet ${marks}`);
     } catch (error) {
@@ -180,19 +228,10 @@ export class Firewall {
     if (stderr !== '') this.#complain(`${subject}: ${stderr}`);
   }
 
-  /**
-   * The old tables are there only where somebody uses them: their programs would make them by looking. Resolves with the rules
-   * as they were.
-   */
-  async #editLegacy(family: LegacyFamily, plan: Edits['legacy']): Promise<string> {
-    const tables = await readFile(`/proc/net/${family}_tables_names`, 'utf8').catch(() => '');
-    if (!tables.split('\n').includes('filter')) return '';
-    const program = `${family}tables-legacy`;
-    const { stdout } = await runCommand(program, ['-S']);
-    const script = plan(stdout, family);
-    if (script.length === 0) return stdout;
-    const { stderr } = await runCommand(`${program}-restore`, ['--noflush'], `${script.join('\n')}\n`);
-    if (stderr !== '') this.#complain(`${program}: ${stderr}`);
-    return stdout;
+  async #restore(table: IptablesTable, script: readonly string[]): Promise<void> {
+    if (script.length === 0) return;
+    const program = `${programOf(table)}-restore`;
+    const { code, stderr } = await runCommand(program, ['-w', '5', '--noflush'], `${script.join('\n')}\n`);
+    if (code !== 0) this.#complain(`${program}: ${stderr}`);
   }
 }

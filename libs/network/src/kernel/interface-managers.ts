@@ -3,8 +3,8 @@
  * and are written again before the first interface exists.
  */
 import { existsSync, readlinkSync } from 'node:fs';
-import { mkdir, readFile, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { replaceWhole } from '#libs/files';
 import { anySourceSysctls } from '#libs/model';
 import { mustRun } from './command.js';
@@ -52,7 +52,7 @@ function sysctlFile(tag: string, bridges: readonly string[]): string {
 }
 
 /** Whether the machine's systemd and its configuration apply to this node: those of local clusters have namespaces of their own. */
-export function isInMachineNamespace(): boolean {
+function isInMachineNamespace(): boolean {
   try {
     return (
       existsSync('/run/systemd/system') &&
@@ -61,6 +61,21 @@ export function isInMachineNamespace(): boolean {
   } catch {
     return false;
   }
+}
+
+/** Of two files with the same name, the one in the later directory counts. */
+const sysctlDirectories = ['/usr/lib/sysctl.d', '/usr/local/lib/sysctl.d', '/run/sysctl.d', '/etc/sysctl.d'];
+
+/** The contents of the machine's sysctl files, in the order in which they are applied. */
+export async function readSysctlFiles(): Promise<string[]> {
+  if (!isInMachineNamespace()) return [];
+  const byName = new Map<string, string>();
+  for (const directory of sysctlDirectories) {
+    for (const name of await readdir(directory).catch(() => []))
+      if (name.endsWith('.conf')) byName.set(name, join(directory, name));
+  }
+  const files = [...[...byName.keys()].sort().map((name) => byName.get(name)!), '/etc/sysctl.conf'];
+  return Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')));
 }
 
 async function provide(file: string, content: string): Promise<void> {
@@ -82,7 +97,14 @@ export async function claimInterfaces(tag: string): Promise<void> {
 
 /** Call before one of these bridges is created. */
 export async function claimBridges(tag: string, bridges: readonly string[]): Promise<void> {
-  if (isInMachineNamespace()) await provide(filesOf(tag).sysctl, sysctlFile(tag, bridges));
+  if (!isInMachineNamespace()) return;
+  // Ubuntu also sets the filter of `all`, which overrides that of each interface. The agent has moved that value to the
+  // machine's interfaces, so they lose nothing.
+  const setsAll = (await readSysctlFiles()).some((text) =>
+    /^[^#;\n]*conf[./]all[./]rp_filter\s*=\s*[12]/m.test(text),
+  );
+  const all = setsAll ? 'net.ipv4.conf.all.rp_filter = 0\n' : '';
+  await provide(filesOf(tag).sysctl, all + sysctlFile(tag, bridges));
 }
 
 /** Call after the last interface is gone. */

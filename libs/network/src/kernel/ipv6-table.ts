@@ -5,15 +5,18 @@
 import { buildIpv6Ruleset, diffRulesets, tableName, type Ipv6Program, type Ruleset } from '#libs/balancer';
 import { runCommand } from './command.js';
 import type { NftScripts } from './nft-scripts.js';
+import type { RoutingGuard } from './routing-guard.js';
 import { applyIpv6Sysctls } from './sysctls.js';
 
 export class Ipv6Table {
   readonly #options: { tag: string; stateDir: string };
   readonly #nft: NftScripts;
+  readonly #routing: RoutingGuard;
   /** Absent: there is no such table, or nothing is known of it. */
   #ruleset: Ruleset | undefined;
 
-  constructor(options: { tag: string; stateDir: string }, nft: NftScripts) {
+  constructor(options: { tag: string; stateDir: string }, nft: NftScripts, routing: RoutingGuard) {
+    this.#routing = routing;
     this.#options = options;
     this.#nft = nft;
   }
@@ -26,7 +29,10 @@ export class Ipv6Table {
       if (fresh || before !== undefined) await this.remove();
       return;
     }
-    if (before === undefined) await applyIpv6Sysctls(this.#options.stateDir);
+    if (before === undefined) {
+      await this.#routing.prepare('ipv6');
+      await applyIpv6Sysctls(this.#options.stateDir);
+    }
     const script = diffRulesets(before, ruleset);
     if (script !== '') await this.#nft.run(script);
     this.#ruleset = ruleset;

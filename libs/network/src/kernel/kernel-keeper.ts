@@ -27,6 +27,7 @@ import { withoutKept, type SharedPorts } from './shared-ports.js';
 import { StaleFlows } from './stale-flows.js';
 import { diffKernelStates, forwardingRemovals, movedRoutes, parentAdditions } from './reconcile.js';
 import { RefusedOverlays } from './refused-overlays.js';
+import type { RoutingGuard } from './routing-guard.js';
 import { SingleRouteTable } from './single-routes.js';
 import { acceptAnySource, applySysctls, repairDeviceSysctls } from './sysctls.js';
 import { UnderlayGuard } from './underlay-guard.js';
@@ -43,6 +44,7 @@ export interface KernelKeeperOptions {
   withdrawals: Withdrawals;
   local: LocalNetwork;
   links: EncryptedLinks;
+  routing: RoutingGuard;
   connections: ConnectionTable;
   sharedPorts: SharedPorts;
   /** The kernel has this program; `whole`: with what this node refuses. */
@@ -74,6 +76,7 @@ export class KernelKeeper {
   #hostRoutes = '';
   readonly #work = new PacedWork(() => this.#reconcile());
   #auditTimer: NodeJS.Timeout | undefined;
+  #auditing: Promise<void> | undefined;
   #closed = false;
 
   constructor(options: KernelKeeperOptions) {
@@ -81,7 +84,7 @@ export class KernelKeeper {
     const { node, wanted, links } = options;
     const warn = (reason: string): void => node.warn?.(reason);
     this.#nft = new NftScripts(node.stateDir);
-    this.#ipv6 = new Ipv6Table(node, this.#nft);
+    this.#ipv6 = new Ipv6Table(node, this.#nft, options.routing);
     this.#staleFlows = {
       ipv4: new StaleFlows('ipv4', options.connections, warn),
       ipv6: new StaleFlows('ipv6', options.connections, warn),
@@ -105,7 +108,11 @@ export class KernelKeeper {
   /** Looks from now on whether all is still there. */
   watch(): void {
     // A failed look is repeated at the next turn; a failed repair shows again in the next program's apply.
-    this.#auditTimer = setInterval(() => void this.#audit().catch(() => undefined), auditIntervalMs);
+    this.#auditTimer = setInterval(() => {
+      this.#auditing ??= this.#audit()
+        .catch(() => undefined)
+        .finally(() => (this.#auditing = undefined));
+    }, auditIntervalMs);
     this.#auditTimer.unref();
   }
 
@@ -114,6 +121,7 @@ export class KernelKeeper {
     this.#closed = true;
     this.#work.expedite();
     clearInterval(this.#auditTimer);
+    await this.#auditing;
     await this.#work.idle();
     await this.#flows.close();
     await Promise.all(Object.values(this.#staleFlows).map((flows) => flows.idle()));
@@ -238,6 +246,7 @@ export class KernelKeeper {
     await this.#retryRefused();
     if (!this.#balancer || this.#work.isWorking || this.#closed) return;
     await applySysctls(node.stateDir);
+    await this.#options.routing.audit();
     await repairDeviceSysctls(node.tag, wanted.bridges);
     const known = this.#hostRoutes;
     this.#overlapping(wanted.program);

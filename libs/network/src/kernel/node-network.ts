@@ -42,9 +42,10 @@ import { peerLinks } from './peer-links.js';
 import { probeTask, readUnanswered } from './peer-probes.js';
 import { noticeMsMax, PeerWatch } from './peer-watch.js';
 import { plug, unplug } from './plug.js';
+import { RoutingGuard } from './routing-guard.js';
 import { SavedProgram } from './saved-program.js';
 import { SharedPorts } from './shared-ports.js';
-import { applySysctls, restoreSysctls } from './sysctls.js';
+import { applySysctls, forgetSavedSysctls, restoreSysctls } from './sysctls.js';
 import { WantedNetwork } from './wanted-network.js';
 import { Withdrawals } from './withdrawals.js';
 
@@ -63,6 +64,7 @@ class KernelNodeNetwork implements NodeNetwork {
   readonly #sharedPorts: SharedPorts;
   readonly links: EncryptedLinks;
   readonly #firewall: Firewall;
+  readonly #routing: RoutingGuard;
 
   constructor(options: NodeNetworkOptions) {
     this.#options = options;
@@ -89,6 +91,7 @@ class KernelNodeNetwork implements NodeNetwork {
       warn: (reason) => options.warn?.(reason),
     });
     this.#sharedPorts = new SharedPorts({ ...options, local: () => this.#wanted.local, changed: reprogram });
+    this.#routing = new RoutingGuard(options);
     this.#keeper = new KernelKeeper({
       sharedPorts: this.#sharedPorts,
       node: options,
@@ -96,6 +99,7 @@ class KernelNodeNetwork implements NodeNetwork {
       withdrawals: this.#withdrawals,
       local: this.#local,
       links: this.links,
+      routing: this.#routing,
       connections: this.#connections,
       done: (program, whole) => {
         const { local } = this.#wanted;
@@ -114,10 +118,14 @@ class KernelNodeNetwork implements NodeNetwork {
     const { linkLocalGateway, stateDir, tag } = this.#options;
     this.#keeper.open();
     makeFolderSync(stateDir, 0o755);
-    await applySysctls(stateDir);
+    // The gateway's address stays from one agent to the next, until the machine reboots.
+    const gateway = await mustRun('ip', ['-o', 'addr', 'show', 'dev', 'lo', 'to', linkLocalGateway]);
+    if (gateway === '') await forgetSavedSysctls(stateDir);
     await claimInterfaces(tag).catch((error: unknown) => this.#options.warn?.(describeError(error)));
     // Scope link: the address is never chosen as the source of anything but answers to it.
     await mustRun('ip', ['addr', 'replace', `${linkLocalGateway}/32`, 'dev', 'lo', 'scope', 'link']);
+    await this.#routing.start();
+    await applySysctls(stateDir);
     [this.#wanted.underlayMtu] = await Promise.all([underlayMtu(this.#wanted.address), this.links.start()]);
     await this.#restoreSavedProgram();
     // Containers that come back with their node start before the cluster is heard, and need the devices they are on.
@@ -166,6 +174,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await releaseInterfaces(tag).catch(() => undefined);
     // Another cluster in this namespace still needs the settings; the last one to leave restores the machine's own.
     if (!(await othersShareNamespace())) await restoreSysctls(stateDir);
+    await this.#routing.remove();
     await this.#saved.remove();
     await this.#sharedPorts.remove();
     this.#wanted.program = undefined;

@@ -10,7 +10,7 @@ import { containerPrefix, encryptedDevice, overlayPrefix } from './names.js';
 
 /** Files with the earlier values, one for each family. */
 const savedFiles = { ipv4: 'sysctls.json', ipv6: 'sysctls-ipv6.json' } as const;
-type Family = keyof typeof savedFiles;
+export type Family = keyof typeof savedFiles;
 const root = '/proc/sys/net';
 
 async function read(name: string, family: Family = 'ipv4'): Promise<string> {
@@ -59,6 +59,21 @@ export async function applyIpv6Sysctls(stateDir: string): Promise<void> {
   for (const { dev } of routes.flatMap((route) => route.nexthops ?? [route]))
     if (dev !== undefined) wanted[`conf/${dev}/accept_ra`] = '2';
   await setAll(stateDir, 'ipv6', { ...wanted, 'conf/all/forwarding': '1' });
+}
+
+/** Whether forwarding is on, and who turned it on. */
+export type Forwarding = 'off' | 'by the node' | 'by the machine';
+
+export async function forwardingOf(stateDir: string, family: Family): Promise<Forwarding> {
+  const name = family === 'ipv4' ? 'ip_forward' : 'conf/all/forwarding';
+  // A kernel without IPv6 has no such file.
+  if ((await read(name, family).catch(() => '0')) === '0') return 'off';
+  return (await saved(join(stateDir, savedFiles[family])))[name] === '0' ? 'by the node' : 'by the machine';
+}
+
+/** After a reboot the kernel has the machine's own settings again, which may have changed since. */
+export async function forgetSavedSysctls(stateDir: string): Promise<void> {
+  for (const file of Object.values(savedFiles)) await rm(join(stateDir, file), { force: true });
 }
 
 /** Saves the earlier values to disk before anything changes. */
