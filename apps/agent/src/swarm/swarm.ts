@@ -62,6 +62,8 @@ export interface SwarmOptions {
 
 /** Docker's own patience with `swarm init` and `join`; the joining goes on after it. */
 const readyWaitMs = 20_000;
+/** A new cluster depends on no other machine: if its manager has not failed, the machine is only slow. */
+const slowInitWaitMs = 160_000;
 const unreachableWaitMs = 5_000;
 const addressWatchMs = 2_000;
 /** Delay between a fault in the membership's domain and the next attempt to join. */
@@ -317,7 +319,12 @@ export class Swarm {
   async #joinCluster(state: SwarmState, options: { joinWaitMsMax?: number }): Promise<void> {
     this.#keep(state);
     try {
-      await withDeadline(this.#begin(options), readyWaitMs, joinGoesOn);
+      const ready = this.#begin(options);
+      await withDeadline(ready, readyWaitMs, joinGoesOn).catch((error: unknown) => {
+        if (state.membership.kind !== 'init' || readManagerFailure(this.#options.config) !== undefined)
+          throw error;
+        return withDeadline(ready, slowInitWaitMs, joinGoesOn);
+      });
     } catch (error) {
       const isLate = isEnxameError(error) && error.message === joinGoesOn;
       const failure = isLate ? readManagerFailure(this.#options.config) : undefined;

@@ -12,7 +12,7 @@ export const unconfined = 'unconfined';
 const enabledFile = '/sys/module/apparmor/parameters/enabled';
 const profilesFile = '/sys/kernel/security/apparmor/profiles';
 const parserPaths = ['/sbin/apparmor_parser', '/usr/sbin/apparmor_parser'];
-const loadMsMax = 30_000;
+const loadMsMax = 120_000;
 
 /** Whether the kernel enforces AppArmor, even where no profile can be loaded. */
 export function isAppArmorOn(): boolean {
