@@ -19,6 +19,7 @@ const launcherPath = fileURLToPath(
   new URL('../../libs/runtime/native/build/enxame-launcher', import.meta.url),
 );
 const portsPath = fileURLToPath(new URL('../../libs/network/native/build/enxame-ports', import.meta.url));
+const probePath = fileURLToPath(new URL('../../libs/network/native/build/enxame-probe', import.meta.url));
 const managerMain = fileURLToPath(new URL('./manager.js', import.meta.url));
 const exitWaitMs = 15_000;
 
@@ -77,6 +78,7 @@ async function main(): Promise<void> {
     managerMain,
     launcherPath,
     portsPath,
+    probePath,
     resolverSocket,
     runtime,
     plugins,

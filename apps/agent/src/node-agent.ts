@@ -28,6 +28,8 @@ import type { ManagerProcess } from './node/manager-process.js';
 import { isMachineStopping } from './node/machine-stopping.js';
 import { followChanges } from './node/reload.js';
 import { hasAddress, ownInterfaces } from './node/own-interfaces.js';
+import { selfTestRoutes } from './self-test/self-test-routes.js';
+import { SelfTest } from './self-test/self-test.js';
 import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { shutdownRoute, stopAllContainers } from './node/shutdown.js';
@@ -42,6 +44,8 @@ import { clearWorkload, idleProgram } from './swarm/workload.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
+  /** Of `enxame-probe`, for the self-test. */
+  probePath: string;
   runtime: ContainerRuntime;
   plugins: NodePlugins;
   images: ImageStore;
@@ -69,6 +73,7 @@ export class NodeAgent {
   readonly #events: NodeEvents;
   readonly #engine: Engine;
   readonly #frontDoor: FrontDoor;
+  readonly #selfTest: SelfTest;
   readonly #links: LinkCheck;
   readonly #metrics = new EngineMetrics();
   readonly #metricsServer: MetricsServer | undefined;
@@ -105,6 +110,7 @@ export class NodeAgent {
       managers: () => this.#swarm.status().managers,
       enginePort: config.enginePort,
     });
+    this.#selfTest = new SelfTest(options);
     const privateRoutes: Route[] = [shutdownRoute((how) => this.#end(how))];
     this.#frontDoor = createFrontDoor({
       config,
@@ -140,6 +146,7 @@ export class NodeAgent {
       encrypted: () => network.links.traffic().what,
       pluginsFor: (capability) => this.#engine.plugins.namesFor(capability),
       networkRoutes: (forward) => [
+        ...selfTestRoutes(this.#selfTest, forward),
         ...attachmentRoutes({
           containers: this.#engine.networks.containers,
           predefined: predefinedNetworkIds(config),
@@ -235,6 +242,7 @@ export class NodeAgent {
     // Without a cluster nobody sends a program, and containers need the node's own network all the same.
     if (this.#swarm.status().state === 'inactive') await network.apply(idleProgram());
     await this.#frontDoor.start();
+    void this.#selfTest.removeLeftovers();
     this.#metricsServer?.start();
     this.#links.start();
     log('info', 'agent started', { socket: config.apiSocket });

@@ -20,6 +20,7 @@ export interface AgentParts {
   launcherPath: string;
   /** The program that answers IPv6 clients of published ports. */
   portsPath: string;
+  probePath: string;
   /** Where shims bring the questions of their containers. */
   resolverSocket: string;
   runtime: ContainerRuntime;
@@ -37,6 +38,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
   const fraction = (): number => Math.random();
   return new NodeAgent({
     config,
+    probePath: parts.probePath,
     runtime,
     plugins,
     images: createImageStore({

@@ -1,6 +1,7 @@
 export * from './assignment.js';
 export * from './backup.js';
 export * from './health.js';
+export * from './self-test.js';
 export * from './histogram.js';
 export * from './changes.js';
 export * from './constraint.js';

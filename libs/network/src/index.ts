@@ -26,3 +26,4 @@ export { createNodeNetwork } from './kernel/node-network.js';
 export { readServerSockets, type ServerSocket } from './kernel/server-sockets.js';
 export { heardByOverlay, tryOverlay } from './kernel/peer-links.js';
 export * from './contract.js';
+export { containerPrefix } from './kernel/names.js';

@@ -3,19 +3,22 @@ import type { ReconcilerReport } from '#libs/concurrency';
 import { queryFlag } from '#libs/docker-api';
 import {
   clusterHealth,
+  clusterSelfTest,
   describeError,
   managerLoops,
   nodeStates,
   type ClusterHealth,
+  type ClusterSelfTest,
   type ClusterView,
   type SwarmCounts,
 } from '#libs/model';
-import { Controller, Get, Inject, Query } from '@nestjs/common';
+import { Controller, Get, HttpCode, Inject, Post, Query } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import { Permission } from '../api/routing/index.js';
 import { presentClusterInfo } from '../swarm/swarm.presenter.js';
 import { gatherHealth } from './cluster-health.js';
+import { testCluster } from './cluster-self-test.js';
 
 const infoWaitMsMax = 1_000;
 
@@ -30,6 +33,13 @@ export class HealthController {
   @Permission('local')
   health(@Query() query: Record<string, string>): Promise<ClusterHealth> {
     return gatherHealth(this.deps, this.client, queryFlag(new URLSearchParams(query), 'check'));
+  }
+
+  @Post(clusterSelfTest)
+  @HttpCode(200)
+  @Permission('local')
+  selfTest(): Promise<ClusterSelfTest> {
+    return testCluster([...this.deps.store.view().nodes.all()], this.client);
   }
 
   @Get('_enxame/counts')

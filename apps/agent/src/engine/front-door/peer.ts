@@ -1,6 +1,14 @@
 /** Access to the engine port: identifies the other end by its certificate, and says what it may do. */
 import type { Caller } from '#libs/docker-api';
-import { EnxameError, leaderOfNode, managerOfNode, nodeHealth } from '#libs/model';
+import {
+  EnxameError,
+  leaderOfNode,
+  managerOfNode,
+  nodeHealth,
+  selfTestFinish,
+  selfTestReach,
+  selfTestStart,
+} from '#libs/model';
 import { identityFromSubject, judgeManager, type ManagerRoster, type ManagerVerdict } from '#libs/pki';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
@@ -49,7 +57,7 @@ export function callerOf({ nodeId, asManager }: Peer): Caller {
   return { kind: 'node', nodeId, role: asManager === 'current' ? 'manager' : 'worker' };
 }
 
-const forManagers = new Set([leaderOfNode, nodeHealth]);
+const forManagers = new Set([leaderOfNode, nodeHealth, selfTestStart, selfTestReach, selfTestFinish]);
 
 /** Managers control the engine; workers may only fetch images. Private routes are for the machine's own root. */
 export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {

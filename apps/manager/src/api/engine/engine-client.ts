@@ -38,8 +38,9 @@ export class EngineClient {
     path: string,
     body: unknown,
     signal: AbortSignal,
+    waitMs = answerWaitMs,
   ): Promise<{ status: number; body: unknown }> {
-    const answer = await this.#send(nodeId, method, path, body, signal);
+    const answer = await this.#send(nodeId, method, path, body, signal, waitMs);
     const text = await readAll(answer);
     try {
       return { status: answer.statusCode ?? 500, body: text === '' ? undefined : JSON.parse(text) };
@@ -56,6 +57,7 @@ export class EngineClient {
     path: string,
     body: unknown,
     signal: AbortSignal,
+    waitMs = answerWaitMs,
   ): Promise<IncomingMessage> {
     const connection = await connectTo(this.target(nodeId), connectWaitMs);
     const payload = body === undefined ? undefined : Buffer.from(JSON.stringify(body));
@@ -72,10 +74,7 @@ export class EngineClient {
             : { 'content-type': 'application/json', 'content-length': payload.length }),
         },
       });
-      const deadline = setTimeout(
-        () => call.destroy(new Error(`no answer in ${answerWaitMs} ms`)),
-        answerWaitMs,
-      );
+      const deadline = setTimeout(() => call.destroy(new Error(`no answer in ${waitMs} ms`)), waitMs);
       call.once('response', (answer) => {
         clearTimeout(deadline);
         resolve(answer);

@@ -1,0 +1,107 @@
+/** Finds the settings that most likely made a step of the self-test fail. */
+import type { SelfTestFailure, SelfTestStep } from '#libs/model';
+import { readdir, readFile } from 'node:fs/promises';
+import { run } from './probe.js';
+
+export interface NetworkSettings {
+  isForwarding: boolean;
+  /** `all`, and the node's own interfaces, where rp_filter is on. */
+  filteredDevices: string[];
+  /** Base chains of other programs that drop or reject packets, by their own rules or those of their table. */
+  firewalls: { table: string; hook: string }[];
+}
+
+type Suspects = SelfTestFailure['suspects'];
+
+const byMessage: readonly [RegExp, reason: string, command: string][] = [
+  [/apparmor/i, 'AppArmor does not accept the default container profile', 'journalctl -b -g apparmor'],
+  [/no space|ENOSPC/i, 'the disk is full', 'df -h /var/lib/enxame'],
+  [
+    /overlay/i,
+    'the data directory must be on ext4, xfs or btrfs, and the kernel needs overlayfs',
+    'findmnt -T /var/lib/enxame',
+  ],
+  [/cgroup/i, 'cgroups are missing or read-only, as in some VPS containers', 'findmnt -R /sys/fs/cgroup'],
+  [/seccomp/i, 'the seccomp profile is invalid, or the kernel lacks seccomp', 'cat /etc/enxame/config.json'],
+];
+
+/** Pure. */
+export function suspectsOf(step: SelfTestStep, error: string, settings: NetworkSettings): Suspects {
+  const isTraffic = step === 'dns' || step === 'outgoing' || step === 'published-port';
+  const suspects = isTraffic
+    ? trafficSuspects(step === 'dns' ? ['input', 'output'] : ['forward'], settings)
+    : byMessage
+        .filter(([pattern]) => pattern.test(error))
+        .map(([, reason, command]) => ({ reason, command }));
+  if (suspects.length > 0) return suspects;
+  return isTraffic
+    ? [{ reason: 'a forwarding rule or a routing rule drops the packets', command: 'iptables-legacy-save' }]
+    : [{ reason: "see the node's log", command: 'journalctl -u enxame' }];
+}
+
+function trafficSuspects(
+  hooks: string[],
+  { isForwarding, filteredDevices, firewalls }: NetworkSettings,
+): Suspects {
+  const suspects: Suspects = [];
+  if (!isForwarding && hooks.includes('forward')) {
+    const reason = 'IP forwarding is off; also check /etc/sysctl.d for net.ipv4.ip_forward';
+    suspects.push({ reason, command: 'sysctl -w net.ipv4.ip_forward=1' });
+  }
+  if (filteredDevices.length > 0) {
+    const reason = `rp_filter must be 0 on ${filteredDevices.join(', ')}, but something has turned it on`;
+    suspects.push({ reason, command: 'grep -r rp_filter /etc/sysctl.conf /etc/sysctl.d /usr/lib/sysctl.d' });
+  }
+  for (const { table, hook } of firewalls) {
+    if (![...hooks, 'prerouting', 'postrouting'].includes(hook)) continue;
+    const rules = hook === 'forward' ? 'forwarding' : hook;
+    const reason = `the ${rules} rules of firewall table "${table}" drop or reject packets`;
+    suspects.push({ reason, command: `nft list table ${table}` });
+  }
+  return suspects;
+}
+
+/** Call while the container runs. `devicePrefix`: of the node's interfaces for containers. */
+export async function readNetworkSettings(devicePrefix: string): Promise<NetworkSettings> {
+  const isOn = async (name: string): Promise<boolean> =>
+    (await readFile(`/proc/sys/net/ipv4/${name}`, 'utf8').catch(() => '0')).trim() !== '0';
+  const filteredDevices: string[] = [];
+  for (const device of await readdir('/proc/sys/net/ipv4/conf')) {
+    const matters = device === 'all' || device.startsWith(devicePrefix);
+    if (matters && (await isOn(`conf/${device}/rp_filter`))) filteredDevices.push(device);
+  }
+  const ruleset = await run('nft', '--json', '--terse', 'list', 'ruleset').catch(() => '{"nftables":[]}');
+  return {
+    isForwarding: await isOn('ip_forward'),
+    filteredDevices: filteredDevices.slice(0, 3),
+    firewalls: firewallsIn(ruleset),
+  };
+}
+
+interface NftObject {
+  chain?: { family: string; table: string; name: string; hook?: string; policy?: string };
+  rule?: { family: string; table: string; chain: string; expr: unknown };
+}
+
+/** Pure. `ruleset`: the output of `nft --json list ruleset`. */
+export function firewallsIn(ruleset: string): NetworkSettings['firewalls'] {
+  const { nftables } = JSON.parse(ruleset) as { nftables: NftObject[] };
+  const rules = new Map<string, string>();
+  for (const { rule } of nftables) {
+    if (rule === undefined) continue;
+    const key = `${rule.family} ${rule.table} ${rule.chain}`;
+    rules.set(key, (rules.get(key) ?? '') + JSON.stringify(rule.expr));
+  }
+  const drops = (table: string, chain: string, seen = new Set<string>()): boolean => {
+    if (seen.has(chain)) return false;
+    seen.add(chain);
+    const statements = rules.get(`${table} ${chain}`) ?? '';
+    const targets = [...statements.matchAll(/"target":"([^"]+)"/g)].map(([, target = '']) => target);
+    return /"(drop|reject|REJECT)"/.test(statements) || targets.some((target) => drops(table, target, seen));
+  };
+  return nftables.flatMap(({ chain }) => {
+    if (chain?.hook === undefined || chain.family === 'ip6' || chain.table.startsWith('enxame')) return [];
+    const table = `${chain.family} ${chain.table}`;
+    return chain.policy === 'drop' || drops(table, chain.name) ? [{ table, hook: chain.hook }] : [];
+  });
+}

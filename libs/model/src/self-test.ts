@@ -1,0 +1,56 @@
+/** A node's self-test: it runs a real container and tests that container's network. */
+
+/** POST on a node: runs the local steps and answers with a `NodeSelfTest`. With `?keep=1` the container stays for other nodes. */
+export const selfTestStart = '/_enxame/self-test';
+/** POST `{ id, target }` on a node: connects from its kept container to another node's. Answers with a `SelfTestReach`. */
+export const selfTestReach = '/_enxame/self-test/reach';
+/** POST `{ id }` on a node: removes its kept container. */
+export const selfTestFinish = '/_enxame/self-test/finish';
+/** POST on a manager: tests the nodes and the paths between them. Answers with a `ClusterSelfTest`. */
+export const clusterSelfTest = '/_enxame/cluster-self-test';
+
+/** In the order in which they run. */
+export type SelfTestStep = 'image' | 'network' | 'start' | 'exec' | 'dns' | 'outgoing' | 'published-port';
+
+export interface SelfTestFailure {
+  step: SelfTestStep;
+  error: string;
+  /** Settings that are the likely cause, the most likely first. */
+  suspects: { reason: string; command: string }[];
+}
+
+export interface NodeSelfTest {
+  /** Empty if the node passed. */
+  failures: SelfTestFailure[];
+  /** With `?keep=1`, if the node passed. The container answers with `id` on this published port. */
+  kept?: { id: string; port: number };
+}
+
+export interface SelfTestTarget {
+  address: string;
+  port: number;
+  id: string;
+}
+
+export interface SelfTestReach {
+  /** Absent if the other node's container answered. */
+  error?: string;
+}
+
+export interface ClusterSelfTest {
+  /** A large cluster tests a sample. */
+  nodesReady: number;
+  nodes: TestedNode[];
+}
+
+export interface TestedNode {
+  name: string;
+  address: string;
+  failures: SelfTestFailure[];
+  /** The node runs a version without a self-test. */
+  isTooOld?: true;
+  /** Why the node sent no result. */
+  error?: string;
+  /** The connection to this node's published port from a container on node `from`. */
+  reached?: SelfTestReach & { from: string; port: number };
+}
