@@ -40,7 +40,7 @@ describe('package on a machine', function () {
     const before = await traces();
     const words = await machine.sh('dpkg -i /root/enxame.deb', 120_000);
     expect(words).to.match(
-      /Enxame \S+ is running on machine-1 \(10\.0\.1\.11\)\.\nThe docker command is ready to use\./,
+      /Enxame \S+ is running on machine-1 \(10\.0\.1\.11\)\.\nThe docker command is ready to use\.\nSelf-test passed/,
     );
     await machine.sh('docker load -i /root/demo.tar && docker run -d --name shop -p 80:8080 enxame/demo:1');
     const startedAt = await machine.sh('docker inspect -f {{.State.StartedAt}} shop');

@@ -17,7 +17,7 @@ case "${1:-}" in
       systemctl daemon-reload
       systemctl enable --quiet enxame.service
       systemctl restart enxame.service
-      enxame installed
+      enxame installed --self-test
     else
       echo 'Enxame is installed. systemd is not running; to start the node without it, run "enxame daemon".'
     fi

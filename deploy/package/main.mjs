@@ -1,12 +1,13 @@
 #!/usr/bin/env node
 /**
- * `npm run package [-- amd64 arm64 deb]`: a .deb and a tarball, or the .deb alone, for each architecture, in build/package. The same sources give
- * the same bytes.
+ * `npm run package [-- amd64 arm64 deb client]` builds a .deb and a tarball for each architecture, and the client, in
+ * build/package. With `deb` it builds only the .deb, and the client only if that is named too. The build is reproducible.
  */
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { makeDebianPackage, makeTarball } from './archives.mjs';
+import { makeClientPackage } from './client.mjs';
 import { provideDockerCli } from './docker-cli.mjs';
 import { layOutFiles } from './files.mjs';
 import { buildNativePrograms } from './native-programs.mjs';
@@ -21,7 +22,7 @@ const architectures = {
 };
 
 const given = process.argv.slice(2);
-const wanted = given.filter((name) => name !== 'deb');
+const wanted = given.filter((name) => name !== 'deb' && name !== 'client');
 const makers = given.includes('deb') ? [makeDebianPackage] : [makeDebianPackage, makeTarball];
 for (const name of wanted.filter((name) => !(name in architectures))) {
   console.error(`unknown architecture "${name}": choose ${Object.keys(architectures).join(' or ')}`);
@@ -51,3 +52,4 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
     console.log(`${file} (${Math.ceil(statSync(file).size / 1e6)} MB)`);
   }
 }
+if (given.includes('client') || !given.includes('deb')) console.log(makeClientPackage(output));

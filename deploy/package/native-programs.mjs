@@ -21,7 +21,7 @@ const installedNode = '/usr/lib/enxame/bin/node';
 export const programs = {
   runtime: ['enxame-launcher', 'enxame-runtime', 'enxame-init'],
   images: ['enxame-unpack'],
-  network: ['enxame-ports'],
+  network: ['enxame-ports', 'enxame-probe'],
 };
 
 /** Only the program for layers has libraries beside the system's: zstd is linked in, ISA-L lies beside it. */

@@ -13,6 +13,7 @@ const programs = [
   'libs/runtime/native/build/enxame-runtime',
   'libs/images/native/build/enxame-unpack',
   'libs/network/native/build/enxame-ports',
+  'libs/network/native/build/enxame-probe',
 ];
 
 /** Makes a layer for machines' roots with the programs of a built tree. `source`: this one, unless another version is asked for. */
@@ -51,9 +52,13 @@ rm -r "$2"`;
   return target;
 }
 
+/** The client's npm tarball, which `makePackage` builds too. */
+export const clientPackageBeside = (packageFile: string): string =>
+  packageFile.replace(/enxame_([^_]+)_amd64\.deb$/, 'enxame-client-$1.tgz');
+
 /** Makes the package of this tree for this architecture. Resolves with its file. */
 export async function makePackage(): Promise<string> {
-  const command = [join(repository, 'deploy/package/main.mjs'), 'deb', 'amd64'];
+  const command = [join(repository, 'deploy/package/main.mjs'), 'deb', 'client', 'amd64'];
   // Test files run side by side, and all build in the same directory.
   const lock = join(repository, 'build/package.lock');
   const { code, stderr } = await run('flock', [lock, process.execPath, ...command], { timeoutMs: 560_000 });

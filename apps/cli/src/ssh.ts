@@ -61,6 +61,11 @@ export async function openRemoteStream(
   return stream;
 }
 
+const noisyLogins = new Set<string>();
+
+/** Whether a login script has printed to standard output. We skip such output, but the docker CLI does not. */
+export const hasNoisyLogin = (host: readonly string[]): boolean => noisyLogins.has(host.join(' '));
+
 interface RemoteScript {
   ssh: ChildProcessWithoutNullStreams;
   output: Readable;
@@ -94,6 +99,7 @@ async function startRemote(
     const code = await exit;
     throw new LoginError(explainLoginFailure(destination, `${start.loginOutput}\n${errors}`, code));
   }
+  if (start.isNoisy) noisyLogins.add(host.join(' '));
   const failure = exit.then((code) => {
     const message = errors.split(startMarker).at(-1)?.trim() || `the command exited with code ${code}`;
     return code === 0 ? undefined : new UserError(`${destination}: ${message}`);
@@ -102,7 +108,9 @@ async function startRemote(
 }
 
 /** Returns what follows the start marker, or everything that was printed if the marker never comes. */
-export function skipLoginOutput(source: Readable): Promise<{ output: Readable } | { loginOutput: string }> {
+export function skipLoginOutput(
+  source: Readable,
+): Promise<{ output: Readable; isNoisy: boolean } | { loginOutput: string }> {
   return new Promise((resolve) => {
     let seen = Buffer.alloc(0);
     const search = (chunk: Buffer): void => {
@@ -112,7 +120,7 @@ export function skipLoginOutput(source: Readable): Promise<{ output: Readable } 
       const output = new PassThrough();
       output.write(seen.subarray(at + startMarker.length));
       source.off('data', search).pipe(output);
-      resolve({ output });
+      resolve({ output, isNoisy: at > 0 });
     };
     source.on('data', search).once('close', () => resolve({ loginOutput: seen.toString() }));
   });

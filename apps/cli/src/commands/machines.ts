@@ -30,7 +30,10 @@ export function addMachineCommands(program: CliCommand): void {
     .argument('[hosts...]', 'SSH logins of the machines, as USER@HOST (default: found through the cluster)')
     .option('--to <version>', 'Install this version instead; it may be an older one')
     .addOption(new Option('--package <file>', 'Install this package instead').conflicts('to'))
-    .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
+    .option(
+      '--name <name>',
+      'Docker context of the cluster (default: the current one if it is remote, or else enxame)',
+    )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
     .example('enxame upgrade --to 0.2.0')
@@ -41,8 +44,11 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Manage the machines of a cluster')
     .command('rm')
     .description('Drain a machine, remove it from its cluster and uninstall Enxame')
-    .argument('<host>', 'The machine, as USER@HOST')
-    .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
+    .argument('<host>', 'The machine, as USER@HOST. If it is dead, its node name or address is enough')
+    .option(
+      '--name <name>',
+      'Docker context of the cluster (default: the current one if it is remote, or else enxame)',
+    )
     .option('--purge', 'Also delete its images, containers and volumes', false)
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame machine rm root@10.0.1.13')

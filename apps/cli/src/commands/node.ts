@@ -1,10 +1,13 @@
 /** Commands for the node on this machine. */
+import { refuseNodeCommand } from '../node/client-only.js';
 import { runDaemon } from '../node/daemon.js';
 import { tellInstalled } from '../node/installed.js';
 import { sweepNode } from '../node/sweep.js';
 import type { CliCommand } from './command.js';
 
 export function addNodeCommands(program: CliCommand): void {
+  program.hook('preSubcommand', refuseNodeCommand);
+
   program
     .command('daemon')
     .description("Run this machine's node in the foreground, as the systemd service does")
@@ -20,5 +23,8 @@ export function addNodeCommands(program: CliCommand): void {
     .example('sudo enxame sweep')
     .action(sweepNode);
 
-  program.command('installed', { hidden: true }).action(tellInstalled);
+  program
+    .command('installed', { hidden: true })
+    .option('--self-test', 'Run a test container', false)
+    .action(tellInstalled);
 }

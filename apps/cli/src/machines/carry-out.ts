@@ -1,9 +1,10 @@
-/** Does what a plan says: machines by their own shells, the cluster by a manager's API. */
+/** Runs one step of a plan: with a shell on the machine, or through a manager's API. */
 import type { TrafficEncryption } from '#libs/model';
+import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
 import { waitFor } from '../dev/engine-client.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
-import { callNode, type Machine } from './machine.js';
+import { callNode, sshArgumentsOf, type Machine } from './machine.js';
 import type { Step } from './step.js';
 
 export interface Reach {
@@ -18,8 +19,8 @@ const roleWaitMs = 60_000;
 const openedPorts = '/etc/enxame/opened-ports';
 
 /**
- * The script's argument is a version whose package is there; without one it reads the package. The last two packages stay
- * for the way back.
+ * The script's argument is a version whose package is already on the machine; without one, it reads the package from its
+ * input. The last two packages are kept for rollbacks.
  */
 const installation = `set -e
 folder=${packageFolder}
@@ -36,13 +37,15 @@ fi
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 export DEBIAN_FRONTEND=noninteractive
-# An earlier installation may have broken off.
+# An earlier installation may have been interrupted.
 dpkg --configure -a > /dev/null
 install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
 install > "$log" 2>&1 || { apt-get -qq update && install; } > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
 echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
 ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
 enxame engine GET /_ping > /dev/null`;
+
+const addingUser = 'PATH=$PATH:/usr/sbin:/sbin; usermod -aG docker -- "$1"';
 
 const opening = `set -e
 kind=$1; shift
@@ -90,6 +93,9 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
     case 'open-ports':
       await reach.machine(step.host).run(opening, [step.firewall, ...step.ports]);
       return;
+    case 'add-user':
+      await reach.machine(step.host).run(addingUser, [step.user]);
+      return disconnect(sshArgumentsOf(step.host));
     case 'begin': {
       const pool = step.addressPool === undefined ? {} : { DefaultAddrPool: [step.addressPool] };
       const { encryption: DataPath } = step;
@@ -102,17 +108,12 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
       return encrypt(reach.manager(), step.encryption);
     case 'promote':
       await changeNode(reach.manager(), step.nodeId, { Role: 'manager' });
-      return untilNode(reach.manager(), step.nodeId, 'it is a manager', ({ ManagerStatus }) =>
+      return untilNode(reach.manager(), step.nodeId, 'the promotion', ({ ManagerStatus }) =>
         Boolean(ManagerStatus),
       );
     case 'demote':
       await changeNode(reach.manager(), step.nodeId, { Role: 'worker' });
-      return untilNode(
-        reach.manager(),
-        step.nodeId,
-        'it is no manager',
-        ({ ManagerStatus }) => !ManagerStatus,
-      );
+      return untilNode(reach.manager(), step.nodeId, 'the demotion', ({ ManagerStatus }) => !ManagerStatus);
     case 'drain':
       await changeNode(reach.manager(), step.nodeId, { Availability: 'drain' });
       return untilEmpty(reach.manager(), step.nodeId);
@@ -130,14 +131,14 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
   }
 }
 
-/** Docker's API gives up after 20 seconds, while the node goes on: a busy machine needs longer. */
+/** Docker's API returns after 20 seconds while the node keeps trying. A busy machine needs longer. */
 async function enterSwarm(machine: Machine, how: 'init' | 'join', body: object): Promise<void> {
   try {
     await callNode(machine, 'POST', `/swarm/${how}`, body);
   } catch (error) {
     if (!(error instanceof UserError) || !error.message.includes('will continue in the background'))
       throw error;
-    await waitFor('the cluster', roleWaitMs, async () => {
+    await waitFor('the node to join', roleWaitMs, async () => {
       const { Swarm } = await callNode<{ Swarm: { LocalNodeState: string; Error: string } }>(
         machine,
         'GET',
@@ -163,7 +164,7 @@ async function join(machine: Machine, manager: Machine, role: 'manager' | 'worke
     '/info',
   );
   const isOther = (address: string): number => Number(!address.startsWith(`${Swarm.NodeAddr}:`));
-  // Where traffic is encrypted, the others' ports may be closed to who is no member yet.
+  // Where traffic is encrypted, the other managers' ports may be closed to non-members.
   const RemoteAddrs = Swarm.RemoteManagers.map(({ Addr }) => Addr).sort((a, b) => isOther(a) - isOther(b));
   const JoinToken = role === 'manager' ? JoinTokens.Manager : JoinTokens.Worker;
   try {
@@ -171,8 +172,8 @@ async function join(machine: Machine, manager: Machine, role: 'manager' | 'worke
   } catch (error) {
     if (!(error instanceof UserError)) throw error;
     const ports =
-      `Between all machines ${clusterPorts.join(', ')} must be open, also in a provider's firewall; where all ` +
-      `traffic is encrypted, 2378/udp is enough, and 2377/tcp of ${Swarm.NodeAddr} for those that join`;
+      `Check that ${clusterPorts.join(', ')} are open between all machines, including in your provider's firewall. ` +
+      `If all traffic is encrypted, only 2378/udp is needed, plus 2377/tcp on ${Swarm.NodeAddr} for joining`;
     throw new UserError(`${error.message}\n${ports}.`, { cause: error });
   }
 }
@@ -202,7 +203,7 @@ async function untilNode(
 
 async function untilEmpty(manager: Machine, nodeId: string): Promise<void> {
   const filters = encodeURIComponent(JSON.stringify({ node: [nodeId] }));
-  await waitFor('the end of its tasks', drainWaitMs, async () => {
+  await waitFor('its tasks to stop', drainWaitMs, async () => {
     const tasks = await callNode<Task[]>(manager, 'GET', `/tasks?filters=${filters}`);
     return tasks.some(({ Status }) => Status.State === 'running') ? undefined : true;
   });

@@ -1,4 +1,4 @@
-/** Whether a cluster is as whole as it was before something was done to one of its nodes. */
+/** Checks that a change to one node has caused no new problems in the cluster. */
 import { nodeHealth, type NodeHealth } from '#libs/model';
 import { waitFor } from '../dev/engine-client.js';
 import type { ClusterFacts } from '../status/facts.js';
@@ -21,9 +21,9 @@ export class ClusterJudge {
     this.#managers = managers;
   }
 
-  /** Notes the faults that are there already, which count no more. Returns their lines. */
+  /** Records existing problems, which are ignored from now on. Returns their lines. */
   async begin(): Promise<string[]> {
-    const found = wrongIn(await waitFor('an answer of the managers', answerWaitMs, () => this.#look()));
+    const found = wrongIn(await waitFor('a manager to respond', answerWaitMs, () => this.#look()));
     this.#known = new Set(found.map(keyOf));
     return found.flatMap(findingLines);
   }
@@ -32,20 +32,20 @@ export class ClusterJudge {
   async untilWhole(machine: Machine, name: string): Promise<void> {
     const build = await machine.run('enxame --version');
     const shown = build.replace('+', '.');
-    await waitFor('all is well again', wholeWaitMs, async () => {
+    await waitFor('the cluster to be healthy', wholeWaitMs, async () => {
       const facts = await this.#look();
-      if (facts === undefined) throw new Error('no manager answers');
+      if (facts === undefined) throw new Error('no manager responds');
       const found = wrongIn(facts).filter((finding) => !this.#known.has(keyOf(finding)));
       if (found.length > 0) throw new Error(`\n${found.flatMap(findingLines).join('\n')}\n`);
       if (!facts.nodes.some((node) => node.name === name && node.version === shown && node.state === 'ready'))
-        throw new Error(`${name} has not come back to its cluster with ${build}`);
+        throw new Error(`${name} has not rejoined the cluster with version ${build}`);
       return true;
     });
     const { startFault } = await callNode<NodeHealth>(machine, 'GET', `${nodeHealth}?start=1`);
-    if (startFault !== undefined) throw new Error(`containers do not start there: ${startFault}`);
+    if (startFault !== undefined) throw new Error(`the node cannot start containers: ${startFault}`);
   }
 
-  /** Asks the managers in turn: one may be on its way to another version. */
+  /** Asks the managers in turn: one may be restarting. */
   async #look(): Promise<ClusterFacts | undefined> {
     for (const manager of this.#managers) {
       const lines = (await manager.run(question, clusterPaths).catch(() => '')).split('\n');
@@ -62,5 +62,5 @@ export class ClusterJudge {
 
 const wrongIn = (facts: ClusterFacts): Finding[] => findingsOf(facts).filter(({ kind }) => kind === 'wrong');
 
-/** Amounts in the words change; what mends it stays the same. */
+/** Numbers in a message change, but the suggested fix stays the same. */
 const keyOf = ({ what, commands }: Finding): string => (commands.length === 0 ? what : commands.join('\n'));

@@ -15,8 +15,10 @@ export async function engineCommand(method: string, path: string): Promise<void>
     path,
     ...(input === '' ? {} : { body: JSON.parse(input) as unknown }),
     timeoutMs: answerWaitMs,
+  }).catch((cause: Error) => {
+    throw new UserError(`the node does not respond: ${cause.message}. See: journalctl -u enxame`, { cause });
   });
-  if (status >= 300) throw new UserError(messageIn(body) ?? `${method} ${path}: ${status}`);
+  if (status >= 300) throw new UserError(messageIn(body) ?? `${method} ${path} failed with status ${status}`);
   process.stdout.write(body);
 }
 

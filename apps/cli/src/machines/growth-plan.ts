@@ -1,4 +1,4 @@
-/** `enxame up`: from what machines are to what must be done for one cluster of them all. Pure. */
+/** `enxame up`: plans the steps that join these machines into one cluster. Pure. */
 import { isPublicAddress, type TrafficEncryption } from '#libs/model';
 import { chooseAddressPool, overlap, parsePrefix } from '#libs/network';
 import { clusterPorts, type ClusterNode, type MachineFacts } from './machine-facts.js';
@@ -7,7 +7,7 @@ import type { Step } from './step.js';
 export interface GrowthRequest {
   /** Machines that the user named. */
   machines: MachineFacts[];
-  /** A manager of the cluster that they are to come to, when none of them is one. */
+  /** A manager of the cluster to join, if none of the machines is one. */
   known?: MachineFacts;
   version: string;
   /** Absent: as the cluster has it; `auto` for a new one. */
@@ -17,7 +17,7 @@ export interface GrowthRequest {
 }
 
 export interface GrowthPlan {
-  /** Why nothing is done. */
+  /** Reasons why the plan cannot run. */
   problems: string[];
   steps: Step[];
 }
@@ -36,7 +36,7 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
   const problems = machines.flatMap((machine) => [
     ...unmetRequirements(machine, request),
     ...(encryption === 'on' && !machine.hasWireGuard
-      ? [`${machine.host}: its kernel has no WireGuard, which encrypts all traffic between nodes`]
+      ? [`${machine.host}: --encryption on needs WireGuard, which its kernel does not have`]
       : []),
     ...(isMember(machine) ? [] : occupied(machine, manager)),
   ]);
@@ -44,7 +44,10 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
     ({ name }, place) => machines.findIndex((one) => one.name === name) < place,
   );
   problems.push(
-    ...doubles.map(({ host, name }) => `${host}: another of these machines is named ${name}, too`),
+    ...doubles.map(
+      ({ host, name }) =>
+        `${host}: another machine has the same host name, ${name}. Rename one with hostnamectl`,
+    ),
   );
   if (problems.length > 0) return { problems, steps: [] };
 
@@ -73,7 +76,7 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
 
 export const isManager = ({ node }: MachineFacts): boolean => node?.state === 'active' && node.isManager;
 
-/** 3 managers bear the loss of one, 5 that of two; an even number bears no more than one less. */
+/** 3 managers tolerate one failure and 5 tolerate two. An even number adds nothing. */
 export function managersWanted(nodes: number): number {
   return nodes < 3 ? 1 : nodes < 7 ? 3 : 5;
 }
@@ -97,14 +100,17 @@ function unmetRequirements(machine: MachineFacts, request: GrowthRequest): strin
   if (node !== undefined) return [];
   const problems = [];
   if (!isAtLeast(kernel, kernelMin))
-    problems.push(`its kernel is ${kernel}; Enxame needs ${kernelMin.join('.')}`);
+    problems.push(`Enxame needs Linux ${kernelMin.join('.')} or newer, but the machine has ${kernel}`);
   if (!isAtLeast(libc, libcMin))
-    problems.push(`its C library is ${libc || 'not that of GNU'}; Enxame needs glibc ${libcMin.join('.')}`);
-  if (!hasSystemd) problems.push('systemd does not run there');
-  if (!hasApt) problems.push('it has no apt; install the tarball there, then run this again');
+    problems.push(
+      `Enxame needs glibc ${libcMin.join('.')} or newer, but the machine has ${libc || 'no glibc'}`,
+    );
+  if (!hasSystemd) problems.push('systemd is not running');
+  if (!hasApt)
+    problems.push('apt is not available. Install the tarball on the machine, then run this command again');
   else if (request.packageFor(architecture) === undefined)
     problems.push(
-      `there is no package of Enxame ${request.version} for ${architecture} here; name it with --package FILE`,
+      `cannot find enxame_${request.version}_${architecture}.deb in this directory or ~/.cache/enxame. Build it with "npm run package", or pass its path with --package FILE`,
     );
   return problems.map((problem) => `${host}: ${problem}`);
 }
@@ -117,20 +123,21 @@ function isAtLeast(version: string, [major, minor]: readonly [number, number]): 
 /** Problems of a machine that belongs to another cluster, or to another engine's. */
 function occupied({ host, node, takenPorts }: MachineFacts, manager: MachineFacts | undefined): string[] {
   if (node !== undefined && node.state !== 'inactive') {
-    const whose = manager === undefined ? 'a cluster whose managers were not named' : 'another cluster';
-    return [`${host}: it is in ${whose}; "enxame machine rm ${host}" takes it out, or name a manager, too`];
+    const whose = manager === undefined ? 'a cluster whose managers were not listed' : 'another cluster';
+    return [
+      `${host}: already belongs to ${whose}. Remove it with "enxame machine rm ${host}", or also list one of that cluster's managers`,
+    ];
   }
   return takenPorts.map((taken) => {
     const [port, program] = taken.split(' ');
-    const mend = program === 'dockerd' ? ': run "docker swarm leave" there first' : '';
-    return `${host}: port ${port} is taken by ${program}${mend}`;
+    const fix = program === 'dockerd' ? '. Run "docker swarm leave" on the machine first' : '';
+    return `${host}: port ${port} is in use by ${program}${fix}`;
   });
 }
 
 /**
- * Those that the machine's firewall is to open. Where all that goes between it and the others is encrypted, one UDP port is
- * enough; only `door`, the manager by which machines join, needs another. One with a public address gets nothing plain where all
- * can encrypt it.
+ * The ports to open in the machine's firewall. If all of its traffic is encrypted, one UDP port is enough; only `door`, the
+ * manager through which machines join, needs another. Traffic to a public address is encrypted if every machine has WireGuard.
  */
 function portsOf(
   { firewall, address, host }: MachineFacts,
@@ -143,7 +150,7 @@ function portsOf(
 }
 
 function prepare(
-  { host, name, node, architecture, firewall }: MachineFacts,
+  { host, name, node, architecture, firewall, userWithoutDocker }: MachineFacts,
   request: GrowthRequest,
   ports: string[],
 ): Step[] {
@@ -154,6 +161,7 @@ function prepare(
     const file = request.packageFor(architecture) ?? '';
     steps.push({ do: 'install', host, name, version: request.version, file });
   }
+  if (userWithoutDocker !== undefined) steps.push({ do: 'add-user', host, name, user: userWithoutDocker });
   return steps;
 }
 

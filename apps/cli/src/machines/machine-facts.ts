@@ -1,4 +1,4 @@
-/** Facts about a machine, asked before anything is done to it. */
+/** Facts about a machine, collected before anything is changed on it. */
 import { trafficEncryptionOf, type SwarmSpec, type TrafficEncryption } from '#libs/model';
 import type { Machine } from './machine.js';
 
@@ -30,11 +30,13 @@ export interface MachineFacts {
   firewall?: { kind: 'ufw' | 'firewalld'; closedPorts: string[] };
   /** Programs that listen where the cluster's nodes do: `2377 dockerd`. */
   takenPorts: string[];
+  /** The login user, if that is neither root nor in the docker group. */
+  userWithoutDocker?: string;
   /** Version of Enxame. Absent: not installed. */
   version?: string;
   /** SHA-256 of the package that it was installed from, where `enxame up` or `upgrade` did that. */
   packageSum?: string;
-  /** Versions whose packages it keeps for the way back. */
+  /** Versions whose packages it keeps for rollbacks. */
   kept?: string[];
   /** Absent: no node answers there. */
   node?: NodeFacts;
@@ -96,6 +98,7 @@ elif has firewall-cmd && firewall-cmd -q --state; then
   for port in ${clusterPorts.join(' ')}; do firewall-cmd -q --query-port="$port" || closed="$closed $port"; done
 fi
 say closed "$closed"
+if [ "\${SUDO_USER:-root}" != root ] && ! id -nG -- "$SUDO_USER" | tr ' ' '\\n' | grep -qx docker; then say user "$SUDO_USER"; fi
 if has enxame; then
   say version "$(enxame --version)"
   say package "$(cat ${packageFolder}/installed 2> /dev/null)"
@@ -105,7 +108,7 @@ if has enxame; then
 fi
 `;
 
-export async function lookAt(machine: Machine): Promise<MachineFacts> {
+export async function inspectMachine(machine: Machine): Promise<MachineFacts> {
   return factsIn(machine.host, await machine.run(question));
 }
 
@@ -165,6 +168,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
       ? { firewall: { kind: firewall, closedPorts: words('closed') } }
       : {}),
     takenPorts: words('taken'),
+    ...(value('user') === '' ? {} : { userWithoutDocker: value('user') }),
     ...(value('version') === '' ? {} : { version: value('version') }),
     ...(packageSum === undefined || packageOf !== value('version') ? {} : { packageSum }),
     ...(kept.length === 0 ? {} : { kept }),

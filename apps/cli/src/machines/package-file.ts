@@ -1,24 +1,35 @@
 /** The package for machines of an architecture. */
 import { productVersion } from '#libs/configuration';
 import { existsSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { homedir } from 'node:os';
+import { basename, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { UserError } from '../user-error.js';
+import { packageFolder } from './machine-facts.js';
 
 /** Version of the package of a release and of each commit after it. */
 export const packageVersion = productVersion.replace(/\+.*/, '');
 
-/** `given`: the user's own, whose name may end on its architecture. Otherwise that of this version, here or where it is built. */
+/** `given`: the file from --package, whose name may end in its architecture. Otherwise the usual directories are searched. */
 export function packageFinder(
   given?: string,
   version = packageVersion,
 ): (architecture: string) => string | undefined {
   if (given !== undefined) {
-    if (!existsSync(given)) throw new UserError(`--package: there is no ${given}`);
+    if (!existsSync(given)) throw new UserError(`--package: ${given} does not exist`);
     const own = /_(amd64|arm64)\.deb$/.exec(basename(given))?.[1];
     return (architecture) => (own === undefined || own === architecture ? given : undefined);
   }
-  const programs = dirname(process.argv[1] ?? '');
-  const folders = [programs, resolve(programs, '../../build/package'), process.cwd()];
+  const programs = fileURLToPath(new URL('.', import.meta.url));
+  const cache = join(homedir(), '.cache/enxame');
+  const folders = [
+    programs,
+    resolve(programs, '../../build/package'),
+    process.cwd(),
+    resolve('build/package'),
+    cache,
+    packageFolder,
+  ];
   return (architecture) =>
     folders
       .map((folder) => join(folder, `enxame_${version}_${architecture}.deb`))

@@ -2,7 +2,7 @@ import type { TrafficEncryption } from '#libs/model';
 import { expect } from 'chai';
 import { planGrowth, managersWanted, type GrowthRequest } from './growth-plan.js';
 import { factsIn, type ClusterNode, type MachineFacts } from './machine-facts.js';
-import { planRemoval } from './removal-plan.js';
+import { planDeadRemoval, planRemoval } from './removal-plan.js';
 import { planLines, type Step } from './step.js';
 import { planUpgrade } from './upgrade-plan.js';
 
@@ -74,7 +74,7 @@ describe('plans for machines', () => {
       '  m2   open 2377/tcp, 4789/udp in ufw',
       '       install Enxame 0.2.0',
       '  m3   install Enxame 0.2.0',
-      '  m1   begin the cluster',
+      '  m1   create the cluster',
       '  m2   join the cluster as a manager',
       '  m3   join the cluster as a manager',
     ]);
@@ -100,15 +100,13 @@ describe('plans for machines', () => {
         'has one manager for two machines, and makes three of them with the third',
         [fresh(3, installed)],
         member(1, nodesOf(1, 2)),
-        ['  m3   join the cluster as a manager', '  m2   become a manager, too'],
+        ['  m3   join the cluster as a manager', '  m2   promote to manager'],
       ],
       [
         'leaves the addresses that the machines use to them',
         [fresh(1, { ...installed, networks: ['10.0.1.0/24', '172.24.0.0/16'] })],
         undefined,
-        [
-          '  m1   begin the cluster; its networks get addresses of 192.168.128.0/17, since 10.0.1.0/24 is yours',
-        ],
+        ['  m1   create the cluster; use 192.168.128.0/17 for its networks, because 10.0.1.0/24 is in use'],
       ],
     ];
   for (const [what, machines, known, lines] of cases) {
@@ -131,7 +129,7 @@ describe('plans for machines', () => {
       [
         '  m1   open 2377/tcp, 2378/udp in ufw',
         '  m2   open 2378/udp in ufw',
-        '  m1   begin the cluster; encrypt all traffic between nodes',
+        '  m1   create the cluster; encrypt all traffic between nodes',
         '  m2   join the cluster as a worker',
       ],
     ],
@@ -142,7 +140,7 @@ describe('plans for machines', () => {
       [
         '  m1   open 2377/tcp, 2378/udp in ufw',
         '  m2   open 2377/tcp, 2378/tcp, 2378/udp, 4789/udp in ufw',
-        '  m1   begin the cluster',
+        '  m1   create the cluster',
         '  m2   join the cluster as a worker',
       ],
     ],
@@ -150,13 +148,13 @@ describe('plans for machines', () => {
       'but where a kernel has no WireGuard',
       [fresh(1, { ...isPublic, hasWireGuard: false })],
       undefined,
-      ['  m1   open 2377/tcp, 2378/tcp, 2378/udp, 4789/udp in ufw', '       begin the cluster'],
+      ['  m1   open 2377/tcp, 2378/tcp, 2378/udp, 4789/udp in ufw', '       create the cluster'],
     ],
     [
       'changes a cluster that there is',
       [member(1, nodesOf(1, 1))],
       'auto',
-      ['  m1   encrypt traffic between nodes where an address is public'],
+      ['  m1   encrypt traffic to and from public addresses'],
     ],
     ['and leaves it when it is so', [member(1, nodesOf(1, 1))], 'off', []],
   ];
@@ -166,7 +164,7 @@ describe('plans for machines', () => {
 
   it('refuses to encrypt all traffic where a kernel cannot', () => {
     expect(grow([fresh(1, { hasWireGuard: false })], undefined, 'on').problems).to.deep.equal([
-      'root@10.0.1.11: its kernel has no WireGuard, which encrypts all traffic between nodes',
+      'root@10.0.1.11: --encryption on needs WireGuard, which its kernel does not have',
     ]);
   });
 
@@ -196,25 +194,21 @@ describe('plans for machines', () => {
     [
       'an old kernel',
       [fresh(1, { kernel: '5.10.0-28-amd64' })],
-      'its kernel is 5.10.0-28-amd64; Enxame needs 5.14',
+      'Enxame needs Linux 5.14 or newer, but the machine has 5.10.0-28-amd64',
     ],
-    ['musl', [fresh(1, { libc: '' })], 'its C library is not that of GNU; Enxame needs glibc 2.34'],
-    [
-      'no package',
-      [fresh(1, { architecture: 'arm64' })],
-      'there is no package of Enxame 0.2.0 for arm64 here',
-    ],
-    ['no apt', [fresh(1, { hasApt: false })], 'it has no apt; install the tarball there'],
+    ['musl', [fresh(1, { libc: '' })], 'Enxame needs glibc 2.34 or newer, but the machine has no glibc'],
+    ['no package', [fresh(1, { architecture: 'arm64' })], 'cannot find enxame_0.2.0_arm64.deb'],
+    ['no apt', [fresh(1, { hasApt: false })], 'apt is not available. Install the tarball'],
     [
       'a dockerd in a swarm',
       [fresh(1, { takenPorts: ['2377 dockerd'] })],
-      'port 2377 is taken by dockerd: run "docker swarm leave" there first',
+      'port 2377 is in use by dockerd. Run "docker swarm leave" on the machine first',
     ],
-    ['two of a name', [fresh(1), fresh(2, { name: 'm1' })], 'another of these machines is named m1, too'],
+    ['two of a name', [fresh(1), fresh(2, { name: 'm1' })], 'another machine has the same host name, m1'],
     [
       'a node of another cluster',
       [member(1, three), fresh(4, { version: '0.2.0', node: others })],
-      'it is in another cluster; "enxame machine rm root@10.0.1.14" takes it out',
+      'already belongs to another cluster. Remove it with "enxame machine rm root@10.0.1.14"',
     ],
   ];
   for (const [what, machines, words] of refused) {
@@ -234,13 +228,13 @@ describe('plans for machines', () => {
         member(2, four),
         four,
         [
-          '  m4   become a manager, too',
+          '  m4   promote to manager',
           '  m2   move its services to other machines',
-          '       be no manager any more',
-          '       leave the cluster and stop what runs here',
-          '       go from the list of nodes',
+          '       demote to worker',
+          '       leave the cluster and stop its containers',
+          '       remove from the list of nodes',
           '       close the ports that were opened for the cluster',
-          '       remove Enxame; images and volumes stay in /var/lib/enxame',
+          '       uninstall Enxame; keep images and volumes in /var/lib/enxame',
         ],
       ],
       [
@@ -249,10 +243,10 @@ describe('plans for machines', () => {
         four,
         [
           '  m4   move its services to other machines',
-          '       leave the cluster and stop what runs here',
-          '       go from the list of nodes',
+          '       leave the cluster and stop its containers',
+          '       remove from the list of nodes',
           '       close the ports that were opened for the cluster',
-          '       remove Enxame; images and volumes stay in /var/lib/enxame',
+          '       uninstall Enxame; keep images and volumes in /var/lib/enxame',
         ],
       ],
       [
@@ -260,9 +254,9 @@ describe('plans for machines', () => {
         member(1, nodesOf(1, 1)),
         undefined,
         [
-          '  m1   leave the cluster and stop what runs here',
+          '  m1   leave the cluster and stop its containers',
           '       close the ports that were opened for the cluster',
-          '       remove Enxame; images and volumes stay in /var/lib/enxame',
+          '       uninstall Enxame; keep images and volumes in /var/lib/enxame',
         ],
       ],
       ['a machine without Enxame', fresh(1), undefined, []],
@@ -278,13 +272,49 @@ describe('plans for machines', () => {
   it('removes no manager that nobody could follow', () => {
     const only = planRemoval({ machine: member(1, nodesOf(1, 2)), withState: false });
     expect(only).to.deep.equal({
-      problem: 'root@10.0.1.11: it is the only manager. First: docker node promote m2',
+      problem: 'root@10.0.1.11: this is the only manager. First run: docker node promote m2',
       steps: [],
     });
     expect(planRemoval({ machine: member(4, four), withState: false }).problem).to.contain(
-      'no other manager of its cluster was reached (10.0.1.11:2377, 10.0.1.12:2377, 10.0.1.13:2377)',
+      'cannot reach another manager of its cluster (10.0.1.11:2377, 10.0.1.12:2377, 10.0.1.13:2377)',
     );
   });
+
+  it('adds a sudo user to the docker group once the package has created it', () => {
+    expect(grow([fresh(1, { userWithoutDocker: 'ana' })]).lines).to.deep.equal([
+      '  m1   install Enxame 0.2.0',
+      '       add ana to the docker group, which grants root access',
+      '       create the cluster',
+    ]);
+  });
+
+  const withDead = (id: string): ClusterNode[] =>
+    four.map((node) => (node.id === id ? { ...node, isUp: false, isWell: false } : node));
+  const deadRemovals: [
+    what: string,
+    name: string,
+    nodes: ClusterNode[],
+    lines: string[],
+    problem?: string,
+  ][] = [
+    [
+      'a manager, and replaces it afterwards',
+      '10.0.1.12',
+      withDead('n2'),
+      ['  m2   demote to worker', '       remove from the list of nodes', '  m4   promote to manager'],
+    ],
+    ['a worker by its name', 'm4', withDead('n4'), ['  m4   remove from the list of nodes']],
+    ['not a node that is running', 'm4', four, [], 'the cluster still sees m4 as running'],
+    ['not another dead node', 'm9', withDead('n4'), [], 'no node named m9. Its nodes are m1 (10.0.1.11), m2'],
+  ];
+  for (const [what, name, nodes, lines, problem] of deadRemovals) {
+    it(`without ssh, removes ${what}`, () => {
+      const plan = planDeadRemoval(name, nodes);
+      expect(linesOf(plan.steps)).to.deep.equal(lines);
+      if (problem === undefined) expect(plan.problem).to.equal(undefined);
+      else expect(plan.problem).to.contain(problem);
+    });
+  }
 
   const upgrade = (
     nodes: ClusterNode[],
@@ -317,10 +347,10 @@ describe('plans for machines', () => {
       all(),
       '0.3.0',
       [
-        '  m4   go from Enxame 0.2.0 to 0.3.0',
-        '  m2   go from Enxame 0.2.0 to 0.3.0',
-        '  m3   go from Enxame 0.2.0 to 0.3.0',
-        '  m1   hand the leadership over and go from Enxame 0.2.0 to 0.3.0',
+        '  m4   change Enxame from 0.2.0 to 0.3.0',
+        '  m2   change Enxame from 0.2.0 to 0.3.0',
+        '  m3   change Enxame from 0.2.0 to 0.3.0',
+        '  m1   hand over leadership and change Enxame from 0.2.0 to 0.3.0',
       ],
     ],
     [
@@ -329,8 +359,8 @@ describe('plans for machines', () => {
       all().map((machine, place) => (place === 1 || place === 3 ? { ...machine, ...newer } : machine)),
       '0.3.0',
       [
-        '  m3   go from Enxame 0.2.0 to 0.3.0',
-        '  m1   hand the leadership over and go from Enxame 0.2.0 to 0.3.0',
+        '  m3   change Enxame from 0.2.0 to 0.3.0',
+        '  m1   hand over leadership and change Enxame from 0.2.0 to 0.3.0',
       ],
     ],
     [
@@ -341,9 +371,9 @@ describe('plans for machines', () => {
       ),
       '0.2.0',
       [
-        '  m3   go from Enxame 0.3.0 to 0.2.0',
-        '  m4   go from Enxame 0.3.0 to 0.2.0',
-        '  m2   go from Enxame 0.3.0 to 0.2.0',
+        '  m3   change Enxame from 0.3.0 to 0.2.0',
+        '  m4   change Enxame from 0.3.0 to 0.2.0',
+        '  m2   change Enxame from 0.3.0 to 0.2.0',
       ],
     ],
     ['nothing that has it', four, all(newer), '0.3.0', []],
@@ -353,7 +383,7 @@ describe('plans for machines', () => {
       [four[3]!],
       [member(4, four, { version: '0.3.0', packageSum: 'other' })],
       '0.3.0',
-      ['  m4   go from Enxame 0.3.0 to 0.3.0'],
+      ['  m4   change Enxame from 0.3.0 to 0.3.0'],
     ],
   ];
   for (const [what, nodes, machines, to, lines] of upgrades) {
@@ -370,19 +400,19 @@ describe('plans for machines', () => {
         'while a machine is not reached',
         four,
         [...all().slice(0, 3), 'ssh m4: No route to host'],
-        'm4: ssh m4: No route to host; if it is reached by another name than 10.0.1.14, name it, too',
+        'm4: ssh m4: No route to host\n  If its ssh address is not 10.0.1.14, pass its login as an argument',
       ],
       [
         'on from a node that it has not become well with',
         down,
         all().map((machine, place) => (place === 2 ? { ...machine, ...newer } : machine)),
-        'm3 has Enxame 0.3.0 and is not well; on a manager "enxame status" says what mends it',
+        'm3 already has Enxame 0.3.0 but is not healthy. Run "enxame status" to see why',
       ],
       [
         'without a package',
         four,
         all().map((machine, place) => (place === 1 ? { ...machine, architecture: 'arm64' } : machine)),
-        'm2: there is no package of Enxame 0.3.0 for arm64, here or there; name it with --package FILE',
+        'm2: cannot find enxame_0.3.0_arm64.deb here or on the machine. Pass its path with --package FILE',
       ],
     ];
   for (const [what, nodes, machines, words] of unready) {

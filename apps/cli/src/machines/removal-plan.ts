@@ -1,4 +1,4 @@
-/** `enxame machine rm`: how a machine goes so that its cluster loses nothing. Pure. */
+/** `enxame machine rm`: plans the removal of a machine without harming its cluster. Pure. */
 import type { ClusterNode, MachineFacts } from './machine-facts.js';
 import type { Step } from './step.js';
 
@@ -27,13 +27,9 @@ export function planRemoval(options: {
   const own = nodes.find(({ id }) => id === node.id);
   const others = nodes.filter(({ id }) => id !== node.id);
   if (others.length === 0 || own === undefined) return { steps: [leave, ...away] };
-  const managers = others.filter(({ isManager }) => isManager);
-  const [next] = others.filter(({ isManager, isWell }) => !isManager && isWell);
-  // An even number bears no more failures than one less.
-  const isReplaced = own.isManager && managers.length % 2 === 0 && next !== undefined;
   return {
     steps: [
-      ...(isReplaced ? [{ do: 'promote', nodeId: next.id, name: next.name } satisfies Step] : []),
+      ...replacement(own, others),
       { do: 'drain', nodeId: own.id, name },
       ...(own.isManager ? [{ do: 'demote', nodeId: own.id, name } satisfies Step] : []),
       leave,
@@ -43,11 +39,39 @@ export function planRemoval(options: {
   };
 }
 
-/** Reason why no manager is left that could take the node out of the list. */
+/** Plans the removal of a machine that ssh cannot reach. `name`: its node name or cluster address. */
+export function planDeadRemoval(name: string, nodes: ClusterNode[]): RemovalPlan & { node?: ClusterNode } {
+  const matches = nodes.filter((one) => one.name === name || one.address === name);
+  // A machine that was reinstalled and has joined again is listed twice.
+  const node = matches.find(({ isUp }) => !isUp);
+  if (node === undefined) {
+    const listed = nodes.map((one) => `${one.name} (${one.address})`).join(', ');
+    const problem =
+      matches.length > 0
+        ? `the cluster still sees ${name} as running. Fix the ssh login, or shut the machine down and try again`
+        : `the cluster has no node named ${name}. Its nodes are ${listed}`;
+    return { problem, steps: [] };
+  }
+  const target = { nodeId: node.id, name: node.name };
+  const others = nodes.filter(({ id }) => id !== node.id);
+  // Demote first: promoting while a dead manager still counts would raise the quorum.
+  const demotion: Step[] = node.isManager ? [{ do: 'demote', ...target }] : [];
+  return { node, steps: [...demotion, { do: 'forget', ...target }, ...replacement(node, others)] };
+}
+
+/** Promotes a worker if the removal would leave an even number of managers. */
+function replacement(removed: ClusterNode, others: ClusterNode[]): Step[] {
+  const managers = others.filter(({ isManager }) => isManager).length;
+  const next = others.find(({ isManager, isWell }) => !isManager && isWell);
+  if (!removed.isManager || managers % 2 === 1 || next === undefined) return [];
+  return [{ do: 'promote', nodeId: next.id, name: next.name }];
+}
+
+/** Explains why no other manager can remove the node from the cluster. */
 function missingManagerReason({ node, nodes }: MachineFacts): string {
   const others = nodes?.filter(({ id }) => id !== node?.id) ?? [];
   if (node?.isManager !== true || others.some(({ isManager }) => isManager))
-    return `no other manager of its cluster was reached (${node?.managers.join(', ')})`;
-  const next = others.find(({ isWell }) => isWell)?.name ?? 'ANOTHER';
-  return `it is the only manager. First: docker node promote ${next}`;
+    return `cannot reach another manager of its cluster (${node?.managers.join(', ')})`;
+  const next = others.find(({ isWell }) => isWell)?.name ?? 'NODE';
+  return `this is the only manager. First run: docker node promote ${next}`;
 }

@@ -1,53 +1,114 @@
-/** `enxame machine rm HOST`: its services move, it leaves the cluster, and Enxame goes. */
+/** `enxame machine rm HOST`: moves its services, removes it from the cluster and uninstalls Enxame. */
+import { currentContextName } from '../endpoint/docker-contexts.js';
+import { otherManagersOf } from '../endpoint/managers-of-context.js';
+import { LoginError } from '../ssh.js';
 import { UserError } from '../user-error.js';
-import { hostOfContext, provideContext, removeContext } from './docker-context.js';
-import { lookAt, type MachineFacts } from './machine-facts.js';
-import { machineAt } from './machine.js';
-import { planRemoval } from './removal-plan.js';
-import { confirm, runStep } from './up.js';
+import { dropFromContext } from './docker-context.js';
+import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from './find-cluster.js';
+import type { MachineFacts } from './machine-facts.js';
+import { hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
+import { planDeadRemoval, planRemoval, type RemovalPlan } from './removal-plan.js';
+import { confirm, refusal, runStep } from './run-steps.js';
 
 export interface RemovalOptions {
-  name: string;
-  /** Removes images, containers and volumes, too. */
+  name?: string;
+  /** Also deletes images, containers and volumes. */
   purge: boolean;
   yes: boolean;
 }
 
 export async function removeMachine(host: string, options: RemovalOptions): Promise<void> {
-  const machine = await lookAt(machineAt(host));
-  const manager = await managerBeside(machine, options.name);
-  const { problem, steps } = planRemoval({
+  let machine: MachineFacts;
+  try {
+    machine = await inspect(host);
+  } catch (error) {
+    if (!(error instanceof LoginError)) throw error;
+    console.error(error.message);
+    return removeDeadMachine(host, options);
+  }
+  const manager = await otherManager(machine, options.name);
+  const plan = planRemoval({
     machine,
     ...(manager?.nodes === undefined ? {} : { nodes: manager.nodes }),
     withState: options.purge,
   });
-  if (problem !== undefined) throw new UserError(`nothing was done\n  ${problem}`);
-  if (steps.length === 0) return console.log(`${host}: Enxame is not there.`);
+  if (plan.problem === undefined && plan.steps.length === 0)
+    return console.log(`Enxame is not installed on ${host}.`);
+  await carryOutRemoval(plan, { host, manager, names: [machine.name, machine.node?.address ?? ''] }, options);
+}
+
+async function removeDeadMachine(host: string, options: RemovalOptions): Promise<void> {
+  const candidates = knownManagers(options.name).filter((other) => !isSameLogin(other, host));
+  const manager = await firstMachine(candidates, ({ nodes }) => nodes !== undefined);
+  if (manager?.nodes === undefined) {
+    throw refusal([
+      `${host} is unreachable, and no working manager was found that could remove it. Run this command on a manager or with the cluster's Docker context. If most managers are down, see "enxame status".`,
+    ]);
+  }
+  const plan = planDeadRemoval(hostNameOf(host), manager.nodes);
+  const names = [plan.node?.name ?? '', plan.node?.address ?? ''];
+  await carryOutRemoval(plan, { host, manager, names }, options);
+  console.log(
+    `Enxame is still installed on ${host}. If it comes back, run this command again to uninstall it.`,
+  );
+}
+
+async function carryOutRemoval(
+  { problem, steps }: RemovalPlan,
+  { host, manager, names }: { host: string; manager: MachineFacts | undefined; names: string[] },
+  options: RemovalOptions,
+): Promise<void> {
+  if (problem !== undefined) throw refusal([problem]);
   await confirm(steps, options);
   const reach = { machine: machineAt, manager: () => machineAt(manager?.host ?? host) };
   for (const step of steps) await runStep(step, reach);
-  const context = hostOfContext(options.name);
-  if (context !== undefined && [host, `ssh://${host}`].includes(context)) {
-    removeContext(options.name);
-    if (manager !== undefined) await provideContext(options.name, [machineAt(manager.host)]);
+  const isRemoved = (other: string): boolean => isSameLogin(other, host) || names.includes(hostNameOf(other));
+  for (const name of new Set([options.name ?? defaultContext, currentContextName()])) {
+    for (const line of await dropFromContext(name, isRemoved, manager?.host)) console.log(line);
   }
 }
 
-/** Finds another manager of the machine's cluster: the context's, this machine, or one that the node itself names. */
-async function managerBeside(machine: MachineFacts, name: string): Promise<MachineFacts | undefined> {
+/** Another manager of the machine's cluster, even if that cluster has already removed the machine. */
+async function otherManager(
+  machine: MachineFacts,
+  name: string | undefined,
+): Promise<MachineFacts | undefined> {
   const { node } = machine;
   if (node === undefined || node.state === 'inactive') return undefined;
-  const context = hostOfContext(name);
-  const user = /^(?:ssh:\/\/)?([^@/]+@)/.exec(machine.host)?.[1] ?? '';
-  const hosts = [
-    ...(context?.startsWith('ssh://') ? [context] : []),
-    'localhost',
-    ...node.managers.map((address) => `${user}${address.replace(/:\d+$/, '')}`),
-  ];
+  const addresses = node.managers.map((address) => address.replace(/^\[|\]?:\d+$/g, ''));
+  const guesses = addresses.map((address) => `${userPrefixOf(machine.host)}${address}`);
+  const hosts = [...knownManagers(name), ...guesses].filter((host) => !isSameLogin(host, machine.host));
+  return firstMachine(hosts, (other) => {
+    if (other.node === undefined || other.nodes === undefined || other.node.id === node.id) return false;
+    return other.nodes.some(({ id }) => id === node.id) || addresses.includes(other.node.address);
+  });
+}
+
+function knownManagers(name: string | undefined): string[] {
+  const endpoint = clusterEndpoint(name);
+  const login = endpoint === undefined ? undefined : loginOf(endpoint);
+  const others = endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context);
+  return [...(login === undefined ? [] : [login]), ...others, ...(hasLocalNode() ? ['localhost'] : [])];
+}
+
+async function firstMachine(
+  hosts: readonly string[],
+  isWanted: (facts: MachineFacts) => boolean,
+): Promise<MachineFacts | undefined> {
   for (const host of new Set(hosts)) {
-    const other = await lookAt(machineAt(host)).catch(() => undefined);
-    const isOther = other?.node !== undefined && other.node.id !== node.id;
-    if (isOther && other.nodes?.some(({ id }) => id === node.id)) return other;
+    try {
+      const facts = await inspect(host);
+      if (isWanted(facts)) return facts;
+    } catch (error) {
+      if (!(error instanceof UserError)) throw error;
+      console.error(error.message);
+    }
   }
   return undefined;
+}
+
+/** Ignores the user, but not the port: machines behind one gateway may differ in nothing else. */
+function isSameLogin(one: string, other: string): boolean {
+  const key = (host: string): string => [...sshArgumentsOf(host).slice(0, -1), hostNameOf(host)].join(' ');
+  return key(one) === key(other);
 }

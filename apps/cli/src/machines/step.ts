@@ -1,8 +1,8 @@
 import type { TrafficEncryption } from '#libs/model';
 
-/** Steps on machines, as data: they can be shown before they are done. */
+/** Steps are data, so that a plan can be shown before it runs. */
 export type Step =
-  /** Without a `file` the machine has the package itself. `from`: what runs there now. */
+  /** Without `file`, the machine has kept the package. `from`: the installed version. */
   | { do: 'install'; host: string; name: string; version: string; file?: string; from?: string; leads?: true }
   | { do: 'open-ports'; host: string; name: string; firewall: 'ufw' | 'firewalld'; ports: string[] }
   | {
@@ -13,6 +13,7 @@ export type Step =
       instead?: string;
       encryption?: TrafficEncryption;
     }
+  | { do: 'add-user'; host: string; name: string; user: string }
   | { do: 'encrypt'; name: string; encryption: TrafficEncryption }
   | { do: 'join'; host: string; name: string; as: 'manager' | 'worker' }
   | { do: 'promote' | 'demote' | 'drain' | 'forget'; nodeId: string; name: string }
@@ -22,53 +23,55 @@ export type Step =
 
 const encryptedWords = {
   on: 'all traffic between nodes',
-  auto: 'traffic between nodes where an address is public',
-  off: 'no traffic between nodes but that of networks that ask for it',
+  auto: 'traffic to and from public addresses',
+  off: 'only networks that ask for it',
 } as const satisfies Record<TrafficEncryption, string>;
 
-export function wordsOfStep(step: Step): string {
+export function describeStep(step: Step): string {
   switch (step.do) {
     case 'install':
       if (step.from === undefined) return `install Enxame ${step.version}`;
-      return `${step.leads ? 'hand the leadership over and ' : ''}go from Enxame ${step.from} to ${step.version}`;
+      return `${step.leads ? 'hand over leadership and ' : ''}change Enxame from ${step.from} to ${step.version}`;
     case 'open-ports':
       return `open ${step.ports.join(', ')} in ${step.firewall}`;
     case 'begin':
       return [
-        'begin the cluster',
+        'create the cluster',
         ...(step.encryption === undefined ? [] : [`encrypt ${encryptedWords[step.encryption]}`]),
         ...(step.addressPool === undefined
           ? []
-          : [`its networks get addresses of ${step.addressPool}, since ${step.instead} is yours`]),
+          : [`use ${step.addressPool} for its networks, because ${step.instead} is in use`]),
       ].join('; ');
+    case 'add-user':
+      return `add ${step.user} to the docker group, which grants root access`;
     case 'encrypt':
       return `encrypt ${encryptedWords[step.encryption]}`;
     case 'join':
       return `join the cluster as a ${step.as}`;
     case 'promote':
-      return 'become a manager, too';
+      return 'promote to manager';
     case 'demote':
-      return 'be no manager any more';
+      return 'demote to worker';
     case 'drain':
       return 'move its services to other machines';
     case 'forget':
-      return 'go from the list of nodes';
+      return 'remove from the list of nodes';
     case 'leave':
-      return step.containers === 0 ? 'leave the cluster' : 'leave the cluster and stop what runs here';
+      return step.containers === 0 ? 'leave the cluster' : 'leave the cluster and stop its containers';
     case 'close-ports':
       return 'close the ports that were opened for the cluster';
     case 'uninstall':
       return step.withState
-        ? 'remove Enxame with its images, containers and volumes'
-        : 'remove Enxame; images and volumes stay in /var/lib/enxame';
+        ? 'uninstall Enxame and delete its images, containers and volumes'
+        : 'uninstall Enxame; keep images and volumes in /var/lib/enxame';
   }
 }
 
-/** Lists the steps by machine, below its name. */
+/** Lists the steps, grouped by machine. */
 export function planLines(steps: readonly Step[]): string[] {
   const width = Math.max(...steps.map(({ name }) => name.length));
   return steps.map((step, place) => {
     const name = steps[place - 1]?.name === step.name ? '' : step.name;
-    return `  ${name.padEnd(width)}   ${wordsOfStep(step)}`;
+    return `  ${name.padEnd(width)}   ${describeStep(step)}`;
   });
 }

@@ -1,16 +1,19 @@
-/** `enxame up HOST...`: one cluster of these machines. Run again, it does what is missing. */
+/** `enxame up HOST...`: joins these machines into one cluster. Running it again does only what is missing. */
 import type { TrafficEncryption } from '#libs/model';
-import { createInterface } from 'node:readline/promises';
-import { aligned } from '../status/screen.js';
 import { waitFor } from '../dev/engine-client.js';
+import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
+import { managersIn } from '../endpoint/managers-of-context.js';
+import { aligned, counted } from '../status/screen.js';
 import { UserError } from '../user-error.js';
-import { carryOut, type Reach } from './carry-out.js';
-import { hostOfContext, provideContext } from './docker-context.js';
+import type { Reach } from './carry-out.js';
+import { provideContext } from './docker-context.js';
+import { clusterEndpoint, inspectAll, managerAt } from './find-cluster.js';
 import { isManager, planGrowth } from './growth-plan.js';
-import { lookAt, type MachineFacts } from './machine-facts.js';
-import { callNode, machineAt, thisMachine, type Machine } from './machine.js';
+import type { MachineFacts } from './machine-facts.js';
+import { callNode, hostNameOf, machineAt, userPrefixOf, type Machine } from './machine.js';
 import { packageFinder, versionOfPackage } from './package-file.js';
-import { planLines, wordsOfStep, type Step } from './step.js';
+import { confirm, refusal, runStep } from './run-steps.js';
+import type { Step } from './step.js';
 
 export interface UpOptions {
   name: string;
@@ -19,50 +22,46 @@ export interface UpOptions {
   yes: boolean;
 }
 
-const readyWaitMs = 60_000;
+interface ShownNode {
+  Description: { Hostname: string };
+  Status: { State: string; Addr: string };
+  ManagerStatus?: object;
+}
+
+const readyWaitMs = 180_000;
 
 export async function growCluster(hosts: string[], options: UpOptions): Promise<void> {
-  const machines = await lookAtAll(hosts);
-  const known = machines.some(isManager) ? undefined : await knownManager(options.name);
-  const version = versionOfPackage(options.package);
+  checkContextName(options.name);
+  const packageFor = packageFinder(options.package);
+  const machines = await inspectAll(hosts);
+  const known = machines.some(isManager) ? undefined : await managerAt(clusterEndpoint(options.name));
   const { problems, steps } = planGrowth({
     machines,
     ...(known === undefined ? {} : { known }),
-    version,
-    packageFor: packageFinder(options.package),
+    version: versionOfPackage(options.package),
+    packageFor,
     ...(options.encryption === undefined ? {} : { encryption: options.encryption }),
   });
   console.log(`${machineTable(machines).join('\n')}\n`);
-  if (problems.length > 0) throw new UserError(`nothing was done\n  ${problems.join('\n  ')}`);
+  if (problems.length > 0) throw refusal(problems);
   if (steps.length > 0) await confirm(steps, options);
-  else console.log('Nothing is to be done.');
+  else console.log('Nothing to do.');
   const started = steps.find((step) => step.do === 'begin')?.host;
-  const managerHost = machines.find(isManager)?.host ?? known?.host ?? started ?? hosts[0]!;
-  const reach: Reach = { machine: machineAt, manager: () => machineAt(managerHost) };
+  const manager = machineAt(machines.find(isManager)?.host ?? known?.host ?? started ?? hosts[0]!);
+  const reach: Reach = { machine: machineAt, manager: () => manager };
   await prepareAll(steps, reach);
-  for (const step of steps.filter(({ do: what }) => !isPreparation(what))) await runStep(step, reach);
-  await tellCluster(options.name, reach.manager(), hosts);
-}
-
-/** Asks the machines in turn: ssh may have a question about each. */
-export async function lookAtAll(hosts: string[]): Promise<MachineFacts[]> {
-  const machines: MachineFacts[] = [];
-  for (const host of new Set(hosts)) machines.push(await lookAt(machineAt(host)));
-  return machines;
-}
-
-/** The cluster that new machines come to when none of its own is named: the context's, or this machine's. */
-export async function knownManager(name: string): Promise<MachineFacts | undefined> {
-  const host = hostOfContext(name);
-  const isRemote = host?.startsWith('ssh://') === true;
-  const facts = await lookAt(isRemote ? machineAt(host!) : thisMachine).catch((error: unknown) => {
-    if (!isRemote) return undefined;
-    const reason = error instanceof Error ? error.message : String(error);
+  for (const step of steps.filter((one) => !isPreparation(one))) await runStep(step, reach);
+  const nodes = await waitUntilReady(manager);
+  const logins = managerLogins(nodes, [...machines, ...(known ? [known] : [])], manager.host, options.name);
+  const { commands, warnings } = await provideContext(options.name, logins);
+  const problemsFound = await testCluster(manager);
+  console.log(`\nCluster "${options.name}" is up: ${summaryOf(nodes)}.`);
+  for (const command of [...commands, 'docker stack deploy -c compose.yml shop']) console.log(`  ${command}`);
+  for (const warning of warnings) console.log(`\nWarning: ${warning}`);
+  if (problemsFound)
     throw new UserError(
-      `the cluster of the docker context "${name}" does not answer (${reason}); name one of its managers, too, or another --name`,
+      'the cluster was set up, but failed the checks above. After fixing that, run: enxame check',
     );
-  });
-  return facts !== undefined && isManager(facts) ? facts : undefined;
 }
 
 function machineTable(machines: readonly MachineFacts[]): string[] {
@@ -72,76 +71,67 @@ function machineTable(machines: readonly MachineFacts[]): string[] {
     `${machine.system.replace(/ GNU\/Linux| \(.*\)/g, '') || 'unknown'}, ${machine.architecture}`,
     `${/^\d+\.\d+/.exec(machine.kernel)?.[0] ?? machine.kernel}, cgroups ${machine.cgroups}`,
     machine.firewall?.kind ?? 'none',
-    machine.version ?? 'not there',
+    machine.version ?? 'not installed',
   ]);
-  return aligned([['MACHINE', 'REACHED AT', 'SYSTEM', 'KERNEL', 'FIREWALL', 'ENXAME'], ...rows]);
+  return aligned([['MACHINE', 'LOGIN', 'SYSTEM', 'KERNEL', 'FIREWALL', 'ENXAME'], ...rows]);
 }
 
-/** Everything is said before it is done. */
-export async function confirm(steps: readonly Step[], options: Pick<UpOptions, 'yes'>): Promise<void> {
-  console.log(`To do\n${planLines(steps).join('\n')}\n`);
-  await askWhetherToGoOn(options);
-}
+const isPreparation = (step: Step): boolean => ['install', 'open-ports', 'add-user'].includes(step.do);
 
-export async function askWhetherToGoOn({ yes }: Pick<UpOptions, 'yes'>): Promise<void> {
-  if (yes) return;
-  if (!process.stdin.isTTY) throw new UserError('nobody is there to ask whether to go on: add --yes');
-  const terminal = createInterface({ input: process.stdin, output: process.stdout });
-  const answer = await terminal.question('Go on? [y/N] ');
-  terminal.close();
-  if (!/^y(es)?$/i.test(answer.trim())) throw new UserError('nothing was done');
-}
-
-export async function runStep(step: Step, reach: Reach): Promise<void> {
-  try {
-    await carryOut(step, reach);
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new UserError(
-      `${step.name} could not ${wordsOfStep(step)}: ${reason}\nThe same command goes on from here.`,
-      { cause: error },
-    );
-  }
-  console.log(`${step.name}: ${wordsOfStep(step)}: done`);
-}
-
-const isPreparation = (what: Step['do']): boolean => what === 'install' || what === 'open-ports';
-
-/** Machines beside each other, a machine's own steps in their order. */
+/** All machines at the same time, and each machine's steps in order. */
 async function prepareAll(steps: readonly Step[], reach: Reach): Promise<void> {
-  const preparations = steps.filter(({ do: what }) => isPreparation(what));
+  const preparations = steps.filter(isPreparation);
   const names = new Set(preparations.map(({ name }) => name));
-  const ends = await Promise.allSettled(
+  const results = await Promise.allSettled(
     [...names].map(async (name) => {
       for (const step of preparations.filter((one) => one.name === name)) await runStep(step, reach);
     }),
   );
-  const failed = ends.find((end) => end.status === 'rejected');
+  const failed = results.find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;
 }
 
-interface ShownNode {
-  Description: { Hostname: string };
-  Status: { State: string; Addr: string };
-  ManagerStatus?: object;
-}
-
-async function tellCluster(name: string, manager: Machine, hosts: string[]): Promise<void> {
-  const nodes = await waitFor('readiness of all nodes', readyWaitMs, async () => {
+function waitUntilReady(manager: Machine): Promise<ShownNode[]> {
+  return waitFor('all nodes to be ready', readyWaitMs, async () => {
     const all = await callNode<ShownNode[]>(manager, 'GET', '/nodes');
     const late = all.filter(({ Status }) => Status.State !== 'ready');
     if (late.length === 0) return all;
     throw new Error(late.map((node) => `${node.Description.Hostname} is ${node.Status.State}`).join(', '));
+  }).catch((error: Error) => {
+    throw new UserError(
+      `${error.message}\nSee "enxame status", or remove a dead machine with "enxame machine rm".`,
+    );
   });
+}
+
+/**
+ * For the context: the logins of all managers, starting with `first`. A manager that was not named keeps the login that the
+ * context has for it; otherwise it is assumed to accept the same user at its cluster address.
+ */
+function managerLogins(nodes: ShownNode[], named: MachineFacts[], first: string, context: string): string[] {
+  const listed = managersIn(readContext(context)?.description ?? '') ?? [];
+  const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
+  const logins = managers.map(
+    ({ Description, Status }) =>
+      named.find(({ name }) => name === Description.Hostname)?.host ??
+      listed.find((login) => [Description.Hostname, Status.Addr].includes(hostNameOf(login))) ??
+      `${userPrefixOf(first)}${Status.Addr}`,
+  );
+  return [first, ...logins];
+}
+
+function summaryOf(nodes: readonly ShownNode[]): string {
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined).length;
   const spare = Math.ceil(managers / 2) - 1;
-  const bears = spare === 0 ? '' : `, ${spare === 1 ? 'any one' : `any ${spare}`} may fail`;
-  const counts = `${nodes.length} ${nodes.length === 1 ? 'machine' : 'machines'}, ${managers} ${managers === 1 ? 'manager' : 'managers'}`;
-  const ways = await provideContext(name, [manager, ...hosts.map(machineAt)]);
-  console.log(`\nCluster "${name}" is up: ${counts}${bears}.`);
-  for (const command of [...ways, 'docker stack deploy -c compose.yml shop']) console.log(`  ${command}`);
-  // A provider's firewall shows only when the nodes try each other.
-  const judged = await manager.run('enxame check > /dev/null; enxame status || true');
-  const wrong = /^Wrong\n[^]*?(?=\n\n|$)/m.exec(judged)?.[0];
-  if (wrong !== undefined) console.log(`\n${wrong}`);
+  const tolerance = spare === 0 ? '' : `; it tolerates the loss of ${counted(spare, 'manager')}`;
+  return `${counted(nodes.length, 'machine')}, ${counted(managers, 'manager')}${tolerance}`;
+}
+
+/** Prints the output of `enxame check` on the manager. Returns true if it found problems. */
+async function testCluster(manager: Machine): Promise<boolean> {
+  console.log('\nTesting the cluster...');
+  const output = await manager.run('DOCKER_CONTEXT=default enxame check 2>&1; echo "$?"');
+  const lines = output.split('\n');
+  console.log(lines.slice(0, -1).join('\n'));
+  return lines.at(-1) !== '0';
 }

@@ -1,4 +1,4 @@
-/** `enxame upgrade`: in which order the nodes of a cluster get another version, and what keeps them from it. Pure. */
+/** `enxame upgrade`: plans the order in which nodes are upgraded, and finds what prevents it. Pure. */
 import type { ClusterNode, MachineFacts } from './machine-facts.js';
 import type { Step } from './step.js';
 
@@ -17,7 +17,7 @@ export interface Target {
 }
 
 export interface UpgradePlan {
-  /** Why nothing is done. */
+  /** Reasons why the plan cannot run. */
   problems: string[];
   steps: Extract<Step, { do: 'install' }>[];
 }
@@ -47,16 +47,17 @@ function stepOf(
   target: Target,
 ): UpgradePlan['steps'][number] | string | undefined {
   if (typeof machine === 'string')
-    return `${node.name}: ${machine}; if it is reached by another name than ${node.address}, name it, too`;
+    return `${node.name}: ${machine}\n  If its ssh address is not ${node.address}, pass its login as an argument`;
   const { host, name, version, architecture } = machine;
   const found = target.packageFor(architecture);
   if (hasTarget(machine, target, found?.sum)) {
     if (node.isUp) return undefined;
-    return `${name} has Enxame ${target.version} and is not well; on a manager "enxame status" says what mends it`;
+    return `${name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
   }
-  if (!machine.hasApt) return `${name} has no apt; install the tarball there, then run this again`;
+  if (!machine.hasApt)
+    return `${name}: apt is not available. Install the tarball on the machine, then run this command again`;
   if (found === undefined && machine.kept?.includes(target.version) !== true)
-    return `${name}: there is no package of Enxame ${target.version} for ${architecture}, here or there; name it with --package FILE`;
+    return `${name}: cannot find enxame_${target.version}_${architecture}.deb here or on the machine. Pass its path with --package FILE`;
   return {
     do: 'install',
     host,

@@ -1,14 +1,17 @@
-/** `enxame upgrade`: another version for the whole cluster, node after node. Run again, it goes on where it stopped. */
+/** `enxame upgrade`: installs another version on every node, one at a time. Running it again continues where it stopped. */
 import { productVersion } from '#libs/configuration';
 import { createHash } from 'node:crypto';
+import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { aligned } from '../status/screen.js';
 import { readFileOf, UserError } from '../user-error.js';
 import { ClusterJudge } from './cluster-judge.js';
 import { isManager } from './growth-plan.js';
-import { lookAt, type MachineFacts } from './machine-facts.js';
-import { machineAt } from './machine.js';
+import { sshUrlOf } from './docker-context.js';
+import { clusterEndpoint, inspect, inspectAll, managerAt } from './find-cluster.js';
+import { type MachineFacts } from './machine-facts.js';
+import { machineAt, userPrefixOf } from './machine.js';
 import { packageFinder, packageVersion, versionOfPackage } from './package-file.js';
-import { confirm, knownManager, lookAtAll, runStep } from './up.js';
+import { confirm, refusal, runStep } from './run-steps.js';
 import {
   byName,
   planUpgrade,
@@ -19,7 +22,7 @@ import {
 } from './upgrade-plan.js';
 
 export interface UpgradeOptions {
-  name: string;
+  name?: string;
   package?: string;
   to?: string;
   yes: boolean;
@@ -30,17 +33,17 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const members = await membersOf(hosts, options.name);
   const { problems, steps } = planUpgrade(members, target);
   console.log(`${table(members).join('\n')}\n`);
-  if (problems.length > 0) throw new UserError(`nothing was done\n  ${problems.join('\n  ')}`);
-  if (steps.length === 0) return console.log(`Every node has Enxame ${target.version}.`);
+  if (problems.length > 0) throw refusal(problems);
+  if (steps.length === 0) return console.log(`Every node already runs Enxame ${target.version}.`);
   const managers = members.flatMap(({ node, machine }) =>
     node.isManager && typeof machine !== 'string' ? [machineAt(machine.host)] : [],
   );
   const judge = new ClusterJudge(managers);
   const wrong = await judge.begin();
-  if (wrong.length > 0) console.log(`Wrong already, and not waited for\n${wrong.join('\n')}\n`);
+  if (wrong.length > 0) console.log(`Existing problems, which the upgrade ignores\n${wrong.join('\n')}\n`);
   await confirm(steps, options);
   for (const step of steps) await upgradeNode(step, judge, rollbackHint(step, options));
-  console.log(`\nEvery node has Enxame ${target.version}, and all is as well as before.`);
+  console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
 
 function targetOf({ package: given, to }: UpgradeOptions): Target {
@@ -63,17 +66,25 @@ function targetOf({ package: given, to }: UpgradeOptions): Target {
   };
 }
 
-/** `hosts`: the machines that are not reached at their addresses in the cluster, or one manager to begin with. */
-async function membersOf(hosts: string[], name: string): Promise<Member[]> {
-  const named = await lookAtAll(hosts);
-  const manager = named.find(isManager) ?? (await knownManager(name));
+/** `hosts`: logins of machines that ssh cannot reach at their cluster addresses, or one manager to start from. */
+async function membersOf(hosts: string[], name: string | undefined): Promise<Member[]> {
+  const named = await inspectAll(hosts);
+  const endpoint = named.some(isManager) ? undefined : clusterEndpoint(name);
+  const manager = named.find(isManager) ?? (await managerAt(endpoint));
   if (manager?.nodes === undefined)
-    throw new UserError('no manager of a cluster was found: name one, such as root@10.0.1.11');
-  const user = /^(?:ssh:\/\/)?([^@/]+@)/.exec(manager.host)?.[1] ?? '';
+    throw new UserError(
+      'cannot find a working manager. Switch to the Docker context of the cluster, or run: enxame upgrade USER@MANAGER',
+    );
+  const user = userPrefixOf(manager.host);
   const known = [...named, manager];
+  // The context knows the logins that `enxame up` used, which may have other users or names.
+  for (const login of endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context)) {
+    const other = await reach(sshUrlOf(login));
+    if (typeof other !== 'string') known.push(other);
+  }
   const members: Member[] = [];
   for (const node of [...manager.nodes].sort(byName)) {
-    // A machine that does not answer has a name alone, and no node.
+    // A machine whose node is down can only be matched by name.
     const found = known.find(
       (one) => (one.node?.id || undefined) === node.id || (!one.node && one.name === node.name),
     );
@@ -82,13 +93,13 @@ async function membersOf(hosts: string[], name: string): Promise<Member[]> {
   const strangers = named.filter((one) => !members.some(({ machine }) => machine === one));
   if (strangers.length > 0)
     throw new UserError(
-      `not in the cluster of ${manager.name}: ${strangers.map(({ host }) => host).join(', ')}`,
+      `these machines are not in the cluster of ${manager.name}: ${strangers.map(({ host }) => host).join(', ')}`,
     );
   return members;
 }
 
 async function reach(host: string): Promise<MachineFacts | string> {
-  return lookAt(machineAt(host)).catch((error: unknown) => {
+  return inspect(host).catch((error: unknown) => {
     if (error instanceof UserError) return error.message;
     throw error;
   });
@@ -97,12 +108,12 @@ async function reach(host: string): Promise<MachineFacts | string> {
 function table(members: readonly Member[]): string[] {
   const rows = members.map(({ node, machine }) => [
     node.name,
-    typeof machine === 'string' ? 'not reached' : machine.host,
+    typeof machine === 'string' ? 'unreachable' : machine.host,
     node.isLeader ? 'leader' : node.isManager ? 'manager' : 'worker',
-    node.isUp ? 'well' : 'not well',
-    typeof machine === 'string' ? '-' : (machine.version ?? 'not there'),
+    node.isUp ? 'healthy' : 'unhealthy',
+    typeof machine === 'string' ? '-' : (machine.version ?? 'not installed'),
   ]);
-  return aligned([['NODE', 'REACHED AT', 'ROLE', 'STATE', 'ENXAME'], ...rows]);
+  return aligned([['NODE', 'LOGIN', 'ROLE', 'STATE', 'ENXAME'], ...rows]);
 }
 
 async function upgradeNode(
@@ -117,7 +128,7 @@ async function upgradeNode(
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new UserError(
-      `${step.name} has Enxame ${step.version}, and the others wait: ${reason}\nOnce that is mended, the same command goes on.${back}`,
+      `stopped after installing Enxame ${step.version} on ${step.name}: ${reason}\nFix the cause and run the same command again to continue.${back}`,
       { cause: error },
     );
   }
@@ -126,6 +137,6 @@ async function upgradeNode(
 function rollbackHint({ from, version }: UpgradePlan['steps'][number], { name }: UpgradeOptions): string {
   const before = releaseOf(from);
   if (before === undefined || before === version) return '';
-  const context = name === 'enxame' ? '' : ` --name ${name}`;
-  return ` The way back: enxame upgrade --to ${before}${context}`;
+  const context = name === undefined ? '' : ` --name ${name}`;
+  return ` To roll back: enxame upgrade --to ${before}${context}`;
 }

@@ -1,10 +1,10 @@
 /** `enxame migrate`: what dockerd runs on this machine comes to Enxame. Run again, it goes on where it stopped. */
+import { nodeSocket } from '#libs/configuration';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { askWhetherToGoOn } from '../machines/up.js';
+import { askWhetherToGoOn } from '../machines/prompts.js';
 import { dockerHint } from '../node/installed.js';
 import { span } from '../status/amounts.js';
-import { chosenSocket } from '../status/status.js';
 import { UserError } from '../user-error.js';
 import type { Engine } from './engine.js';
 import { kinds, type NewEngine, type OldEngine, type ServiceSpec } from './facts.js';
@@ -30,7 +30,7 @@ const wayBack = 'The way back: enxame migrate --back';
 export async function migrate(options: MigrateOptions): Promise<void> {
   if (process.getuid?.() !== 0) throw new UserError('volumes and secrets are for root alone: use sudo');
   await beTheOnlyOne();
-  const to = await engineAt(chosenSocket(process.env.DOCKER_HOST), 'Enxame');
+  const to = await engineAt(localSocket(), 'Enxame');
   const from = await engineAt(options.from.replace(/^unix:\/\//, ''), 'dockerd');
   const target = await readNewEngine(to);
   const file = new JournalFile(target.stateDir);
@@ -188,4 +188,14 @@ async function goBack({ from, to, file, journal, target, yes }: Return): Promise
   file.write({ ...journal, phase: 'none', stopped: nothing });
   console.log('dockerd runs them again.');
   if (late.length > 0) throw new UserError(late.join('\n'));
+}
+
+/** Migration copies files on this machine, so it ignores the Docker context. */
+function localSocket(): string {
+  const host = process.env.DOCKER_HOST;
+  if (!host) return nodeSocket;
+  if (host.startsWith('unix://')) return host.slice('unix://'.length);
+  throw new UserError(
+    `DOCKER_HOST is ${host}, but "enxame migrate" only works on this machine. Run it there.`,
+  );
 }

@@ -1,20 +1,28 @@
-/** `enxame installed`: the last step of an installation. Waits for the node and says how to use it. */
+/** `enxame installed`: the last step of an installation. Waits for the node, says how to use it, and tests it. */
 import { spawnSync } from 'node:child_process';
 import { request } from 'node:http';
 import { machineNode, productName, productVersion, usualSocket } from '#libs/configuration';
 import { readEngine, waitFor } from '../dev/engine-client.js';
 import { readContext, writeContext } from '../endpoint/docker-contexts.js';
 import { UserError } from '../user-error.js';
+import { selfTestLines, testNode } from './self-test.js';
 
 /** Long enough for an emulated or overloaded machine. A node that crashes is noticed sooner. */
 const startTimeoutMs = 300_000;
 const restartsMax = 3;
 
-export async function tellInstalled(): Promise<void> {
+export async function tellInstalled({ selfTest }: { selfTest: boolean }): Promise<void> {
   const { config } = machineNode();
   await waitForNode(config.apiSocket);
   console.log(`${productName} ${productVersion} is running on ${config.nodeName} (${config.address}).`);
   console.log(await dockerHint(config.apiSocket));
+  if (!selfTest) return;
+  // A cluster member is being upgraded, and has no network for new containers until it has rejoined.
+  const { Swarm } = await readEngine<{ Swarm: { LocalNodeState: string } }>(config.apiSocket, '/info');
+  if (Swarm.LocalNodeState !== 'inactive') return;
+  const report = await testNode({ host: `unix://${config.apiSocket}` }, config.nodeName);
+  console.log(selfTestLines(report).join('\n'));
+  if (report.findings.length > 0) throw new UserError('after fixing this, test again with: enxame check');
 }
 
 async function waitForNode(socket: string): Promise<void> {

@@ -1,23 +1,22 @@
 /** `enxame debug loops`: what the loops of the cluster's leader did last. */
 import type { ReconcilerReport } from '#libs/concurrency';
 import { managerLoops } from '#libs/model';
-import { callEngine } from '../dev/engine-client.js';
+import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
+import { currentEndpoint } from '../endpoint/endpoint.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import { span } from './amounts.js';
 import { aligned } from './screen.js';
-import { chosenSocket } from './status.js';
 
-const answerWaitMs = 5_000;
+const answerWaitMs = 30_000;
 
 export async function showLoops({ json }: { json: boolean }): Promise<void> {
-  const socketPath = chosenSocket(process.env.DOCKER_HOST);
-  const { status, body } = await callEngine({
-    socketPath,
+  const endpoint = currentEndpoint();
+  const { status, body } = await callEndpoint(endpoint, {
     method: 'GET',
     path: managerLoops,
     timeoutMs: answerWaitMs,
-  });
+  }).catch((error: unknown) => Promise.reject(unreachable(endpoint, error)));
   if (status !== 200) throw new UserError(`cannot get the control loops from this node's manager: ${body}`);
   const loops = JSON.parse(body) as ReconcilerReport[];
   if (json) printJson(loops);

@@ -66,9 +66,9 @@ describe('facts of a cluster', () => {
   it('have no blocked way that is open by now', async () => {
     answers[clusterHealth] = healthOf(1);
     answers[`${clusterHealth}?check=1`] = healthOf(0);
-    expect(await readFacts(socket)).to.deep.include({ kind: 'cluster', blocked: [] });
+    expect(await readFacts({ host: `unix://${socket}` })).to.deep.include({ kind: 'cluster', blocked: [] });
     answers[`${clusterHealth}?check=1`] = healthOf(1);
-    const facts = await readFacts(socket);
+    const facts = await readFacts({ host: `unix://${socket}` });
     expect(facts.kind === 'cluster' && facts.blocked[0]?.port).to.equal('2378/tcp');
   });
 });

@@ -1,5 +1,5 @@
 /** Asks a node, and through it the cluster, for all that `enxame status` judges. */
-import { productName } from '#libs/configuration';
+import { nodeSocket, productName } from '#libs/configuration';
 import {
   clusterHealth,
   isPublicAddress,
@@ -10,13 +10,17 @@ import {
   type ServiceHealth,
 } from '#libs/model';
 import { existsSync, readdirSync } from 'node:fs';
-import { callEngine, readEngine } from '../dev/engine-client.js';
 import { runRoot } from '../dev/layout.js';
+import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
+import type { Endpoint } from '../endpoint/endpoint.js';
+import { isClientOnly } from '../node/client-only.js';
+import { UserError } from '../user-error.js';
 import { blockedWays } from './blocked-ways.js';
 import type { BlockedWay, ClusterFacts, Facts, NodeFacts, NoNodeFacts, ServiceFacts } from './facts.js';
 
 /** Long: `enxame check` waits for ports that do not answer. */
 const answerWaitMs = 90_000;
+const firstAnswerWaitMs = 30_000;
 const nodeCertificateLifeMs = 90 * 24 * 3_600_000;
 const unitFiles = ['/usr/lib/systemd/system/enxame.service', '/etc/systemd/system/enxame.service'];
 
@@ -65,22 +69,34 @@ export async function clusterIn(ask: Ask): Promise<ClusterFacts | undefined> {
 }
 
 /** `isCheck`: all ways between the nodes are tried now. */
-export async function readFacts(socket: string, isCheck = false): Promise<Facts> {
+export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Facts> {
+  const socket = endpoint.host.replace(/^unix:\/\//, '');
+  const isLocal = socket !== endpoint.host;
   let version: Version;
   try {
-    version = await readEngine<Version>(socket, '/version');
+    version = await read<Version>(endpoint, '/version');
   } catch (error) {
+    if (!isLocal) throw unreachable(endpoint, error);
+    if (isClientOnly() && socket === nodeSocket && !existsSync(socket))
+      throw new UserError(
+        'no Docker context is selected. Run "docker context use NAME", or set DOCKER_CONTEXT or DOCKER_HOST.',
+      );
     const { code } = error as NodeJS.ErrnoException;
     return absent(socket, code === 'EACCES' || code === 'EPERM' ? 'forbidden' : 'silent');
   }
   const product = version.Components?.find(({ Name }) => Name === productName.toLowerCase());
+  if (product === undefined && !isLocal)
+    throw new UserError(`${endpoint.host} is another container engine, not Enxame. See: docker context ls`);
   if (product === undefined) return absent(socket, 'other-engine');
-  const info = await readEngine<Info>(socket, '/info');
+  const info = await read<Info>(endpoint, '/info');
   if (info.Swarm.ControlAvailable) {
-    const health = await tryRead<ClusterHealth>(socket, isCheck ? `${clusterHealth}?check=1` : clusterHealth);
-    if (health !== undefined) return readCluster((path) => tryRead(socket, path), info, health, isCheck);
+    const health = await tryRead<ClusterHealth>(
+      endpoint,
+      isCheck ? `${clusterHealth}?check=1` : clusterHealth,
+    );
+    if (health !== undefined) return readCluster((path) => tryRead(endpoint, path), info, health, isCheck);
   }
-  const health = await tryRead<NodeHealth>(socket, nodeHealth);
+  const health = await tryRead<NodeHealth>(endpoint, nodeHealth);
   const { LocalNodeState, Error: fault, RemoteManagers, ControlAvailable } = info.Swarm;
   const state = ControlAvailable ? 'pending' : LocalNodeState;
   const error = fault || (ControlAvailable ? 'its manager is not responding' : '');
@@ -110,9 +126,19 @@ function absent(socket: string, reason: NoNodeFacts['reason']): NoNodeFacts {
   };
 }
 
+async function read<T>(endpoint: Endpoint, path: string): Promise<T> {
+  const { status, body } = await callEndpoint(endpoint, {
+    method: 'GET',
+    path,
+    timeoutMs: firstAnswerWaitMs,
+  });
+  if (status !== 200) throw new UserError(`GET ${path} failed with status ${status}: ${body}`);
+  return JSON.parse(body) as T;
+}
+
 /** Undefined where it cannot be told now. */
-async function tryRead<T>(socketPath: string, path: string): Promise<T | undefined> {
-  const { status, body } = await callEngine({ socketPath, method: 'GET', path, timeoutMs: answerWaitMs });
+async function tryRead<T>(endpoint: Endpoint, path: string): Promise<T | undefined> {
+  const { status, body } = await callEndpoint(endpoint, { method: 'GET', path, timeoutMs: answerWaitMs });
   return status === 200 ? (JSON.parse(body) as T) : undefined;
 }
 

@@ -70,7 +70,7 @@ function head({ nodes, leaderFault }: ClusterFacts): string {
   return `${counts}${managers.length === 1 ? '' : ': losing one more manager would lose quorum'}.`;
 }
 
-function counted(count: number, noun: string): string {
+export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 

@@ -6,7 +6,7 @@ import { findingsOf } from './findings.js';
 import { blockedPorts } from './findings/network.js';
 import { productVersionIn } from './read-facts.js';
 import { screenOf } from './screen.js';
-import { chosenSocket, sshLogin } from './status.js';
+import { sshLogin } from './status.js';
 
 const nowMs = Date.parse('2026-03-01T12:00:00Z');
 const dayMs = 24 * 3_600_000;
@@ -398,9 +398,8 @@ No problems found.
 `);
   });
 
-  it('asks whom the docker command would ask', () => {
-    expect(chosenSocket('unix:///run/enxame/dev/node-1.sock')).to.equal('/run/enxame/dev/node-1.sock');
-    expect(() => chosenSocket('ssh://root@m1')).to.throw('Run it there: ssh root@m1 enxame status');
+  it('reads the login from the context and the version from the engine', () => {
+    expect(sshLogin({ USER: 'laptop' }, 'ssh://ana@m1:22')).to.equal('ana');
     expect(productVersionIn('28.2.2+enxame.0.2.0')).to.equal('0.2.0');
     expect(productVersionIn('0.1.0')).to.equal('0.1.0');
   });

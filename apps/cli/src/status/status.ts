@@ -1,5 +1,6 @@
 /** `enxame status` and `enxame check`. Both exit 1 if they find a problem. */
-import { machineNode } from '#libs/configuration';
+import { currentEndpoint } from '../endpoint/endpoint.js';
+import { selfTestLines, testCluster, testNode } from '../node/self-test.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import type { Facts } from './facts.js';
@@ -8,8 +9,9 @@ import { readFacts } from './read-facts.js';
 import { checkLines, checkResult, screenOf } from './screen.js';
 
 export async function status({ json }: { json: boolean }): Promise<void> {
-  const facts = await readFacts(chosenSocket(process.env.DOCKER_HOST));
-  const login = sshLogin(process.env);
+  const endpoint = currentEndpoint();
+  const facts = await readFacts(endpoint);
+  const login = sshLogin(process.env, endpoint.host);
   const findings = findingsOf(facts, login);
   const problems = asJson(findings, 'wrong');
   const ok = problems.length === 0;
@@ -19,23 +21,38 @@ export async function status({ json }: { json: boolean }): Promise<void> {
 }
 
 export async function check({ json }: { json: boolean }): Promise<void> {
-  const facts = await readFacts(chosenSocket(process.env.DOCKER_HOST), true);
-  const login = sshLogin(process.env);
-  if (facts.kind !== 'cluster') {
+  const endpoint = currentEndpoint();
+  const facts = await readFacts(endpoint, true);
+  const login = sshLogin(process.env, endpoint.host);
+  if (facts.kind === 'none') {
     if (!json) process.stdout.write(screenOf(facts, findingsOf(facts, login), login));
-    throw new UserError('cannot test connectivity from here: run "enxame check" on a manager');
+    throw new UserError('cannot run the checks: no node is reachable');
   }
-  const result = checkResult(facts, login);
-  const { tested, silent, findings } = result;
-  const ok = findings.length + silent.length === 0;
-  if (json) printJson({ ok, problems: asJson(findings, 'wrong'), pathsTested: tested, silentNodes: silent });
-  else console.log(checkLines(result).join('\n'));
+  const paths = facts.kind === 'cluster' ? checkResult(facts, login) : undefined;
+  if (!json && paths !== undefined) console.log(`${checkLines(paths).join('\n')}\n`);
+  const test =
+    facts.kind === 'cluster' ? await testCluster(endpoint, login) : await testNode(endpoint, facts.name);
+  // A member that cannot reach its cluster must not look healthy.
+  const membership =
+    facts.kind === 'node' ? findingsOf(facts, login).filter(({ kind }) => kind === 'wrong') : [];
+  const findings = [...membership, ...test.findings];
+  const problems = asJson([...(paths?.findings ?? []), ...findings], 'wrong');
+  const silentNodes = paths?.silent ?? [];
+  const ok = problems.length + silentNodes.length === 0;
+  if (json) {
+    const counts = { pathsTested: paths?.tested ?? 0, nodesPassed: test.nodesPassed };
+    printJson({ ok, problems, suggestions: asJson(findings, 'advice'), ...counts, silentNodes });
+  } else {
+    console.log(selfTestLines({ ...test, findings }).join('\n'));
+    if (facts.kind === 'node' && facts.state === 'active')
+      console.log('Only this node was tested. Run "enxame check" on a manager to test the whole cluster.');
+  }
   if (!ok) process.exitCode = 1;
 }
 
-/** The user that suggested ssh commands log in as: whoever runs this command, before sudo. */
-export function sshLogin(env: NodeJS.ProcessEnv): string {
-  return env.SUDO_USER || env.USER || 'root';
+/** The user that suggested ssh commands log in as: that of the Docker context, or whoever runs this command, before sudo. */
+export function sshLogin(env: NodeJS.ProcessEnv, host = ''): string {
+  return /^ssh:\/\/([^@/]+)@/.exec(host)?.[1] || env.SUDO_USER || env.USER || 'root';
 }
 
 function asJson(findings: readonly Finding[], wanted: Finding['kind']): object[] {
@@ -65,13 +82,4 @@ function inventoryOf(facts: Facts): { nodes: object[]; services: object[] } {
       completed: health?.completed ?? 0,
     })),
   };
-}
-
-/** Socket of the node: as for the docker command, `DOCKER_HOST` names another one than this machine's. */
-export function chosenSocket(dockerHost: string | undefined): string {
-  if (!dockerHost) return machineNode().config.apiSocket;
-  if (dockerHost.startsWith('unix://')) return dockerHost.slice('unix://'.length);
-  const remote = /^ssh:\/\/([^/:]+)/.exec(dockerHost)?.[1];
-  const there = remote === undefined ? 'on one of its nodes' : `there: ssh ${remote} enxame status`;
-  throw new UserError(`DOCKER_HOST is ${dockerHost}: "enxame status" asks a unix socket. Run it ${there}`);
 }

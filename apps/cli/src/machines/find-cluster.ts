@@ -1,0 +1,56 @@
+/** Finds a manager of the cluster that a command is meant for. */
+import { nodeSocket, usualSocket } from '#libs/configuration';
+import { existsSync } from 'node:fs';
+import { unreachable } from '../endpoint/call-endpoint.js';
+import { readContext } from '../endpoint/docker-contexts.js';
+import { currentEndpoint, endpointOfContext, type Endpoint } from '../endpoint/endpoint.js';
+import { LoginError } from '../ssh.js';
+import { sshUrlOf } from './docker-context.js';
+import { isManager } from './growth-plan.js';
+import { inspectMachine, type MachineFacts } from './machine-facts.js';
+import { machineAt } from './machine.js';
+
+/** The context that `enxame up` creates by default. */
+export const defaultContext = 'enxame';
+
+/** The context given with --name, else the current one if it leads to another machine, else the one of `enxame up`. */
+export function clusterEndpoint(name: string | undefined): Endpoint | undefined {
+  if (name === undefined) {
+    const current = currentEndpoint();
+    if (loginOf(current) !== undefined) return current;
+  }
+  const chosen = name ?? defaultContext;
+  return readContext(chosen) === undefined ? undefined : endpointOfContext(chosen);
+}
+
+/** Packages are installed over ssh, so a tcp:// endpoint only supplies the host name. */
+export function loginOf({ host }: Endpoint): string | undefined {
+  if (host.startsWith('ssh://')) return sshUrlOf(host);
+  return host.startsWith('tcp://') && URL.canParse(host) ? `ssh://${new URL(host).hostname}` : undefined;
+}
+
+/** Checked first, so that a laptop is never asked for its own sudo password. Earlier versions only had the usual socket. */
+export const hasLocalNode = (): boolean =>
+  existsSync(nodeSocket) || (existsSync(usualSocket) && existsSync('/run/enxame/node'));
+
+/** The manager at the endpoint. Without a remote endpoint: this machine, if it is a manager. */
+export async function managerAt(endpoint: Endpoint | undefined): Promise<MachineFacts | undefined> {
+  const login = endpoint === undefined ? undefined : loginOf(endpoint);
+  if (login === undefined && !hasLocalNode()) return undefined;
+  const facts = await inspect(login ?? 'localhost').catch((error: unknown) => {
+    throw endpoint !== undefined && error instanceof LoginError ? unreachable(endpoint, error) : error;
+  });
+  return isManager(facts) ? facts : undefined;
+}
+
+/** One after the other, because ssh and sudo may prompt for each. */
+export async function inspectAll(hosts: readonly string[]): Promise<MachineFacts[]> {
+  const machines: MachineFacts[] = [];
+  for (const host of new Set(hosts)) machines.push(await inspect(host));
+  return machines;
+}
+
+export function inspect(host: string): Promise<MachineFacts> {
+  console.error(`Connecting to ${host}...`);
+  return inspectMachine(machineAt(host));
+}

@@ -1,0 +1,28 @@
+/** Questions to the user at the terminal. */
+import { createInterface } from 'node:readline/promises';
+import { Writable } from 'node:stream';
+import { UserError } from '../user-error.js';
+
+export async function askWhetherToGoOn({ yes }: { yes: boolean }): Promise<void> {
+  if (yes) return;
+  if (!process.stdin.isTTY)
+    throw new UserError('cannot ask for confirmation because stdin is not a terminal: add --yes');
+  const answer = await ask('Continue? [y/N] ', process.stdout);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new UserError('cancelled; nothing was changed');
+}
+
+export async function askForPassword(prompt: string): Promise<string> {
+  // Echo is off once the question is asked, so the prompt is printed after that.
+  const password = ask('', new Writable({ write: (_chunk, _encoding, done) => done() }), true);
+  process.stderr.write(prompt);
+  return password.finally(() => process.stderr.write('\n'));
+}
+
+/** Rejects on Ctrl-C and Ctrl-D. */
+function ask(prompt: string, output: Writable, terminal?: true): Promise<string> {
+  const lines = createInterface({ input: process.stdin, output, ...(terminal ? { terminal } : {}) });
+  return new Promise<string>((resolve, reject) => {
+    lines.once('close', () => reject(new UserError('cancelled')));
+    lines.question(prompt).then(resolve, reject);
+  }).finally(() => lines.close());
+}

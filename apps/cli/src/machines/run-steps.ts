@@ -1,0 +1,38 @@
+/** Shows a plan, asks for confirmation and runs its steps with progress. */
+import { UserError } from '../user-error.js';
+import { carryOut, type Reach } from './carry-out.js';
+import { askWhetherToGoOn } from './prompts.js';
+import { describeStep, planLines, type Step } from './step.js';
+
+export function refusal(problems: readonly string[]): UserError {
+  return new UserError(`cannot continue; nothing was changed\n  ${problems.join('\n  ')}`);
+}
+
+export async function confirm(steps: readonly Step[], options: { yes: boolean }): Promise<void> {
+  console.log(`Plan\n${planLines(steps).join('\n')}\n`);
+  await askWhetherToGoOn(options);
+}
+
+const progressIntervalMs = 15_000;
+
+export async function runStep(step: Step, reach: Reach): Promise<void> {
+  const title = `${step.name}: ${describeStep(step)}`;
+  const startedAtMs = performance.now();
+  const progress = setInterval(() => {
+    console.error(`${title}: still running after ${Math.round((performance.now() - startedAtMs) / 1000)} s`);
+  }, progressIntervalMs);
+  try {
+    await carryOut(step, reach);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new UserError(
+      `${title}: failed\n${reason}\nFix the cause and run the same command again to continue.`,
+      {
+        cause: error,
+      },
+    );
+  } finally {
+    clearInterval(progress);
+  }
+  console.log(`${title}: done`);
+}

@@ -1,0 +1,32 @@
+import { expect } from 'chai';
+import { reportOf } from './self-test.js';
+
+describe('the report of a cluster self-test', () => {
+  const node = (number: number) => ({ name: `m${number}`, address: `10.0.1.1${number}`, failures: [] });
+
+  it('counts what passed, and names the step, the cause and the node of a failure', () => {
+    const suspects = [{ reason: 'IP forwarding is off', command: 'sysctl -w net.ipv4.ip_forward=1' }];
+    const nodes = [
+      { ...node(1), reached: { from: 'm2', port: 32768 } },
+      { ...node(2), reached: { from: 'm1', port: 32769, error: 'timed out' } },
+      { ...node(3), failures: [{ step: 'outgoing' as const, error: 'timed out', suspects }] },
+      { ...node(4), isTooOld: true as const },
+      { ...node(5), error: 'socket hang up' },
+    ];
+    const { summary, findings } = reportOf({ nodes, nodesReady: 50 }, 'ana');
+    expect(summary).to.deep.equal([
+      'Self-test passed on 2 of 5 nodes, a random sample of 50: container start, DNS, outgoing traffic and published ports.',
+      'Reached a published port on 1 node from another node.',
+      'Skipped m4: that version of Enxame has no self-test.',
+    ]);
+    expect(findings.map(({ kind, what }) => `${kind}: ${what}`)).to.deep.equal([
+      'advice: A container on m1 cannot reach test port 32769, published on m2: timed out.',
+      'wrong: Node m3 does not forward outgoing traffic of containers: timed out',
+      'wrong: Node m5 did not finish its self-test: socket hang up',
+    ]);
+    expect(findings[1]).to.deep.include({
+      details: ['Likely cause: IP forwarding is off.'],
+      commands: ['ssh -t ana@10.0.1.13 sudo sysctl -w net.ipv4.ip_forward=1'],
+    });
+  });
+});

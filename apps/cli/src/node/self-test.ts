@@ -1,0 +1,132 @@
+/** Runs the self-test of a node or a cluster, and turns its result into findings. */
+import {
+  clusterSelfTest,
+  selfTestStart,
+  type ClusterSelfTest,
+  type NodeSelfTest,
+  type SelfTestFailure,
+  type SelfTestStep,
+  type TestedNode,
+} from '#libs/model';
+import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
+import type { Endpoint } from '../endpoint/endpoint.js';
+import { counted, findingLines } from '../status/screen.js';
+import {
+  advice,
+  forLogin,
+  listed,
+  onNode,
+  problem,
+  type Finding,
+  type Found,
+} from '../status/findings/finding.js';
+import { UserError } from '../user-error.js';
+
+export interface SelfTestReport {
+  /** What passed and what was skipped. */
+  summary: string[];
+  findings: Finding[];
+  nodesPassed: number;
+}
+
+const timeoutMs = 900_000;
+const tooOld = 'Skipped the container test: this version of Enxame does not have it.';
+
+const failedSteps = {
+  image: 'cannot store an image',
+  network: 'cannot create a network',
+  start: 'cannot start a container',
+  exec: 'cannot run a command in a container',
+  dns: 'has no working DNS in containers',
+  outgoing: 'does not forward outgoing traffic of containers',
+  'published-port': 'does not answer on published ports',
+} as const satisfies Record<SelfTestStep, string>;
+
+export async function testNode(endpoint: Endpoint, name: string): Promise<SelfTestReport> {
+  const result = await post<NodeSelfTest>(endpoint, selfTestStart);
+  if (result === undefined) return { summary: [tooOld], findings: [], nodesPassed: 0 };
+  const found = result.failures.map((failure) => failureFinding(name, failure, (command) => command));
+  if (found.length > 0)
+    return { summary: ['Self-test failed.'], findings: forLogin(found, 'root'), nodesPassed: 0 };
+  const summary = [
+    'Self-test passed: a container started, and its DNS, outgoing traffic and published port work.',
+  ];
+  return { summary, findings: [], nodesPassed: 1 };
+}
+
+export async function testCluster(endpoint: Endpoint, login: string): Promise<SelfTestReport> {
+  const result = await post<ClusterSelfTest>(endpoint, clusterSelfTest);
+  return result === undefined ? { summary: [tooOld], findings: [], nodesPassed: 0 } : reportOf(result, login);
+}
+
+/** Pure. */
+export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string): SelfTestReport {
+  const passed = nodes.filter(
+    ({ failures, error, isTooOld }) => failures.length === 0 && !error && !isTooOld,
+  );
+  const reached = nodes.filter((node) => node.reached !== undefined && node.reached.error === undefined);
+  const old = nodes.filter(({ isTooOld }) => isTooOld).map(({ name }) => name);
+  const sample = nodes.length < nodesReady ? `, a random sample of ${nodesReady}` : '';
+  const summary = [
+    `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}: container start, DNS, outgoing traffic and published ports.`,
+    ...(reached.length > 0
+      ? [`Reached a published port on ${counted(reached.length, 'node')} from another node.`]
+      : []),
+    ...(old.length > 0 ? [`Skipped ${listed(old)}: that version of Enxame has no self-test.`] : []),
+  ];
+  return { summary, findings: forLogin(nodes.flatMap(nodeFindings), login), nodesPassed: passed.length };
+}
+
+export function selfTestLines({ summary, findings }: SelfTestReport): string[] {
+  const section = (title: string, wanted: Finding['kind']): string[] => {
+    const lines = findings.filter(({ kind }) => kind === wanted).flatMap(findingLines);
+    return lines.length === 0 ? [] : ['', title, ...lines];
+  };
+  return [...summary, ...section('Problems', 'wrong'), ...section('Warnings', 'advice')];
+}
+
+function nodeFindings(node: TestedNode): Found[] {
+  const { name, failures, error, reached } = node;
+  const found = failures.map((failure) => failureFinding(name, failure, (command) => onNode(node, command)));
+  if (error !== undefined)
+    found.push(
+      problem(`Node ${name} did not finish its self-test: ${error}`, onNode(node, 'journalctl -u enxame')),
+    );
+  // Not a problem: firewalls that allow only chosen ports are common, and the test port is random.
+  if (reached?.error !== undefined) {
+    found.push({
+      ...advice(
+        `A container on ${reached.from} cannot reach test port ${reached.port}, published on ${name}: ${reached.error}.`,
+      ),
+      details: [
+        'Both nodes passed their own tests, so a firewall between them blocks the port.',
+        "Open the ports that you publish in that firewall, which is often the provider's.",
+      ],
+    });
+  }
+  return found;
+}
+
+function failureFinding(
+  name: string,
+  { step, error, suspects }: SelfTestFailure,
+  at: (command: string) => Found['commands'][number],
+): Found {
+  return {
+    ...problem(
+      `Node ${name} ${failedSteps[step] ?? `failed step ${step}`}: ${error}`,
+      ...suspects.map(({ command }) => at(command)),
+    ),
+    details: suspects.map(({ reason }) => `Likely cause: ${reason}.`),
+  };
+}
+
+/** Undefined if the node is too old to have the route. */
+async function post<T>(endpoint: Endpoint, path: string): Promise<T | undefined> {
+  const { status, body } = await callEndpoint(endpoint, { method: 'POST', path, timeoutMs }).catch(
+    (error: unknown) => Promise.reject(unreachable(endpoint, error)),
+  );
+  if (status === 404) return undefined;
+  if (status !== 200) throw new UserError(`the self-test failed with status ${status}: ${body.trim()}`);
+  return JSON.parse(body) as T;
+}
