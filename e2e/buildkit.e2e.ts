@@ -44,6 +44,18 @@ describe('docker buildx', function () {
 
   testOutputs({ cluster, folder, context, sh, build, built });
 
+  it('shows the line of a Dockerfile that cannot be split into instructions, and keeps running', async () => {
+    const agent = cluster.agentPid(1);
+    const { code, stderr } = await build(
+      context({ Dockerfile: `FROM ${busyboxImage}\nRUN <<END\necho hello\nEND \n` }),
+    );
+    expect(code).to.not.equal(0);
+    expect(stderr)
+      .to.include('unterminated heredoc')
+      .and.match(/2 \| >>> RUN <<END/);
+    expect(cluster.agentPid(1)).to.equal(agent);
+  });
+
   it('builds an image, shows its steps, and finds them again', async () => {
     const path = context({
       Dockerfile: [

@@ -11,6 +11,7 @@ import { createContainerRuntime, nameRuntimes, NodePlugins } from '#libs/runtime
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { setFlagsFromString } from 'node:v8';
 import { readMachine, withMachineDefaults } from './engine/system/machine.js';
 import { readNodeConfig } from './node/config-file.js';
 import { usersOfNode } from './node/users-of-containers.js';
@@ -24,6 +25,9 @@ const managerMain = fileURLToPath(new URL('./manager.js', import.meta.url));
 const exitWaitMs = 15_000;
 
 async function main(): Promise<void> {
+  // Users' filters and log options are regular expressions, and one such as `(a+)+$` would block this process for hours. With
+  // this flag V8 switches to its linear-time engine, which covers what Go's expressions can say.
+  setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   const { values } = parseArgs({ options: { config: { type: 'string' } } });
   const warnings: string[] = [];
   const written = readNodeConfig(values.config, (words) => warnings.push(words));

@@ -161,6 +161,7 @@ describe('configuration of the machine`s node', () => {
       expect(nodeOf('{"fixed-cidr-v6": "fd00:1::/64"}').config.network, 'without ipv6').to.not.have.property(
         'own',
       );
+      expect(nodeOf('{"bridge": "none"}').config.network.own).to.deep.equal({ hasNoBridge: true });
       expect(nodeOf('{"icc": true}').config.network).to.not.have.property('own');
     });
 

@@ -88,6 +88,7 @@ function ownNetworksOf(settings: Settings): NodeConfig['network']['own'] {
   const own = {
     ...present('bridgeAddress', textOf(settings.bip) || undefined),
     ...(settings.ipv6 === true ? { bridgeIpv6: present('subnet', textOf(settings['fixed-cidr-v6'])) } : {}),
+    ...(settings.bridge === 'none' ? { hasNoBridge: true as const } : {}),
     ...present('bridgeMtu', (settings.mtu as number | undefined) || undefined),
     ...(settings.icc === false ? { isBridgeClosed: true } : {}),
     ...present(

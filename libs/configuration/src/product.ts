@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 export const productName = 'Enxame';
 /** The Docker Engine whose API this is. Clients compare it: Ansible wants 1.3, Testcontainers for Java 1.6. */
-export const dockerVersion = '28.2.2';
+export const dockerVersion = '29.0.0';
 
 /** Of `dist/programs/build.json`. A released build has no commit. */
 interface Build {

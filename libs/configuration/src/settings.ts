@@ -259,6 +259,10 @@ export const settings = {
       'entitlements' in (value as object) ? 'has entitlements, which have no effect' : undefined,
   },
   runtimes: works(runtimes, 'for `--runtime`; `crun` and `runc` are found where they are installed', reloads),
+  bridge: works(
+    rule('a name', isText),
+    '`none`: there is no network `bridge`, and containers that name no other get only loopback; other names have no effect',
+  ),
   mtu: works(count, 'of containers on `bridge`; that of the way out'),
   bip: works(
     rule('an address with its prefix, such as 172.17.0.1/16', (value) => isText(value) && isCidr(value)),

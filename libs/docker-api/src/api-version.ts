@@ -1,7 +1,7 @@
 /** The range of Engine API versions this server speaks, and the rules of the `/v1.NN` path prefix. */
 import { EnxameError } from '#libs/model';
 
-export const apiVersion = '1.50';
+export const apiVersion = '1.52';
 export const apiVersionMin = '1.24';
 /**
  * The version that skopeo, buildah and podman of Debian 12 ask with (containers/image before 5.30). They load and save
@@ -34,6 +34,14 @@ export function splitVersion(path: string): { version: Version; path: string } {
     );
   }
   return { version, path: path.slice(match[0].length) || '/' };
+}
+
+/**
+ * The same request for a node that may run an earlier release, which refuses versions after 1.50. The cluster's routes answer those
+ * versions alike.
+ */
+export function forEarlierNode(url: string): string {
+  return url.replace(/^\/v1\.5[12](?=\/)/, '');
 }
 
 function compare(a: Version, b: Version): number {

@@ -18,7 +18,11 @@ const event: ClusterEvent = {
 
 async function answerTo(query: string, source: EventSource): Promise<string[]> {
   const output = new PassThrough();
-  const request = { query: new URLSearchParams(query), signal: new AbortController().signal };
+  const request = {
+    query: new URLSearchParams(query),
+    version: [1, 50],
+    signal: new AbortController().signal,
+  };
   const response = { stream: () => output };
   const whole = text(output);
   await streamEvents(

@@ -11,6 +11,8 @@ export type EventSource = (options: {
   signal: AbortSignal;
 }) => AsyncIterable<ClusterEvent>;
 
+/** RFC 7464: each object begins with a record separator. */
+const jsonSequence = 'application/json-seq';
 const timerMsMax = 2 ** 31 - 1;
 
 export async function streamEvents(
@@ -20,7 +22,9 @@ export async function streamEvents(
   nowMs: number,
 ): Promise<void> {
   const { filters, ...range } = parseEventQuery(request.query, nowMs);
-  const output = response.stream(200, { 'Content-Type': 'application/json' });
+  const type = contentTypeFor(request);
+  const separator = type === jsonSequence ? '\x1e' : '';
+  const output = response.stream(200, { 'Content-Type': type });
   const end = new AbortController();
   const leave = (): void => end.abort();
   request.signal.addEventListener('abort', leave, { once: true });
@@ -33,7 +37,7 @@ export async function streamEvents(
     for await (const event of source({ ...range, sinceNano, signal: end.signal })) {
       if (end.signal.aborted) break;
       if (!eventMatches(event, filters)) continue;
-      const mayGoOn = output.write(`${JSON.stringify(presentEvent(event))}\n`);
+      const mayGoOn = output.write(`${separator}${JSON.stringify(presentEvent(event))}\n`);
       if (!mayGoOn) await once(output, 'drain', { signal: end.signal });
     }
   } catch (error) {
@@ -45,6 +49,15 @@ export async function streamEvents(
     end.abort();
     output.end();
   }
+}
+
+/** From API 1.52 on a client may choose, by the first type in `Accept` that is served. */
+function contentTypeFor({ version, headers }: ApiRequest): string {
+  const accepted =
+    version[1] < 52 ? [] : (headers.accept ?? '').split(',').map((type) => type.split(';')[0]!.trim());
+  return (
+    accepted.find((type) => type === jsonSequence || type === 'application/x-ndjson') ?? 'application/json'
+  );
 }
 
 function waitMs(untilNano: bigint, nowMs: number): number {

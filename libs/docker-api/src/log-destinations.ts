@@ -108,7 +108,9 @@ const retryOptions: Readonly<Record<string, { pattern: RegExp; words: string }>>
   'fluentd-async-reconnect-interval': duration(),
   'fluentd-buffer-limit': { pattern: /^\d+(\.\d+)? ?([kmgtp]i?)?b?$/i, words: 'a size such as 1MB' },
   'fluentd-max-retries': count(),
+  'fluentd-read-timeout': duration(),
   'fluentd-retry-wait': duration(),
+  'fluentd-write-timeout': duration(),
   'gelf-tcp-max-reconnect': count(),
   'gelf-tcp-reconnect-delay': count(),
 };

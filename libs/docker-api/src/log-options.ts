@@ -16,7 +16,7 @@ const cacheOptions = ['cache-disabled', 'cache-max-size', 'cache-max-file', 'cac
 const sentOptions = ['mode', 'max-buffer-size', ...describing];
 const knownOptions: Readonly<Record<string, readonly string[]>> = {
   'json-file': [...sharedOptions, ...describing],
-  local: sharedOptions,
+  local: [...sharedOptions, ...describing],
   none: ['mode', 'max-buffer-size'],
   syslog: [
     ...sentOptions,
@@ -36,7 +36,9 @@ const knownOptions: Readonly<Record<string, readonly string[]>> = {
     ...['address', 'async', 'async-connect', 'async-reconnect-interval', 'sub-second-precision'].map(
       (name) => `fluentd-${name}`,
     ),
-    ...['buffer-limit', 'max-retries', 'retry-wait'].map((name) => `fluentd-${name}`),
+    ...['buffer-limit', 'max-retries', 'retry-wait', 'read-timeout', 'write-timeout'].map(
+      (name) => `fluentd-${name}`,
+    ),
   ],
 };
 
@@ -54,7 +56,7 @@ export function logLimitsOf(
   options: Readonly<Record<string, string>> = {},
   isPlugin: (name: string) => boolean = () => false,
 ): LogLimits {
-  const known = knownOptions[driver];
+  const known = Object.hasOwn(knownOptions, driver) ? knownOptions[driver] : undefined;
   if (known === undefined && !isPlugin(driver)) {
     throw new EnxameError('invalid-argument', `logger: no log driver named '${driver}' is registered`);
   }

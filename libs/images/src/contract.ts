@@ -331,6 +331,12 @@ export interface ImageStore {
     reference: string,
     options: { auth?: RegistryAuth | undefined; signal?: AbortSignal; writes?: boolean; isPlugin?: boolean },
   ): Promise<ContentSource & ContentTarget>;
+  /** As `repository`, but tries `read` on the registry's mirrors first. */
+  readRepository<Found>(
+    reference: string,
+    options: { auth?: RegistryAuth | undefined; signal?: AbortSignal; isPlugin?: boolean },
+    read: (source: ContentSource) => Promise<Found>,
+  ): Promise<Found>;
   /** The tags that a repository has in its registry. */
   remoteTags(repository: string, options: { auth?: RegistryAuth; signal?: AbortSignal }): Promise<string[]>;
   /** Repositories whose name holds the term's words, in the registry the term begins with. */

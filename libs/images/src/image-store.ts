@@ -44,7 +44,7 @@ import type { RemoteDescription } from './registry/describe.js';
 import type { RegistryOptions } from './registry/endpoint.js';
 import type { RegistryContext } from './registry/context.js';
 import { pushImage } from './registry/push.js';
-import { openRepository, type RepositoryRequest } from './registry/repository.js';
+import { openRepository, readRepository, type RepositoryRequest } from './registry/repository.js';
 import { checkLogin, type LoginRequest } from './registry/login.js';
 import { searchRegistry, tagsOfRepository, type SearchRequest } from './registry/search.js';
 import { SharedWork } from './registry/shared-work.js';
@@ -258,6 +258,14 @@ class DiskImageStore implements ImageStore {
     options: Omit<RepositoryRequest, 'reference'>,
   ): Promise<ContentSource & ContentTarget> {
     return openRepository(this.#context, { reference: parseReference(reference), ...options });
+  }
+
+  readRepository<Found>(
+    reference: string,
+    options: Omit<RepositoryRequest, 'reference' | 'writes'>,
+    read: (source: ContentSource) => Promise<Found>,
+  ): Promise<Found> {
+    return readRepository(this.#context, { reference: parseReference(reference), ...options }, read);
   }
 
   remoteTags(repository: string, options: { auth?: RegistryAuth; signal?: AbortSignal }): Promise<string[]> {

@@ -161,6 +161,8 @@ export interface SettingsItem {
   encryptsAllLinks?: true;
   /** Passes on what nodes behind different routers send to each other. Absent: no manager has a public address. */
   relay?: NodeId;
+  /** `TaskDefaults.LogDriver`: for new containers of services that name no log driver. */
+  taskLogDriver?: TaskSpec['LogDriver'];
 }
 
 /** A secret or config of at least one task of this node. Kept in memory alone. */

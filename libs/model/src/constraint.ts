@@ -101,6 +101,8 @@ export function normalArchitecture(name: string): string {
   const lower = name.toLowerCase();
   if (lower === 'x86_64' || lower === 'x86-64') return 'amd64';
   if (lower === 'aarch64') return 'arm64';
+  if (lower === 'i386') return '386';
+  if (lower === 'armhf' || lower === 'armel') return 'arm';
   return lower;
 }
 

@@ -1,7 +1,7 @@
 /**
  * The specs a user declares, in the Docker Engine API's own field names and units: durations are nanoseconds,
  * memory is bytes, CPU is billionths of a core. A spec is the user's document: it is stored as it came, so that
- * a client that reads it, changes one field and sends it back loses nothing. Source: Engine API 1.50.
+ * a client that reads it, changes one field and sends it back loses nothing. Source: Engine API 1.52.
  */
 import type { TrafficEncryption } from './traffic-encryption.js';
 
@@ -171,6 +171,9 @@ export interface Mount {
 export interface ResourceRequirements {
   Limits?: { NanoCPUs?: number; MemoryBytes?: number; Pids?: number };
   Reservations?: { NanoCPUs?: number; MemoryBytes?: number; GenericResources?: GenericResource[] };
+  /** Swap on top of the memory limit; -1 is unlimited. */
+  SwapBytes?: number;
+  MemorySwappiness?: number;
 }
 
 /** One of the two. */

@@ -30,6 +30,8 @@ export interface OwnNetworkDefaults {
   bridgeAddress?: string;
   /** Containers on `bridge` have IPv6 as well, in this subnet or in one of the node's own. */
   bridgeIpv6?: { subnet?: string };
+  /** The node has no network `bridge`: containers that name no other one get only a loopback interface. */
+  hasNoBridge?: true;
   /** Of containers on `bridge`. */
   bridgeMtu?: number;
   /** Containers on `bridge` may not talk to each other. */

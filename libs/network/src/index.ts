@@ -6,6 +6,7 @@ export {
   requireApart,
   type AddressConfig,
 } from './address-config.js';
+export { addressUsage, type ShownSubnet } from './address-usage.js';
 export * from './allocation/index.js';
 export { contains, formatIpv4, formatPrefix, overlap, parseIpv4, parsePrefix, type Prefix } from './ipv4.js';
 export {

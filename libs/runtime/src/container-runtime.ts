@@ -13,6 +13,7 @@ import { Container } from './container/container.js';
 import { withRoot } from './container/container-root.js';
 import { killContainer, restartContainer, stopContainer } from './container/ending.js';
 import { startExec } from './container/exec-session.js';
+import { findUser } from './container/launch-inputs.js';
 import type { RootView, UseRoot } from './container/held-root.js';
 import { withUsers, type UsersOfNode } from './container/choose-users.js';
 import { withAppArmor } from './sandbox/app-armor.js';
@@ -305,6 +306,11 @@ class ShimRuntime implements ContainerRuntime {
 
   plugins(): readonly ContainerState[] {
     return [...this.#containers.values()].filter(isPlugin).map((container) => container.state());
+  }
+
+  requireUser(id: ContainerId, user: string): void {
+    const { config, paths } = this.#find(id);
+    findUser(config, paths, user, []);
   }
 
   exec(id: ContainerId, config: ExecConfig): Promise<ExecSession> {

@@ -484,6 +484,8 @@ export interface ContainerRuntime {
   /** Containers of the plugins that the node runs. */
   plugins(): readonly ContainerState[];
   exec(id: ContainerId, config: ExecConfig): Promise<ExecSession>;
+  /** Throws `invalid-argument` unless the container knows `user[:group]`. */
+  requireUser(id: ContainerId, user: string): void;
   /** Resolves at once for a running container; for a created one once it starts, before its program's first output. */
   attach(id: ContainerId, options: { stdin: boolean; signal?: AbortSignal }): Promise<ContainerAttachment>;
   /** Size of the container's terminal. */

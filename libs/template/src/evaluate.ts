@@ -7,6 +7,8 @@ import { isMap, isTrue, sortedEntries, Struct, textOf, typeOf, type Value } from
 
 const callDepthMax = 100;
 const outputCharactersMax = 8 * 1024 * 1024;
+/** Nested loops and calls could otherwise block the agent or manager for hours without writing anything. */
+const stepsMax = 3_000_000;
 const lazyFunctions = ['and', 'or'];
 
 export interface TemplateInput {
@@ -37,6 +39,7 @@ class Evaluation {
   readonly #functions: ReadonlyMap<string, TemplateFunction>;
   #characters = 0;
   #callDepth = 0;
+  #steps = 0;
 
   constructor(template: Template, functions: ReadonlyMap<string, TemplateFunction>) {
     this.#template = template;
@@ -55,8 +58,14 @@ class Evaluation {
     this.output.push(text);
   }
 
+  #count(steps: number): void {
+    this.#steps += steps;
+    if (this.#steps > stepsMax) throw this.#error(0, `the template takes more than ${stepsMax} steps`);
+  }
+
   /** Says how a loop around it is to go on. */
   body(nodes: readonly Node[], scope: Scope): 'break' | 'continue' | undefined {
+    this.#count(nodes.length);
     const outer = scope.variables.length;
     for (const node of nodes) {
       const left = this.#node(node, scope);
@@ -103,6 +112,7 @@ class Evaluation {
     const { variables, commands, at } = node.pipeline;
     const over = this.#pipeline({ ...node.pipeline, variables: [], commands }, scope);
     const items = this.#itemsOf(over, at);
+    this.#count(items.length);
     const outer = scope.variables.length;
     for (const [key, value] of items) {
       const [first, second] = variables;
@@ -137,6 +147,8 @@ class Evaluation {
   }
 
   #assign({ declares, at }: Pipeline, scope: Scope, name: string, value: Value): void {
+    if (typeof value === 'string' && value.length > outputCharactersMax)
+      throw this.#error(at, `${name} is longer than ${outputCharactersMax} characters`);
     if (declares) {
       scope.variables.push([name, value]);
       return;

@@ -88,6 +88,8 @@ const refused: [text: string, words: string][] = [
   ['{{eq 1 "a"}}', 'error calling eq: incompatible types for comparison'],
   ['{{"a" "b"}}', "can't give argument to non-function"],
   ['{{define "a"}}{{template "a"}}{{end}}{{template "a"}}', 'exceeded maximum template depth'],
+  ['{{range 100000}}{{range 100000}}{{end}}{{end}}', 'takes more than'],
+  ['{{$x := "a"}}{{range 40}}{{$x = print $x $x}}{{end}}', 'is longer than'],
   [`${'{{if true}}'.repeat(200)}`, 'nested deeper than'],
 ];
 

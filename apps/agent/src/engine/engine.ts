@@ -1,7 +1,7 @@
 /** The node's own half of the Docker API: its containers, images and volumes, as routes and as what others ask of it. */
 import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
-import type { ContainerId, ImageId, NodeConfig } from '#libs/model';
+import type { ContainerId, ImageId, NodeConfig, FaultDomains } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import type { ContainerConfig, ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
 import type { Log } from '#libs/log';
@@ -44,6 +44,7 @@ export interface EngineOptions extends EnginePlaces {
   built(hasFailed: boolean): void;
   nowMs(): number;
   log: Log;
+  faults: FaultDomains;
 }
 
 export interface Engine {
@@ -97,6 +98,7 @@ export function createEngine(options: EngineOptions): Engine {
   });
   const containerNetworks = new ContainerNetworks({
     predefined: options.predefined,
+    hasNoBridge: options.node.network.own?.hasNoBridge === true,
     runtime,
     network: options.network,
     networks,
@@ -166,6 +168,7 @@ export function createEngine(options: EngineOptions): Engine {
     inUse,
     cluster: options.cluster,
     caches,
+    faults: options.faults,
     hostGateway: () => options.network.nameservers()[0] ?? '',
     built: (hasFailed: boolean) => {
       cacheLimits.built();
@@ -182,6 +185,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...imageRoutes({
         images,
         inUse,
+        imagesOfContainers: () => runtime.list().map(({ config }) => config.image.id as ImageId),
         cluster: options.cluster,
         nowMs,
       }),

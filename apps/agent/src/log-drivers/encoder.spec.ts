@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { gunzipSync } from 'node:zlib';
 import { encoderOf } from './encoder.js';
 import { datagramsOf } from './gelf.js';
-import { messageOf, tagOf, type LogSource } from './log-message.js';
+import { messageOf, messagesOf, tagOf, type LogSource } from './log-message.js';
 
 const container = {
   containerId: '0123456789abcdef'.repeat(4),
@@ -24,6 +24,50 @@ const encoded = (driver: string, options: Record<string, string>): Buffer =>
   Buffer.concat(encoderOf(logDestinationOf(driver, options)!, source)(line));
 
 describe('what log drivers send', () => {
+  const zone = process.env['TZ'];
+  beforeEach(() => void (process.env['TZ'] = 'UTC'));
+  after(() => {
+    if (zone === undefined) delete process.env['TZ'];
+    else process.env['TZ'] = zone;
+  });
+
+  it("has the machine's local time in syslog stamps without a zone", () => {
+    process.env['TZ'] = 'America/New_York';
+    expect(encoded('syslog', {}).toString()).to.include('>Jan  1 22:04:05 ');
+  });
+
+  it('numbers the pieces of a long line, per stream', () => {
+    const next = messagesOf(container.containerId);
+    const messages = ['one', 'other\n', 'two', 'end\n', 'whole\n', 'again'].map((text, i) =>
+      next({
+        stream: i === 1 ? 'stderr' : 'stdout',
+        time: `2026-01-02T03:04:0${i}.000000000Z`,
+        data: Buffer.from(text),
+      }),
+    );
+    expect(messages.map(({ piece }) => piece?.ordinal)).to.deep.equal([1, undefined, 2, 3, undefined, 1]);
+    const id = messages[0]!.piece!.id;
+    expect(messages.map(({ piece }) => piece?.id === id)).to.deep.equal([
+      true,
+      false,
+      true,
+      true,
+      false,
+      false,
+    ]);
+    const sent = (driver: string, at: number): string =>
+      Buffer.concat(encoderOf(logDestinationOf(driver, {})!, source)(messages[at]!)).toString('latin1');
+    expect(sent('fluentd', 2)).to.match(
+      new RegExp(`partial_message.true.partial_id.{5}${id}.partial_ordinal.2.partial_last.false$`),
+    );
+    expect(sent('fluentd', 3)).to.match(/partial_message.true.*partial_last.true$/);
+    expect(sent('journald', 3))
+      .to.include(`CONTAINER_PARTIAL_ID=${id}\nCONTAINER_PARTIAL_ORDINAL=3\nCONTAINER_PARTIAL_LAST=true\n`)
+      .and.not.include('PARTIAL_MESSAGE');
+    expect(sent('shop-logs', 3)).to.include(`\x20\x01\x2a\x46\x08\x01\x12\x40${id}\x18\x03`);
+    expect(sent('fluentd', 4)).to.not.include('partial');
+  });
+
   const syslog: [Record<string, string>, string][] = [
     [{}, '<27>Jan  2 03:04:05 shop[0123456789ab]: ä b'],
     [

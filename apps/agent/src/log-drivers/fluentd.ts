@@ -2,18 +2,26 @@
 import type { LogMessage, LogSource } from './log-message.js';
 
 export function fluentdMessage(
-  { time, stream, text, isPartial }: LogMessage,
+  { time, stream, text, isPartial, piece }: LogMessage,
   { tag, containerId, containerName, attributes }: LogSource,
   options: { hasFractions: boolean },
 ): Buffer {
   const seconds = Math.floor(Date.parse(`${time.slice(0, 19)}Z`) / 1000);
+  const partial = piece && {
+    partial_message: 'true',
+    partial_id: piece.id,
+    partial_ordinal: String(piece.ordinal),
+    partial_last: String(!isPartial),
+  };
   const record: [string, Buffer][] = [
     ['container_id', Buffer.from(containerId)],
     ['container_name', Buffer.from(`/${containerName}`)],
     ['source', Buffer.from(stream)],
     ['log', text],
-    ...Object.entries(attributes).map(([name, value]): [string, Buffer] => [name, Buffer.from(value)]),
-    ...(isPartial ? [['partial_message', Buffer.from('true')] as [string, Buffer]] : []),
+    ...Object.entries({ ...attributes, ...partial }).map(([name, value]): [string, Buffer] => [
+      name,
+      Buffer.from(value),
+    ]),
   ];
   return Buffer.concat([
     Buffer.from([0x93]),

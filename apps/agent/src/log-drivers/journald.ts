@@ -4,7 +4,10 @@ import type { LogMessage, LogSource } from './log-message.js';
 const priorities = { stdout: '6', stderr: '3' } as const;
 const newline = 0x0a;
 
-export function journalEntry({ time, stream, text, isPartial }: LogMessage, source: LogSource): Buffer {
+export function journalEntry(
+  { time, stream, text, isPartial, piece }: LogMessage,
+  source: LogSource,
+): Buffer {
   const { containerId, containerName, imageName, tag, attributes } = source;
   return Buffer.concat([
     ...Object.entries(attributes).map(([name, value]) => field(fieldName(name), value)),
@@ -15,6 +18,13 @@ export function journalEntry({ time, stream, text, isPartial }: LogMessage, sour
     field('IMAGE_NAME', imageName),
     field('SYSLOG_IDENTIFIER', tag),
     field('SYSLOG_TIMESTAMP', time),
+    ...(piece === undefined
+      ? []
+      : [
+          field('CONTAINER_PARTIAL_ID', piece.id),
+          field('CONTAINER_PARTIAL_ORDINAL', String(piece.ordinal)),
+          field('CONTAINER_PARTIAL_LAST', String(!isPartial)),
+        ]),
     ...(isPartial ? [field('CONTAINER_PARTIAL_MESSAGE', 'true')] : []),
     field('PRIORITY', priorities[stream]),
     field('MESSAGE', text),

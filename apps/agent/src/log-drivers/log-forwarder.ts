@@ -5,7 +5,7 @@
  */
 import { Backoff } from '#libs/concurrency';
 import type { LogDestination } from '#libs/docker-api';
-import type { ContainerId } from '#libs/model';
+import type { ContainerId, FaultDomains } from '#libs/model';
 import type { ContainerConfig, ContainerRuntime, NodePlugins } from '#libs/runtime';
 import { throttled, type Log } from '#libs/log';
 import { readFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { logAttributes, logDestination } from '../engine/containers/request/log-
 import { connectionTo, type LogConnection } from './connection.js';
 import type { DatagramRelay } from './datagram-relay.js';
 import { encoderOf } from './encoder.js';
-import { messageOf, tagOf, type LogSource } from './log-message.js';
+import { messagesOf, tagOf, type LogSource } from './log-message.js';
 import { openPluginLog } from './plugin.js';
 import { LogPositions } from './log-positions.js';
 
@@ -31,6 +31,8 @@ export interface LogForwarderOptions {
   datagrams: DatagramRelay;
   plugins: Pick<NodePlugins, 'logs' | 'managed'>;
   log: Log;
+  /** Each container's log gets a domain. */
+  faults: FaultDomains;
 }
 
 export class LogForwarder {
@@ -86,7 +88,7 @@ export class LogForwarder {
     const before = this.#running.get(id)?.done;
     const abort = new AbortController();
     const done = (before ?? Promise.resolve())
-      .then(() => this.#send(config, destination, abort.signal))
+      .then(() => this.#sendContained(config, destination, abort.signal))
       .catch((error: unknown) => {
         if (!abort.signal.aborted)
           this.#log('error', 'the log of a container is not sent', { container: id, error });
@@ -95,6 +97,25 @@ export class LogForwarder {
         if (this.#running.get(id)?.done === done) this.#running.delete(id);
       });
     this.#running.set(id, { abort, done });
+  }
+
+  /** A fault ends the attempt with its connection. The next one goes on from the last line that was sent. */
+  async #sendContained(
+    config: ContainerConfig,
+    destination: LogDestination,
+    signal: AbortSignal,
+  ): Promise<void> {
+    while (!signal.aborted) {
+      const fault = new AbortController();
+      const domain = { kind: 'log', name: config.id, isOpen: () => true, faulted: () => fault.abort() };
+      const attempt = AbortSignal.any([signal, fault.signal]);
+      try {
+        return await this.#options.faults.contain(domain, () => this.#send(config, destination, attempt));
+      } catch (error) {
+        if (!fault.signal.aborted) throw error;
+      }
+      await sleep(retryMs.maxMs, undefined, { signal });
+    }
   }
 
   async #send(config: ContainerConfig, destination: LogDestination, signal: AbortSignal): Promise<void> {
@@ -144,12 +165,13 @@ export class LogForwarder {
     const { encode, connection, signal, onSent } = way;
     const last = this.#positions.get(id);
     const query = { follow: true, stdout: true, stderr: true, signal };
+    const messageOf = messagesOf(id);
     for await (const lines of this.#options.runtime.logs(id, query)) {
       // Times have nine decimals and compare as texts.
-      const unsent = last === undefined ? lines : lines.filter(({ time }) => time > last);
+      const unsent = lines.map(messageOf).filter(({ time }) => last === undefined || time > last);
       const newest = unsent.at(-1);
       if (newest === undefined) continue;
-      const messages = unsent.flatMap((line) => encode(messageOf(line)));
+      const messages = unsent.flatMap(encode);
       if (messages.length > 0) await connection.send(messages);
       this.#positions.set(id, newest.time);
       onSent();

@@ -1,6 +1,7 @@
 /** A line of a container's log on its way to a log driver. Pure. */
 import type { LogLine } from '#libs/runtime';
 import { fillTemplate, Struct } from '#libs/template';
+import { createHash } from 'node:crypto';
 
 /** Facts about a container that drivers send with each of its lines. */
 export interface LogSource {
@@ -25,10 +26,29 @@ export interface LogMessage {
   text: Buffer;
   /** More of the same line follows. */
   isPartial: boolean;
+  /** Set on every piece of a split line, also the last: collectors join the pieces by it. `ordinal` counts from 1. */
+  piece?: { id: string; ordinal: number };
 }
 
 const newline = 0x0a;
 const shortIdLength = 12;
+
+/** Converts one container's lines in their order, and numbers the pieces of split lines per stream. */
+export function messagesOf(containerId: string): (line: LogLine) => LogMessage {
+  const open = new Map<LogLine['stream'], NonNullable<LogMessage['piece']>>();
+  return (line) => {
+    const message = messageOf(line);
+    const before = open.get(line.stream);
+    if (before === undefined && !message.isPartial) return message;
+    // The id follows from the first piece, so a line that is sent again keeps it.
+    const id =
+      before?.id ?? createHash('sha256').update(`${containerId} ${line.stream} ${line.time}`).digest('hex');
+    const piece = { id, ordinal: (before?.ordinal ?? 0) + 1 };
+    if (message.isPartial) open.set(line.stream, piece);
+    else open.delete(line.stream);
+    return { ...message, piece };
+  };
+}
 
 export function messageOf({ time, stream, data }: LogLine): LogMessage {
   const isPartial = data.at(-1) !== newline;

@@ -65,19 +65,30 @@ function infoOf(config: ContainerConfig): object {
   };
 }
 
-/** Fields 1 to 4: source, time in nanoseconds, line, and whether more of it follows. */
-export function pluginEntry({ stream, time, text, isPartial }: LogMessage): Buffer {
+/** Fields 1 to 5: source, time in nanoseconds, line, whether it is a piece of one, and which piece (last, id, ordinal). */
+export function pluginEntry({ stream, time, text, isPartial, piece }: LogMessage): Buffer {
   const seconds = BigInt(Math.floor(Date.parse(`${time.slice(0, 19)}Z`) / 1000));
   const entry = Buffer.concat([
     bytesField(1, Buffer.from(stream)),
     Buffer.of((2 << 3) | 0),
     varint(seconds * 1_000_000_000n + BigInt(time.slice(20, 29))),
     bytesField(3, text),
-    ...(isPartial ? [Buffer.of((4 << 3) | 0, 1)] : []),
+    ...(piece === undefined
+      ? []
+      : [Buffer.of((4 << 3) | 0, 1), bytesField(5, pieceFields(piece, !isPartial))]),
   ]);
   const length = Buffer.alloc(4);
   length.writeUInt32BE(entry.length);
   return Buffer.concat([length, entry]);
+}
+
+function pieceFields({ id, ordinal }: NonNullable<LogMessage['piece']>, isLast: boolean): Buffer {
+  return Buffer.concat([
+    Buffer.of((1 << 3) | 0, Number(isLast)),
+    bytesField(2, Buffer.from(id)),
+    Buffer.of((3 << 3) | 0),
+    varint(BigInt(ordinal)),
+  ]);
 }
 
 function bytesField(number: number, bytes: Buffer): Buffer {

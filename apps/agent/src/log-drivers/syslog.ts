@@ -1,4 +1,4 @@
-/** Syslog messages: RFC 3164, and RFC 5424 with seconds or microseconds. Pure. */
+/** Syslog messages: RFC 3164, and RFC 5424 with seconds or microseconds. */
 import type { SyslogFormat } from '#libs/docker-api';
 import type { LogMessage, LogSource } from './log-message.js';
 
@@ -34,10 +34,11 @@ export function syslogMessage(
   return Buffer.concat([Buffer.from(head), text]);
 }
 
-/** `Jan  2 15:04:05` (RFC 3164, 4.1.2). */
+/** `Jan  2 15:04:05` in the machine's time zone: the stamp names none, so readers take it as local (RFC 3164, 4.1.2). */
 function stampOf(time: string): string {
-  const day = String(Number(time.slice(8, 10))).padStart(2, ' ');
-  return `${months[Number(time.slice(5, 7)) - 1] ?? ''} ${day} ${time.slice(11, 19)}`;
+  const date = new Date(`${time.slice(0, 19)}Z`);
+  const day = String(date.getDate()).padStart(2, ' ');
+  return `${months[date.getMonth()] ?? ''} ${day} ${date.toTimeString().slice(0, 8)}`;
 }
 
 /** On a stream a newline ends a message, but for RFC 5424 over TLS, where its length comes first (RFC 5425, 4.3). */

@@ -97,6 +97,7 @@ export class ClusterConnection {
       cluster: options.cluster,
       networkSettled,
       balanceOf: (serviceId) => this.#set.tables.balance.get(serviceId),
+      defaultLogDriver: () => this.#set.tables.settings.get('settings')?.taskLogDriver,
       payload: (kind, id) => this.#set.tables[kind].get(id),
       records: new TaskRecords({ stateDir: config.stateDir, log }),
       // Session and start check serve all tasks: their timers must not belong to one task's domain.

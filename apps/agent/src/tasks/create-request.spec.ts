@@ -45,6 +45,13 @@ function hostConfigOf(spec: Partial<ContainerSpec>, more: Partial<TaskSpec> = {}
 }
 
 describe('a task as a create request', () => {
+  it('counts swap on top of the memory limit', () => {
+    const swapOf = (SwapBytes?: number): unknown =>
+      hostConfigOf({}, { Resources: { Limits: { MemoryBytes: 1e8 }, SwapBytes } }).MemorySwap;
+    expect([undefined, 0, 5e7, -1].map(swapOf)).to.deep.equal([undefined, 1e8, 1.5e8, -1]);
+    expect(hostConfigOf({}, { Resources: { MemorySwappiness: 0 } }).MemorySwappiness).to.equal(0);
+  });
+
   it('says no more than its service does', () => {
     expect(requestOf({})).to.deep.equal({
       Image: 'demo:1',

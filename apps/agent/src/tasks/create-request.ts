@@ -14,6 +14,7 @@ import {
   type NodeId,
   type RevisionItem,
   type TaskItem,
+  type TaskSpec,
 } from '#libs/model';
 import { expandTemplate, type TemplateContext } from '#libs/template';
 import type { ContainerCreateDto, HostConfigDto } from '../engine/containers/request/create-body.dto.js';
@@ -32,6 +33,7 @@ export interface TaskOnNode {
   task: TaskItem;
   revision: RevisionItem;
   node: TaskNode;
+  defaultLogDriver?: TaskSpec['LogDriver'];
 }
 
 /** The task's container spec. `not-implemented` names a part this version does not have. */
@@ -101,15 +103,17 @@ function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Recor
 }
 
 function hostConfigOf(
-  { revision, node }: TaskOnNode,
+  { revision, node, defaultLogDriver }: TaskOnNode,
   spec: ContainerSpec,
   expand: (text: string) => string,
 ): HostConfigDto {
-  const { LogDriver: log, Resources: resources } = revision.taskTemplate;
+  const { LogDriver: ownLog, Resources: resources } = revision.taskTemplate;
+  const log = ownLog?.Name || Object.keys(ownLog?.Options ?? {}).length > 0 ? ownLog : defaultLogDriver;
   const { MemoryBytes: memory = 0, NanoCPUs: cpus = 0, Pids: pids = 0 } = resources?.Limits ?? {};
   const own: HostConfigDto = {
     // A service is written for all nodes: of a limit that this one cannot have, it gets the nearest it can.
-    ...(memory > 0 ? { Memory: Math.max(memory, memoryBytesMin) } : {}),
+    ...(memory > 0 ? memoryOf(Math.max(memory, memoryBytesMin), resources?.SwapBytes) : {}),
+    ...(resources?.MemorySwappiness === undefined ? {} : { MemorySwappiness: resources.MemorySwappiness }),
     ...(cpus > 0 ? { NanoCpus: Math.min(cpus, node.cpus * 1e9) } : {}),
     ...(pids > 0 ? { PidsLimit: pids } : {}),
     Mounts: (spec.Mounts ?? []).map((mount) => expandedMount(mount, expand)),
@@ -130,6 +134,12 @@ function hostConfigOf(
     SecurityOpt: securityOptionsOf(spec),
   };
   return withLabel(own, spec.Labels?.[hostConfigLabel]);
+}
+
+/** A service counts swap by itself, and a container counts memory and swap together. -1 is unlimited in both. */
+function memoryOf(bytes: number, swapBytes: number | undefined): HostConfigDto {
+  if (swapBytes === undefined) return { Memory: bytes };
+  return { Memory: bytes, MemorySwap: swapBytes < 0 ? -1 : bytes + swapBytes };
 }
 
 /** A line of /etc/hosts, `ADDRESS NAME...`, as `--add-host` has it. */

@@ -1,6 +1,6 @@
 /** Dependencies of a task on its node. */
 import type { ImageStore } from '#libs/images';
-import type { BalanceItem, FaultDomains, ServiceId, TaskId, TaskStatusReport } from '#libs/model';
+import type { BalanceItem, FaultDomains, ServiceId, TaskId, TaskSpec, TaskStatusReport } from '#libs/model';
 import type { NodeNetwork, ServerSocket } from '#libs/network';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
@@ -30,6 +30,8 @@ export interface TaskDependencies {
   networkSettled(): Promise<void>;
   /** The service's endpoints. Undefined when no client can find its tasks, as after its removal. */
   balanceOf(serviceId: ServiceId): BalanceItem | undefined;
+  /** The cluster's default for services that name no log driver. */
+  defaultLogDriver?(): TaskSpec['LogDriver'];
   records: { save(record: TaskRecord): void; remove(taskId: TaskId): void };
   /** `isStep`: nobody waits for it, and the next one comes soon. */
   report(report: TaskStatusReport, isStep: boolean): void;

@@ -20,7 +20,7 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
   const { containerId, revision, signal, task } = work;
   if (deps.runtime.get(containerId)) return;
   const place = { task, revision, node };
-  const body = createRequestOf(place);
+  const body = createRequestOf({ ...place, defaultLogDriver: deps.defaultLogDriver?.() });
   // Refuse impossible requests before an image is pulled for them.
   containers.check(body);
   filesOf(deps, work);

@@ -154,6 +154,12 @@ function checkResources(resources: ResourceRequirements): void {
       throw invalidArgument(`${at}.MemoryBytes: invalid memory value ${MemoryBytes}: Must be at least 4MiB`);
     }
   }
+  if (resources.SwapBytes !== undefined && !resources.Limits?.MemoryBytes)
+    throw invalidArgument(
+      'TaskTemplate.Resources.SwapBytes: a swap limit needs a memory limit (--limit-memory)',
+    );
+  if ((resources.MemorySwappiness ?? 0) > 100)
+    throw invalidArgument('TaskTemplate.Resources.MemorySwappiness: must be from 0 to 100, or -1');
   for (const [index, resource] of (resources.Reservations?.GenericResources ?? []).entries()) {
     const at = `TaskTemplate.Resources.Reservations.GenericResources[${index}]`;
     const kind = (resource.DiscreteResourceSpec ?? resource.NamedResourceSpec)?.Kind ?? '';

@@ -76,6 +76,8 @@ class ReservationsDto {
 class ResourcesDto {
   @IsOptional() @IsObject() @ValidateNested() @Type(() => LimitsDto) Limits?: LimitsDto;
   @IsOptional() @IsObject() @ValidateNested() @Type(() => ReservationsDto) Reservations?: ReservationsDto;
+  @OptionalInteger(-1) SwapBytes?: number;
+  @OptionalInteger(-1) MemorySwappiness?: number;
 }
 
 class RestartPolicyDto {

@@ -180,6 +180,7 @@ export function settingsItem(view: ClusterView): SettingsItem | undefined {
     .networksOfKind('chosen')
     .flatMap(({ spec, subnet }) => (subnet === undefined ? [] : [subnet, ...askedSubnets(spec).slice(1)]));
   const encryption = trafficEncryptionOf(cluster);
+  const taskLogDriver = cluster.spec.TaskDefaults?.LogDriver;
   const relay = encryption === 'off' ? undefined : relayOf(view);
   return {
     kind: 'settings',
@@ -190,6 +191,7 @@ export function settingsItem(view: ClusterView): SettingsItem | undefined {
     ...(encryption === 'auto' ? { encryptsPublicLinks: true } : {}),
     ...(encryption === 'on' ? { encryptsAllLinks: true } : {}),
     ...(relay === undefined ? {} : { relay }),
+    ...(taskLogDriver?.Name ? { taskLogDriver } : {}),
   };
 }
 

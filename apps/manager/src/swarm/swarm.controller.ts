@@ -1,5 +1,5 @@
 /** `/swarm` where this node is a manager. The agent handles init, join and leave. */
-import { parseObjectVersion, queryFlag } from '#libs/docker-api';
+import { logLimitsOf, parseObjectVersion, queryFlag } from '#libs/docker-api';
 import {
   EnxameError,
   trafficEncryptionOf,
@@ -10,6 +10,7 @@ import {
 } from '#libs/model';
 import { ExternalSigner, makeJoinToken, makeUnlockKey } from '#libs/pki';
 import { Body, Controller, Get, HttpCode, Inject, Post, Query } from '@nestjs/common';
+import { isDeepStrictEqual } from 'node:util';
 import { bodyOf } from '../api/edge/body.js';
 import { clockToken, randomToken, storeToken, type RandomBytes } from '../api/edge/providers.js';
 import { proposeInSequence, requireSpecOf } from '../api/edge/in-sequence.js';
@@ -99,15 +100,14 @@ export class SwarmController {
 }
 
 function checkSwarmSpec(spec: SwarmSpec, cluster: Readonly<Cluster>): void {
-  const missing = (feature: string): EnxameError =>
-    new EnxameError('not-implemented', `${feature}: not implemented yet`);
   if ((spec.Name ?? 'default') !== (cluster.spec.Name ?? 'default')) {
     throw new EnxameError(
       'invalid-argument',
       "invalid Name: the name of a swarm cannot be changed from 'default'",
     );
   }
-  const driver = spec.TaskDefaults?.LogDriver?.Name ?? '';
-  if (driver !== '' && driver !== 'json-file')
-    throw missing(`the log driver ${driver} (TaskDefaults.LogDriver)`);
+  const log = spec.TaskDefaults?.LogDriver;
+  // Wrong options would fail every new task. An unknown name may be a plugin, which only the nodes know.
+  if (log?.Name && !isDeepStrictEqual(log, cluster.spec.TaskDefaults?.LogDriver))
+    logLimitsOf(log.Name, log.Options, () => true);
 }

@@ -1,5 +1,5 @@
 /** `--platform` as Docker reads it: `linux`, `amd64`, `linux/arm64/v8`, with the names people use for them. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, normalArchitecture } from '#libs/model';
 import { hostPlatform, type Platform } from './platform.js';
 
 const systems = new Set(
@@ -12,14 +12,6 @@ const architectures = new Set(
     ' ',
   ),
 );
-const architectureNames: Readonly<Record<string, string>> = {
-  x86_64: 'amd64',
-  'x86-64': 'amd64',
-  i386: '386',
-  aarch64: 'arm64',
-  armhf: 'arm',
-  armel: 'arm',
-};
 const partsMax = 3;
 
 export interface PlatformWish {
@@ -40,14 +32,14 @@ export function platformOf(text: string, { ofAnySystem = false }: PlatformWish =
     );
   if (parts.length > partsMax) throw refuse('cannot parse platform specifier');
   const [first = '', second, variant] = parts;
-  const normal = (name: string): string => architectureNames[name] ?? name;
   if (second === undefined) {
-    if (architectures.has(normal(first))) return { os: 'linux', architecture: normal(first) };
+    if (architectures.has(normalArchitecture(first)))
+      return { os: 'linux', architecture: normalArchitecture(first) };
     if (!systems.has(first) && first !== 'macos') throw refuse('unknown operating system or architecture');
   }
   const os = first === 'macos' ? 'darwin' : first;
   if (os !== 'linux' && !ofAnySystem)
     throw new EnxameError('invalid-argument', `operating system is not supported: ${os}`);
   if (second === undefined) return { ...hostPlatform(), os };
-  return { os, architecture: normal(second), ...(variant === undefined ? {} : { variant }) };
+  return { os, architecture: normalArchitecture(second), ...(variant === undefined ? {} : { variant }) };
 }

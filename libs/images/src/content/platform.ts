@@ -1,4 +1,6 @@
 /** Chooses the image for this machine from a multi-platform one. */
+import { normalArchitecture } from '#libs/model';
+
 export interface Platform {
   architecture: string;
   os: string;
@@ -22,8 +24,18 @@ export function hostPlatform(): Platform {
 
 /** Whether an image runs on the platform; one without a variant is for all of them. */
 export function fitsPlatform(image: Platform, wanted: Platform): boolean {
-  if (image.os !== wanted.os || image.architecture !== wanted.architecture) return false;
-  return isGeneric(wanted) || isGeneric(image) || image.variant === wanted.variant;
+  if (!isSameMachine(image, wanted)) return false;
+  return isGeneric(wanted) || isGeneric(image) || variantOf(image) === variantOf(wanted);
+}
+
+/** Some build tools write the kernel's names into images: `x86_64`, `aarch64`. */
+function isSameMachine(a: Platform, b: Platform): boolean {
+  return a.os === b.os && normalArchitecture(a.architecture) === normalArchitecture(b.architecture);
+}
+
+/** `7` is `v7`. */
+function variantOf(platform: Platform | undefined): string | undefined {
+  return platform?.variant?.replace(/^\d/, 'v$&');
 }
 
 export function platformText({ os, architecture, variant }: Platform): string {
@@ -39,15 +51,17 @@ export function choosePlatform<T extends { platform?: Platform }>(
   wanted: Platform,
 ): T | undefined {
   const fitting = candidates.filter(
-    ({ platform }) => platform?.os === wanted.os && platform.architecture === wanted.architecture,
+    ({ platform }) => platform !== undefined && isSameMachine(platform, wanted),
   );
   return (
-    fitting.find(({ platform }) => wanted.variant !== undefined && platform?.variant === wanted.variant) ??
+    fitting.find(
+      ({ platform }) => wanted.variant !== undefined && variantOf(platform) === variantOf(wanted),
+    ) ??
     fitting.find(({ platform }) => isGeneric(platform)) ??
     fitting[0]
   );
 }
 
 function isGeneric(platform: Platform | undefined): boolean {
-  return platform?.variant === undefined || ['', 'v1', 'v8'].includes(platform.variant);
+  return ['', 'v1', 'v8'].includes(variantOf(platform) ?? '');
 }

@@ -208,6 +208,10 @@ describe('docker push', () => {
     try {
       const image = await other.store.pull('demo:1', {});
       expect([image.id, image.tags]).to.deep.equal([packed.configDigest, ['demo:1']]);
+      const manifest = await other.store.readRepository('demo', { isPlugin: true }, (source) =>
+        source.document('1'),
+      );
+      expect(manifest.toString(), 'as plugins are read').to.include(packed.configDigest);
       registry.requests.length = 0;
       await other.store.pull('127.0.0.1:1/demo:1', {}).catch(() => undefined);
       expect(registry.requests).to.deep.equal([]);

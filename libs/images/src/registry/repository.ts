@@ -7,7 +7,8 @@ import type { RegistryAuth } from '../contract.js';
 import type { Reference } from '../reference/reference.js';
 import { RegistryClient } from './client.js';
 import { retriesOf, type RegistryContext } from './context.js';
-import { registryEndpoint } from './endpoint.js';
+import { registryEndpoint, type Endpoint } from './endpoint.js';
+import { fromMirrorsFirst } from './mirrors.js';
 import { uploadBlob } from './upload.js';
 
 /** Repositories that a registry is asked to mount a blob from, before it gets the bytes. */
@@ -25,9 +26,26 @@ export interface RepositoryRequest {
 
 export async function openRepository(
   context: RegistryContext,
-  { reference, auth, signal, writes = false, isPlugin = false }: RepositoryRequest,
+  request: RepositoryRequest,
 ): Promise<ContentSource & ContentTarget> {
-  const endpoint = await registryEndpoint(context, reference, signal);
+  return repositoryAt(context, await registryEndpoint(context, request.reference, request.signal), request);
+}
+
+/** Tries `read` on each mirror, and then on the registry. */
+export function readRepository<Found>(
+  context: RegistryContext,
+  request: RepositoryRequest,
+  read: (source: ContentSource) => Promise<Found>,
+): Promise<Found> {
+  const ask = (endpoint: Endpoint): Promise<Found> => read(repositoryAt(context, endpoint, request));
+  return fromMirrorsFirst(context, request.reference, ask, request.signal);
+}
+
+function repositoryAt(
+  context: RegistryContext,
+  endpoint: Endpoint,
+  { reference, auth, signal, writes = false, isPlugin = false }: RepositoryRequest,
+): Repository {
   const scopes =
     writes || isPlugin
       ? [`repository${isPlugin ? '(plugin)' : ''}:${reference.path}:${writes ? 'pull,push' : 'pull'}`]

@@ -53,7 +53,7 @@ export function bridgeIpv6Of({
   markBase: number;
   own?: OwnNetworkDefaults;
 }): AddressPlan | undefined {
-  if (own?.bridgeIpv6 === undefined || !canHaveIpv6()) return undefined;
+  if (own?.bridgeIpv6 === undefined || own.hasNoBridge || !canHaveIpv6()) return undefined;
   const asked = parseIpv6Prefix(own.bridgeIpv6.subnet ?? '');
   const prefix = asked ?? ownIpv6Subnet(`${markBase}/${hostname()}`, networksMax - 1);
   return { subnet: formatIpv6Prefix(prefix), gateway: formatIpv6(prefix.base + 1n) };

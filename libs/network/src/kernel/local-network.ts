@@ -141,6 +141,7 @@ export class LocalNetwork {
   readonly #options: { stateDir: string; markBase: number; own?: OwnNetworkDefaults };
   readonly ipv6: AddressPlan | undefined;
   #subnet: Prefix | undefined;
+  #hasDropped = false;
 
   /** `markBase` is unlike any other node's in this namespace, so it marks this node's claim. */
   constructor(options: { stateDir: string; markBase: number; own?: OwnNetworkDefaults }) {
@@ -171,6 +172,7 @@ export class LocalNetwork {
    * Containers that were attached before it had to change keep their addresses.
    */
   async claim(avoid: readonly string[]): Promise<void> {
+    if (this.#options.own?.hasNoBridge) return this.#dropClaim();
     const prefixes = avoid.flatMap((text) => parsePrefix(text) ?? []);
     const own = this.#subnet;
     if (own && !prefixes.some((prefix) => overlap(prefix, own))) return;
@@ -188,6 +190,13 @@ export class LocalNetwork {
       this.#subnet = chosen;
       return;
     }
+  }
+
+  /** Releases the subnet of an earlier run that had a `bridge`, once. */
+  async #dropClaim(): Promise<void> {
+    if (this.#hasDropped) return;
+    await this.#giveUp((await this.#readRoutes()).claims);
+    this.#hasDropped = true;
   }
 
   async #giveUp(claims: readonly string[]): Promise<void> {

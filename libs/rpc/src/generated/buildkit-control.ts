@@ -66,8 +66,10 @@ export interface UsageRecord {
 export interface SolveRequest {
   /** Chosen by the client, for Status and the gateway's calls. */
   ref: string;
-  /** A graph of operations, in protobuf. Present only from clients that bring their own frontend. */
-  definition: Buffer;
+  /** A graph of operations, in protobuf. Present only from clients that bring their own frontend, and then possibly empty. */
+  definition?:
+    | Buffer
+    | undefined;
   /** What clients before BuildKit 0.13 say instead of `exporters`. */
   exporter: string;
   exporterAttrs: { [key: string]: string };
@@ -612,7 +614,7 @@ export const UsageRecord: MessageFns<UsageRecord> = {
 function createBaseSolveRequest(): SolveRequest {
   return {
     ref: "",
-    definition: Buffer.alloc(0),
+    definition: undefined,
     exporter: "",
     exporterAttrs: {},
     session: "",
@@ -630,7 +632,7 @@ export const SolveRequest: MessageFns<SolveRequest> = {
     if (message.ref !== "") {
       writer.uint32(10).string(message.ref);
     }
-    if (message.definition.length !== 0) {
+    if (message.definition !== undefined) {
       writer.uint32(18).bytes(message.definition);
     }
     if (message.exporter !== "") {
@@ -788,7 +790,7 @@ export const SolveRequest: MessageFns<SolveRequest> = {
   fromPartial<I extends Exact<DeepPartial<SolveRequest>, I>>(object: I): SolveRequest {
     const message = createBaseSolveRequest();
     message.ref = object.ref ?? "";
-    message.definition = object.definition ?? Buffer.alloc(0);
+    message.definition = object.definition ?? undefined;
     message.exporter = object.exporter ?? "";
     message.exporterAttrs = (globalThis.Object.entries(object.exporterAttrs ?? {}) as [string, string][]).reduce(
       (acc: { [key: string]: string }, [key, value]: [string, string]) => {

@@ -14,7 +14,8 @@ import { ManagedPlugins } from './managed-plugins.js';
 
 const socketFolders = ['/run/docker/plugins'];
 const addressFolders = ['/etc/docker/plugins', '/usr/lib/docker/plugins'];
-const namePattern = /^[\w.-]+$/;
+/** With its ending, a name must fit a file name. */
+const namePattern = /^[\w.-]{1,250}$/;
 const answerMsMax = 120_000;
 const activateMsMax = 5_000;
 const silentMs = 60_000;

@@ -1,5 +1,5 @@
 import type { ImageStore, ImageUse } from '#libs/images';
-import type { ContainerId, ImageId } from '#libs/model';
+import type { ContainerId, FaultDomains, ImageId } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { CacheFolders } from './cache-folders.js';
@@ -21,5 +21,7 @@ export interface BuildDependencies {
   hostGateway(): string;
   /** Called at the end of each build, however it ended. */
   built(hasFailed: boolean): void;
+  /** Every call of a BuildKit client gets a domain. */
+  faults: FaultDomains;
   nowMs(): number;
 }

@@ -14,9 +14,13 @@ export async function openAgentSocket(
   const folder = await mkdtemp(join(tmpdir(), 'enxame-ssh-'));
   const path = join(folder, 'agent');
   const server = createServer((socket) => {
-    const agent = connect();
-    // A broken connection closes its other end; there is nothing else to report.
-    pipeline(socket, agent, socket, () => undefined);
+    try {
+      // A broken connection closes its other end; there is nothing else to report.
+      pipeline(socket, connect(), socket, () => undefined);
+    } catch {
+      // The client has gone while the step still runs.
+      socket.destroy();
+    }
   });
   server.maxConnections = connectionsMax;
   const close = (): void => {

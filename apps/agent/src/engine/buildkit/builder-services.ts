@@ -1,11 +1,10 @@
 /** BuildKit's control API and gateway on a connection of a building client's. */
 import { hostPlatform, type SourceEntry, type SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
-import { buildkit, toServiceError } from '#libs/rpc';
+import { buildkit } from '#libs/rpc';
 import {
   Server,
   ServerCredentials,
-  status,
   type handleServerStreamingCall,
   type handleUnaryCall,
   type ServerUnaryCall,
@@ -24,7 +23,7 @@ import { duplexOfAnswered } from './byte-messages.js';
 import { graphFeatures, noGraphs } from './client-graph.js';
 import type { ClientBuild, ClientBuilds } from './client-builds.js';
 import type { ClientSessions } from './client-sessions.js';
-import { addPlace } from './dockerfile-failure.js';
+import { containCalls, failureOf } from './contained-calls.js';
 import { isQuestion } from './frontend.js';
 import { cacheImportsOf } from './frontend-options.js';
 import { graphOf, referenceOf } from './image-graph.js';
@@ -91,13 +90,6 @@ function signalOf(call: AnyCall): AbortSignal {
   return abort.signal;
 }
 
-/** BuildKit tells of all failures of builds with one code; its clients put any other in front of the words. */
-function told(error: unknown): ReturnType<typeof toServiceError> {
-  const { details, metadata } = toServiceError(error);
-  addPlace(metadata, status.UNKNOWN, error);
-  return { code: status.UNKNOWN, details, metadata };
-}
-
 function unary<Request, Response>(
   answer: (request: Request, call: ServerUnaryCall<Request, Response>) => Promise<Response> | Response,
 ): handleUnaryCall<Request, Response> {
@@ -107,7 +99,7 @@ function unary<Request, Response>(
       .then(
         (response) => callback(null, response),
         (error: unknown) => {
-          callback(told(error));
+          callback(failureOf(error));
         },
       );
   };
@@ -124,7 +116,7 @@ function streaming<Request, Response>(
       call.end();
     };
     send().catch((error: unknown) => {
-      if (!signal.aborted) call.emit('error', told(error));
+      if (!signal.aborted) call.emit('error', failureOf(error));
     });
   };
 }
@@ -198,10 +190,12 @@ export function createBuilderServices(
       const { ref, session, frontend, exporter, exporterAttrs, frontendAttrs: options, cache } = request;
       const { entitlements, sourcePolicy } = request;
       // Without a frontend and a graph the client steers the build itself.
-      const isGraph = frontend === '' && request.definition.length > 0;
-      const refusal = noPolicies([sourcePolicy]) ?? (isGraph ? noGraphs() : undefined);
+      const graph = frontend === '' ? request.definition : undefined;
+      const refusal = noPolicies([sourcePolicy]) ?? (graph?.length ? noGraphs() : undefined);
       const build = builds.at(ref);
       if (refusal !== undefined) build.refuse(refusal);
+      // An empty graph (`llb.Scratch()`) has an empty result, and its client sends no further call.
+      if (graph !== undefined) await build.finish({ reference: '' });
       const older = exporter === '' ? [] : [{ type: exporter, attrs: exporterAttrs }];
       const exporterResponse = await build.run({
         session,
@@ -226,7 +220,7 @@ export function createBuilderServices(
         sessions.check({ headers });
         sessions.accept({ headers }, duplexOfAnswered(call));
       } catch (error) {
-        call.emit('error', told(error));
+        call.emit('error', failureOf(error));
       }
     },
     status: streaming(({ ref }, signal) => builds.at(ref).progress.follow(signal)),
@@ -288,8 +282,8 @@ export function createBuilderServices(
       return {};
     }),
   };
-  grpc.addService(ControlService, control);
-  grpc.addService(LLBBridgeService, gateway);
+  grpc.addService(ControlService, containCalls(deps.faults, control));
+  grpc.addService(LLBBridgeService, containCalls(deps.faults, gateway));
   const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
   return {
     serve: (connection) => injector.injectConnection(connection),

@@ -1,5 +1,5 @@
 /** A build's failure with its place in the Dockerfile, which clients of BuildKit's show with the lines around it. */
-import { readLines } from '#libs/images';
+import { DockerfileError, readLines } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { buildkit } from '#libs/rpc';
 import type { Metadata } from '@grpc/grpc-js';
@@ -24,19 +24,27 @@ export class DockerfileFailure extends EnxameError {
 const detailsHeader = 'grpc-status-details-bin';
 const sourceType = 'github.com/moby/buildkit/errdefs.Source+json';
 /** Trailers must fit an HTTP/2 header block. */
-const textLengthMax = 4096;
+const textBytesMax = 4096;
 
 /** The lines of the instruction that begins there. */
 function linesOf(text: string, first: number): number[] {
-  const { lines } = readLines(text);
-  const last = lines.find(({ line }) => line === first)?.lastLine ?? first;
-  return Array.from({ length: last - first + 1 }, (_, more) => first + more);
+  return Array.from({ length: lastLineOf(text, first) - first + 1 }, (_, more) => first + more);
+}
+
+function lastLineOf(text: string, first: number): number {
+  try {
+    return readLines(text).lines.find(({ line }) => line === first)?.lastLine ?? first;
+  } catch (error) {
+    // The failure being reported may be that the file cannot be split into instructions.
+    if (error instanceof DockerfileError) return first;
+    throw error;
+  }
 }
 
 export function addPlace(metadata: Metadata, code: number, error: unknown): void {
   if (!(error instanceof DockerfileFailure)) return;
   const { file, text, line } = error.place;
-  if (text.length > textLengthMax) return;
+  if (Buffer.byteLength(text) > textBytesMax || error.message.length > textBytesMax) return;
   const source = {
     // The graph that says where the file came from is one that the node does not have; programs expect some.
     info: {

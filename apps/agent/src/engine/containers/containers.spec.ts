@@ -246,7 +246,7 @@ describe('container routes', function () {
     await eventually('the end of the exec', async () => {
       return (await call('GET', `/exec/${detached}/json`)).body['Running'] === false;
     });
-    expect((await call('POST', `/exec/${detached}/start`, {})).status).to.equal(409);
+    expect((await call('POST', `/exec/${detached}/start`, { Detach: true })).status).to.equal(409);
     expect((await call('POST', `/containers/${id}/exec`, { Cmd: 'ls' })).body.message).to.contain(
       'invalid Cmd',
     );

@@ -31,6 +31,7 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
         const argv = body.Cmd ?? [];
         if (argv.length === 0) throw new EnxameError('invalid-argument', 'No exec command specified');
         parseDetachKeys(body.DetachKeys ?? '');
+        if (body.User) runtime.requireUser(config.id, body.User);
         const [rows, columns] = body.ConsoleSize ?? [0, 0];
         const entry = execs.add({
           containerId: config.id,
@@ -69,21 +70,23 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
         const framed = body.Tty !== true;
         const [rows, columns] = body.ConsoleSize ?? [0, 0];
         const options = !framed && rows > 0 && columns > 0 ? { size: { rows, columns } } : {};
-        requireStartable(deps, entry);
+        requireRunning(deps, entry);
+        const refusal = execs.claim(entry);
         if (body.Detach === true) {
+          if (refusal !== undefined) throw new EnxameError('conflict', refusal);
           const session = await execs.start(entry, runtime, options);
           session.stdin.end();
           session.stdout.resume();
           session.stderr.resume();
           return response.empty(200);
         }
-        // The head goes first, as Docker's does.
+        // As in Docker the head goes first, and later errors go into the stream. Compose relies on a 200 for a second start.
         const connection = response.hijack(
           framed ? 'application/vnd.docker.multiplexed-stream' : 'application/vnd.docker.raw-stream',
         );
         connection.on('error', () => connection.destroy());
         await delayFirstOutput(request);
-        const started = await startOrExplain(deps, entry, options);
+        const started = refusal ?? (await startOrExplain(deps, entry, options));
         if (typeof started === 'string') {
           connection.end(framed ? multiplexFrame(2, Buffer.from(`${started}\n`)) : `${started}\r\n`);
           connection.resume();
@@ -134,9 +137,7 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
 }
 
 /** Refuses early: once the head is out, a failure can have no status of its own. */
-function requireStartable({ runtime }: ContainerRouteDependencies, entry: ExecEntry): void {
-  if (entry.phase !== 'created')
-    throw new EnxameError('conflict', `exec ${entry.id} has been started already`);
+function requireRunning({ runtime }: ContainerRouteDependencies, entry: ExecEntry): void {
   const state = runtime.get(entry.containerId);
   if (state === undefined) throw new EnxameError('not-found', `No such container: ${entry.containerId}`);
   if (state.phase !== 'running')

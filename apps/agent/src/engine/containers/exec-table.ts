@@ -11,6 +11,8 @@ export interface ExecEntry {
   attachStderr: boolean;
   detachKeys: string;
   phase: 'created' | 'running' | 'exited';
+  /** A request is about to start the exec, or has done so. */
+  isClaimed?: true;
   session?: ExecSession;
   /** Callers waiting for the exec to start. */
   waiting: ((session: ExecSession | undefined) => void)[];
@@ -64,15 +66,20 @@ export class ExecTable {
     this.#entries.delete(leaving.id);
   }
 
-  /** Starts the exec; `conflict` the second time. Its exit code is kept even if no client waits for it. */
+  /** Reserves the exec for one start. Returns Docker's message for every later attempt. */
+  claim(entry: ExecEntry): string | undefined {
+    if (entry.phase === 'exited') return `exec command ${entry.id} has already run`;
+    if (entry.isClaimed) return `exec command ${entry.id} is already running`;
+    entry.isClaimed = true;
+    return undefined;
+  }
+
+  /** Starts a claimed exec. Its exit code is kept even if no client waits for it. */
   async start(
     entry: ExecEntry,
     runtime: Pick<ContainerRuntime, 'exec'>,
     options: { size?: { rows: number; columns: number } },
   ): Promise<ExecSession> {
-    if (entry.phase !== 'created') {
-      throw new EnxameError('conflict', `exec ${entry.id} has been started already`);
-    }
     entry.phase = 'running';
     try {
       const session = await runtime.exec(entry.containerId, {

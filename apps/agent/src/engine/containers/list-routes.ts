@@ -55,8 +55,8 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
         const linkedNames = linkedNamesOf(runtime.list());
         const summaries: object[] = [];
         for (const state of chosen) {
-          summaries.push(
-            presentSummary(state, {
+          summaries.push({
+            ...presentSummary(state, {
               nowMs: now,
               exposed: exposedBy(state),
               ports: portsOf(state),
@@ -65,7 +65,10 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
               linkedNames: linkedNames.get(state.config.id) ?? [],
               ...(withSizes ? { sizes: await sizesOf(state) } : {}),
             }),
-          );
+            ...(request.version[1] < 52
+              ? {}
+              : { Health: { Status: state.health.status, FailingStreak: state.health.failingStreak } }),
+          });
         }
         response.json(200, summaries);
       },

@@ -1,5 +1,5 @@
 /** Which requests are the cluster's business, and their way to the manager process of this node. */
-import { type Exchange, proxyTo, requireJsonSize } from '#libs/docker-api';
+import { type Exchange, forEarlierNode, proxyTo, requireJsonSize } from '#libs/docker-api';
 import {
   EnxameError,
   isEnxameError,
@@ -117,7 +117,7 @@ export class ClusterForward {
       const { host } = splitHostPort(manager.address);
       const target = { host, port: manager.enginePort, tls: { ...tls, servername: manager.nodeId } };
       try {
-        const path = `${managerOfNode}${exchange.request.url ?? ''}`;
+        const path = `${managerOfNode}${forEarlierNode(exchange.request.url ?? '')}`;
         await proxyTo(target, exchange, { path, connectWaitMs: elsewhereConnectMs });
         return true;
       } catch (error) {

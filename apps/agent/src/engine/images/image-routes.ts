@@ -35,6 +35,8 @@ export interface ImageRouteDependencies {
   images: ImageStore;
   /** The container of this node that was made of the image; a running one before others. */
   inUse(id: ImageId): ImageUse | undefined;
+  /** The image of each container of this node. */
+  imagesOfContainers(): ImageId[];
   cluster: Pick<ClusterAccess, 'locateImage'>;
   nowMs(): number;
 }
@@ -60,9 +62,13 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
             (images.childrenOf(id).length === 0 && !further.has(id)),
         );
         const shared = queryFlag(request.query, 'shared-size') ? sharedSizes(images.list()) : undefined;
+        const used = request.version[1] < 51 ? undefined : deps.imagesOfContainers();
         response.json(
           200,
-          chosen.map((image) => summaryFor(request.version, image, shared?.get(image.id))),
+          chosen.map((image) => ({
+            ...summaryFor(request.version, image, shared?.get(image.id)),
+            ...(used && { Containers: used.filter((id) => id === image.id).length }),
+          })),
         );
       },
     },

@@ -249,6 +249,7 @@ describe('image routes', () => {
         inUse.has(id)
           ? { container: 'c'.repeat(64), running: false, references: ['docker.io/team/hello:1'] }
           : undefined,
+      imagesOfContainers: () => [...inUse] as never[],
       cluster: { locateImage: async () => undefined },
       nowMs: () => Date.now(),
     });

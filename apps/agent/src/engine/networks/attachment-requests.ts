@@ -23,7 +23,9 @@ export function attachmentsOf(
   const requests = new Map<string, AttachRequest>();
   // Older clients say `bridge` there and `default` in the mode.
   const key = (name: string): string => (isDefaultNetwork(name) ? 'bridge' : name);
-  const main = key(mode);
+  // The default network is for containers that name no other: it would be a way out of an internal one.
+  const named = endpoints.map(([network]) => key(network));
+  const main = isDefaultNetwork(mode) && !named.includes('bridge') ? (named[0] ?? 'bridge') : key(mode);
   requests.set(main, { network: mode, aliases: [] });
   for (const [network, value] of endpoints) {
     const at = `NetworkingConfig.EndpointsConfig.${network}`;

@@ -46,6 +46,8 @@ import { TakenAddresses } from './taken-addresses.js';
 
 export interface ContainerNetworksOptions {
   predefined: PredefinedIds;
+  /** The node's configuration says `"bridge": "none"`. */
+  hasNoBridge?: boolean;
   runtime: Pick<ContainerRuntime, 'get' | 'list' | 'update' | 'watch'>;
   network: Pick<
     NodeNetwork,
@@ -154,12 +156,17 @@ export class ContainerNetworks {
     const { network } = this.#options;
     const links = [...given];
     for (const request of requests) {
+      if (this.#isMissingBridge(request)) continue;
       const index = links.length;
       const link = await this.#find(id, request, index, isTask);
       links.push(link ?? unresolvedInterface(request, index, network.nameservers()[0] ?? ''));
     }
     requireOwnNames(links);
     return { interfaces: withDefaultRoutes(links) };
+  }
+
+  #isMissingBridge({ network }: AttachRequest): boolean {
+    return this.#options.hasNoBridge === true && isDefaultNetwork(network);
   }
 
   /** A task's networks that the node makes for itself, beside its overlays. */
@@ -262,6 +269,7 @@ export class ContainerNetworks {
     const { config, pid } = state;
     const { runtime, network, networks, cluster } = this.#options;
     requireOwnNetwork(config);
+    if (this.#isMissingBridge(request)) throw new EnxameError('not-found', 'network bridge not found');
     const had = config.network.interfaces;
     await network.ready();
     const ofCluster = await this.#findOfCluster(request.network, config.id);

@@ -24,7 +24,7 @@ import type { NetworkMaker } from './network-maker.js';
 import type { NetworkConfigRecord, NetworkConfigs } from './network-configs.js';
 import { pruneClusterNetworks } from './network-prune.js';
 import { usersOf, usersOfBridge, usersOfCluster } from './network-users.js';
-import { presentNetwork, presentUsers, scopeOf, type OwnNetwork } from './network-view.js';
+import { presentNetwork, presentStatus, presentUsers, scopeOf, type OwnNetwork } from './network-view.js';
 
 const waitMs = 10_000;
 const networkFilterNames = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'] as const;
@@ -59,7 +59,12 @@ function pluginAsked({ Driver: driver, ConfigOnly }: NetworkAsked): string | und
 export function networkRoutes(options: NetworkRouteOptions): Route[] {
   const { config, startedAtMs, forward, networks, configs, maker, containers } = options;
   const predefinedIds = predefinedNetworkIds(config);
-  const predefined: OwnNetwork[] = (['bridge', 'host', 'null'] as const).map((driver) => {
+  const drivers = [
+    ...(config.network.own?.hasNoBridge ? [] : (['bridge'] as const)),
+    'host',
+    'null',
+  ] as const;
+  const predefined: OwnNetwork[] = drivers.map((driver) => {
     const name = driver === 'null' ? 'none' : driver;
     return {
       id: predefinedIds[name],
@@ -147,7 +152,11 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
         const scope = request.query.get('scope') ?? '';
         const found = scope === 'swarm' && forward.hasManager() ? undefined : find(reference);
         const own = found === undefined || scope === '' || scope === scopeOf(found) ? found : undefined;
-        if (own !== undefined) return response.json(200, present(own, true));
+        if (own !== undefined)
+          return response.json(200, {
+            ...present(own, true),
+            ...(request.version[1] < 52 ? {} : presentStatus(own, options.network.localNetwork())),
+          });
         if (!forward.hasManager() || (scope !== '' && scope !== 'swarm'))
           throw new EnxameError('not-found', `network ${reference} not found`);
         const { status, body } = await forward.read(`/networks/${encodeURIComponent(reference)}`, waitMs);

@@ -1,7 +1,14 @@
 /** A network that this node can show by itself, as Docker shows it. */
 import { rfc3339Nano } from '#libs/docker-api';
 import type { NetworkItem } from '#libs/model';
-import { isIpv6, partsOf, type AddressPlan, type BridgePlan } from '#libs/network';
+import {
+  addressUsage,
+  isIpv6,
+  partsOf,
+  type AddressPlan,
+  type BridgePlan,
+  type ShownSubnet,
+} from '#libs/network';
 import type { LocalNetworkRecord } from './local-networks.js';
 import type { NetworkConfigRecord } from './network-configs.js';
 import { endpointId } from './network-ids.js';
@@ -62,6 +69,13 @@ export function presentNetwork(
     Options: record?.options ?? {},
     Labels: shown?.labels ?? {},
   };
+}
+
+/** `Status` of API 1.52, for networks of one node: no node sees all addresses of an overlay. */
+export function presentStatus(own: OwnNetwork, bridge: BridgePlan | undefined): { Status?: object } {
+  if (own.item !== undefined || own.settings !== undefined) return {};
+  const used = own.users().flatMap(({ link }) => [link.address, link.ipv6?.address ?? '']);
+  return { Status: addressUsage((addressing(own, bridge) ?? []) as ShownSubnet[], used) };
 }
 
 function presentSettings({ id, name, createdAtMs, body }: NetworkConfigRecord): Record<string, unknown> {

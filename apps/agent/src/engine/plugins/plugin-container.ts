@@ -1,6 +1,7 @@
 /** The container that a plugin runs in. */
 import { invalidArgument, type ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerDevice, ContainerMount } from '#libs/runtime';
+import { join } from 'node:path';
 import { tmpfsOf } from '../containers/request/tmpfs-options.js';
 import type { PluginMount } from './plugin-config.js';
 import type { PluginRecord } from './plugin-disk.js';
@@ -15,11 +16,14 @@ export interface PluginPlaces {
   logs: string;
   /** Where what the plugin mounts shows on the node. */
   propagated: string;
+  /** Stands in for `/var/lib/docker/plugins`, where many plugins keep their state. */
+  state: string;
 }
 
 /** Where plugins have their socket, and where Docker's log plugins have their pipes. */
 export const socketFolder = '/run/docker/plugins';
 export const logFolder = '/run/docker/logging';
+export const dockerPlugins = '/var/lib/docker/plugins';
 const variables = ['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'];
 const stopGraceMs = 10_000;
 const logBytesMax = 1024 * 1024;
@@ -59,7 +63,10 @@ export function containerOfPlugin(
       ...(config.PropagatedMount === ''
         ? []
         : [{ ...bind(places.propagated, config.PropagatedMount), propagation: 'rshared' }]),
-      ...settings.Mounts.map(mountOf),
+      // An empty source marks an optional mount that the user has not set.
+      ...settings.Mounts.filter(({ Source, Type }) => Source !== '' || Type === 'tmpfs').map((mount) =>
+        mountOf(mount, places),
+      ),
     ],
     resources: {},
     security: {
@@ -101,7 +108,10 @@ function bind(source: string, target: string): Extract<ContainerMount, { type: '
 
 const propagations = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'];
 
-function mountOf({ Name, Source, Destination, Type, Options }: PluginMount): ContainerMount {
+function mountOf(
+  { Name, Source, Destination, Type, Options }: PluginMount,
+  places: PluginPlaces,
+): ContainerMount {
   const options = Options ?? [];
   const target = Destination;
   if (!target.startsWith('/')) throw invalidArgument(`mount ${Name}: its destination is no absolute path`);
@@ -110,10 +120,11 @@ function mountOf({ Name, Source, Destination, Type, Options }: PluginMount): Con
   if (Type !== 'bind' && !recursive && !options.includes('bind'))
     throw invalidArgument(`mount ${Name}: plugins can mount the types bind and tmpfs, not "${Type}"`);
   if (Source === null) throw invalidArgument('mount source is not specified');
+  const isState = `${Source}/`.startsWith(`${dockerPlugins}/`);
   const propagation = options.find((option) => propagations.includes(option));
   return {
     type: 'bind',
-    source: Source,
+    source: isState ? join(places.state, Source.slice(dockerPlugins.length)) : Source,
     target,
     readOnly: options.includes('ro'),
     recursive,

@@ -108,10 +108,13 @@ interface Remote {
   configBytes: Buffer;
 }
 
-async function findRemote(images: ImageStore, call: RegistryCall): Promise<Remote> {
-  const { reference, auth, signal } = call;
+function findRemote(images: ImageStore, { reference, auth, signal }: RegistryCall): Promise<Remote> {
   const name = `${reference.domain}/${reference.path}`;
-  const source = await images.repository(name, { auth, signal, isPlugin: true });
+  return images.readRepository(name, { auth, signal, isPlugin: true }, (source) => findIn(source, reference));
+}
+
+async function findIn(source: ContentSource, reference: Reference): Promise<Remote> {
+  const name = `${reference.domain}/${reference.path}`;
   let next: string = reference.digest ?? reference.tag ?? 'latest';
   for (let depth = 0; depth < indexDepthMax; depth++) {
     const bytes = await source.document(next);

@@ -43,9 +43,12 @@ const idPattern = /^[0-9a-f]{64}$/;
 
 export class PluginDisk {
   readonly #folder: string;
+  /** For the plugins' own state files. It outlives each of them. */
+  readonly stateFolder: string;
 
   constructor(stateDir: string) {
     this.#folder = join(stateDir, 'plugins');
+    this.stateFolder = join(stateDir, 'plugin-state');
   }
 
   /** What cannot be read stays where it is, and is told of. */

@@ -1,11 +1,18 @@
 /** Runs the programs of plugins: a container each, which outlives the agent and is started again when it ends. */
 import { describeError, EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
+import { existsSync } from 'node:fs';
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { devicesOf } from '../containers/request/security.js';
-import { containerOfPlugin, logFolder, socketFolder, type PluginPlaces } from './plugin-container.js';
+import {
+  containerOfPlugin,
+  dockerPlugins,
+  logFolder,
+  socketFolder,
+  type PluginPlaces,
+} from './plugin-container.js';
 import type { PluginDisk, PluginRecord } from './plugin-disk.js';
 
 const listenMsMax = 10_000;
@@ -37,6 +44,8 @@ export class PluginRunner {
       run: join(socketFolder, record.id),
       logs: join(logFolder, record.id),
       propagated: disk.propagatedOf(record),
+      // On a machine that had Docker, plugins already keep their state in its directory.
+      state: existsSync(dockerPlugins) ? dockerPlugins : disk.stateFolder,
     };
   }
 
@@ -72,6 +81,7 @@ export class PluginRunner {
     await this.#removeContainer(record.id);
     await mkdir(places.run, { recursive: true, mode: 0o700 });
     await mkdir(places.logs, { recursive: true, mode: 0o700 });
+    await mkdir(places.state, { recursive: true, mode: 0o700 });
     await rm(this.socketOf(record), { force: true });
     if (record.config.PropagatedMount !== '') await disk.share(record);
     const devices = devicesOf(

@@ -1,5 +1,5 @@
 /** `GET /system/df`: what images, containers and volumes take of this node's disk. */
-import type { ApiRequest, Route } from '#libs/docker-api';
+import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import type { Image, ImageStore } from '#libs/images';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
@@ -8,6 +8,7 @@ import { presentSummary as presentContainerSummary } from '../containers/view/co
 import { summaryFor } from '../images/older-views.js';
 import { usersOf } from '../volumes/volume-routes.js';
 import { presentVolume } from '../volumes/volume-view.js';
+import { usageTotals, type UsageLists } from './usage-totals.js';
 
 export interface UsageDependencies {
   runtime: Pick<ContainerRuntime, 'list' | 'writtenBytes'>;
@@ -26,12 +27,18 @@ export function dfRoute(deps: UsageDependencies): Route {
     path: '/system/df',
     async handler(request, response) {
       const wanted = kindsOf(request.query.getAll('type'));
-      response.json(200, {
+      const lists = {
         ...(wanted.has('image') ? imagesOf(deps, request.version) : { Images: null }),
         Containers: wanted.has('container') ? await containersOf(deps) : null,
         Volumes: wanted.has('volume') ? await volumesOf(deps) : null,
         BuildCache: wanted.has('build-cache') ? await cachesOf(deps) : null,
         BuilderSize: 0,
+      };
+      if (request.version[1] < 52) return response.json(200, lists);
+      const isVerbose = queryFlag(request.query, 'verbose');
+      response.json(200, {
+        ...(isVerbose ? {} : lists),
+        ...usageTotals(lists as unknown as UsageLists, isVerbose),
       });
     },
   };

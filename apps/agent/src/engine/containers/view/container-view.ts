@@ -43,7 +43,7 @@ export function presentSummary(state: ContainerState, context: SummaryContext): 
     Labels: config.labels,
     State: stateWord(state),
     Status: statusWords(state, context.nowMs),
-    HostConfig: { NetworkMode: networkModeOf(config) },
+    HostConfig: { NetworkMode: networkModeOf(config), ...annotationsOf(config) },
     NetworkSettings: { Networks: networksOf(state, context.unnamed) },
     Mounts: presentMounts(config),
   };
@@ -90,6 +90,11 @@ export function presentContainer(
     Config: config.inspect?.config ?? olderConfig(config),
     NetworkSettings: presentNetworkSettings(state, context),
   };
+}
+
+function annotationsOf({ inspect }: ContainerState['config']): { Annotations?: object } {
+  const { Annotations } = (inspect?.hostConfig ?? {}) as { Annotations?: object | null };
+  return Annotations && Object.keys(Annotations).length > 0 ? { Annotations } : {};
 }
 
 function sizesOf(sizes: ContainerSizes | undefined): Record<string, number> {

@@ -1,0 +1,64 @@
+/** The totals per kind that `GET /system/df` has from API 1.52 on. Before, clients added them up from the lists. Pure. */
+
+export interface UsageLists {
+  LayersSize?: number;
+  Images: readonly { Containers: number; Size: number; SharedSize: number }[] | null;
+  Containers: readonly { State: string; SizeRw?: number }[] | null;
+  Volumes: readonly { UsageData: { RefCount: number; Size: number } }[] | null;
+  BuildCache: readonly { InUse: boolean; Size: number }[] | null;
+}
+
+/** Kinds without a list are left out. `isVerbose`: the totals carry their lists. */
+export function usageTotals(lists: UsageLists, isVerbose: boolean): Record<string, object> {
+  const { LayersSize, Images, Containers, Volumes, BuildCache } = lists;
+  function totals<Item>(
+    items: readonly Item[],
+    isActive: (item: Item) => boolean,
+    bytesOf: (item: Item) => number,
+  ) {
+    // A size that is not known is -1.
+    const sum = (some: readonly Item[]): number =>
+      some.reduce((all, item) => all + Math.max(0, bytesOf(item)), 0);
+    return {
+      ActiveCount: items.filter(isActive).length,
+      TotalCount: items.length,
+      Reclaimable: sum(items.filter((item) => !isActive(item))),
+      TotalSize: sum(items),
+      ...(isVerbose ? { Items: items } : {}),
+    };
+  }
+  const active = ['running', 'paused', 'restarting'];
+  return {
+    ...(Images && {
+      ImageUsage: {
+        ...totals(
+          Images,
+          (image) => image.Containers > 0,
+          ({ Size, SharedSize }) => Size - SharedSize,
+        ),
+        TotalSize: LayersSize,
+      },
+    }),
+    ...(Containers && {
+      ContainerUsage: totals(
+        Containers,
+        ({ State }) => active.includes(State),
+        ({ SizeRw = 0 }) => SizeRw,
+      ),
+    }),
+    ...(Volumes && {
+      VolumeUsage: totals(
+        Volumes,
+        ({ UsageData }) => UsageData.RefCount > 0,
+        ({ UsageData }) => UsageData.Size,
+      ),
+    }),
+    ...(BuildCache && {
+      BuildCacheUsage: totals(
+        BuildCache,
+        ({ InUse }) => InUse,
+        ({ Size }) => Size,
+      ),
+    }),
+  };
+}
