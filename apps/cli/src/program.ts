@@ -9,6 +9,7 @@ import { addManualCommands } from './commands/manual.js';
 import { addMigrateCommand } from './commands/migrate.js';
 import { addNodeCommands } from './commands/node.js';
 import { addStatusCommands } from './commands/status.js';
+import { addTokenCommands } from './commands/tokens.js';
 
 export const program = new CliCommand('enxame')
   .description('Run containers and clusters with the docker CLI, without dockerd.')
@@ -20,6 +21,7 @@ export const program = new CliCommand('enxame')
 // The help lists commands in this order.
 addMachineCommands(program);
 addStatusCommands(program);
+addTokenCommands(program);
 addBackupCommands(program);
 addMigrateCommand(program);
 addNodeCommands(program);

@@ -1,6 +1,7 @@
 /** The manager's features: one directory and one module each. */
 import { Module } from '@nestjs/common';
 import { BackupModule } from './backup/backup.module.js';
+import { ChangesModule } from './changes/changes.module.js';
 import { EventsModule } from './events/events.module.js';
 import { HealthModule } from './health/health.module.js';
 import { LogsModule } from './logs/logs.module.js';
@@ -11,10 +12,12 @@ import { SecretsAndConfigsModule } from './secrets-and-configs/secrets-and-confi
 import { ServicesModule } from './services/services.module.js';
 import { SwarmModule } from './swarm/swarm.module.js';
 import { TasksModule } from './tasks/tasks.module.js';
+import { TokensModule } from './tokens/tokens.module.js';
 
 @Module({
   imports: [
     BackupModule,
+    ChangesModule,
     EventsModule,
     HealthModule,
     LogsModule,
@@ -25,6 +28,7 @@ import { TasksModule } from './tasks/tasks.module.js';
     ServicesModule,
     SwarmModule,
     TasksModule,
+    TokensModule,
   ],
 })
 export class AppModule {}

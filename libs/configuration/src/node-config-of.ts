@@ -1,7 +1,7 @@
 /** The node of this machine: what its settings say, and what follows from the machine where they are silent. */
 import type { ApiListener, BuildCacheLimit, NodeConfig, TransferLimits } from '#libs/model';
 import type { Machine } from './machine.js';
-import type { SettingName } from './settings.js';
+import { parseApiAddress, type SettingName } from './settings.js';
 
 /** Checked by the rules of the table, one by one. What they say together is checked here. */
 export type Settings = Partial<Record<SettingName, unknown>>;
@@ -36,6 +36,7 @@ export function nodeConfigOf(settings: Settings, machine: Machine): NodeConfig {
     apiSocket: nodeSocket,
     apiGroup: textOf(settings.group) ?? 'docker',
     apiListeners: listeners.filter((one) => one.kind === 'tcp' || one.path !== nodeSocket),
+    ...present('publicApi', publicApiOf(settings)),
     managerSocket: `${runDir}/manager.sock`,
     address: advertisedAddress(textOf(settings['swarm-default-advertise-addr']), machine),
     ...(settings['swarm-default-advertise-addr'] ? {} : { followsMachine: true }),
@@ -73,6 +74,20 @@ function present<Name extends string, Value>(name: Name, value: Value | undefine
 function advertisedAddress(wanted: string | undefined, machine: Machine): string {
   if (!wanted) return machine.address;
   return machine.addressOf(wanted) ?? wanted;
+}
+
+function publicApiOf(settings: Settings): NodeConfig['publicApi'] {
+  const [certificate, key] = [textOf(settings['api-tlscert']), textOf(settings['api-tlskey'])];
+  if (certificate !== undefined && key === undefined)
+    throw new SettingsFault({ setting: 'api-tlscert', words: 'needs api-tlskey' });
+  if (key !== undefined && certificate === undefined)
+    throw new SettingsFault({ setting: 'api-tlskey', words: 'needs api-tlscert' });
+  const api = {
+    ...parseApiAddress(textOf(settings['api-addr']) ?? ''),
+    ...present('names', settings['api-names'] as string[] | undefined),
+    ...(certificate && key ? { tls: { certificate, key } } : {}),
+  };
+  return Object.keys(api).length === 0 ? undefined : api;
 }
 
 function proxiesOf(given: Record<string, string> | undefined): NodeConfig['proxies'] {

@@ -135,6 +135,15 @@ const builder = rule('an object such as {"gc": {"enabled": true, "defaultKeepSto
   );
 });
 
+/** `10.0.0.1:7443`, `[fd00::1]:7443` or `:7443`. */
+export function parseApiAddress(text: string): { address?: string; port: number } | undefined {
+  const [, ipv6, ipv4, port = 0] = /^(?:\[(.+)\]|([\d.]+))?:(\d{1,5})$/.exec(text) ?? [];
+  const address = ipv6 ?? ipv4;
+  if (Number(port) < 1 || Number(port) > 65_535 || (address !== undefined && isIP(address) === 0))
+    return undefined;
+  return { ...(address && { address }), port: Number(port) };
+}
+
 const works = (rule: Rule, meaning: string, more: Partial<Setting> = {}): Setting => ({
   rule,
   state: 'works',
@@ -228,6 +237,25 @@ export const settings = {
     meaning:
       'of [traffic between nodes](networking.md#encryption) in a cluster that this node begins: all, none, or where an address is public; `auto`',
   },
+  'api-addr': {
+    rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
+    state: 'own',
+    meaning: 'where a manager accepts [API tokens](api.md); `:7443`',
+  },
+  'api-names': {
+    rule: listOf(
+      'host names or IP addresses',
+      (value) => isIP(value) !== 0 || /^(\*\.)?[a-z0-9][a-z0-9.-]*$/i.test(value),
+    ),
+    state: 'own',
+    meaning: "further names for that port's certificate, such as a DNS name or a public address behind NAT",
+  },
+  'api-tlscert': {
+    rule: path,
+    state: 'own',
+    meaning: "that port's certificate chain; one from the cluster's CA",
+  },
+  'api-tlskey': { rule: path, state: 'own', meaning: 'the key of `api-tlscert`' },
   'live-restore': always(flag, "containers go on while the node's own processes do not"),
   'ip-forward': always(flag, 'containers reach the network through the machine'),
   'ip-masq': always(flag, 'under its address'),

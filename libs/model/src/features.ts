@@ -9,7 +9,9 @@ import type { Node } from './objects.js';
  * Each feature with the first version that has it. `enxame upgrade` refuses to go below that version once the cluster uses
  * the feature, so a new entry needs a version that no earlier build has had. Names are stored: never change one.
  */
-export const features = {} as const satisfies Record<string, string>;
+export const features = {
+  'api-tokens': '0.3.0',
+} as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;
 

@@ -1,6 +1,7 @@
 /** Everything a node's processes are started with: one JSON file, written once by whoever makes the node. */
 import type { ErrorCode } from './errors.js';
 import type { TrafficEncryption } from './traffic-encryption.js';
+import type { PublicApiConfig } from './public-api.js';
 
 /** As `proxies` of daemon.json. */
 export interface ProxySettings {
@@ -62,6 +63,8 @@ export interface NodeConfig {
   /** Name or number of the group that may use the API's unix sockets; absent, or not there: root's. */
   apiGroup?: string;
   apiListeners?: ApiListener[];
+  /** Where a manager accepts API tokens. */
+  publicApi?: PublicApiConfig;
   /** `<runDir>/manager.sock`: the manager process's private HTTP socket. */
   managerSocket: string;
   /** Underlay IPv4 address the other nodes reach this one at. */

@@ -1,3 +1,5 @@
+export * from './api-certificates.js';
+export * from './api-token.js';
 export * from './certificate-chain.js';
 export {
   checkCertificateRequest,

@@ -107,6 +107,8 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
         address: `${underlay}.${number}`,
         clusterPort: 2377,
         enginePort: 2378,
+        // The first nodes of all local clusters share the machine's ports.
+        publicApi: { address: `${underlay}.${number}` },
         // The underlay is reachable from this machine alone, so metrics need no further guard.
         metricsAddress: `${underlay}.${number}:9323`,
         cgroupParent: `/enxame/${name}/${nodeName}`,

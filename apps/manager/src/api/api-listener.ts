@@ -44,7 +44,7 @@ export async function createApiListener(deps: ApiDependencies, routes: Route[] =
       if (!path.startsWith(privatePrefix)) await deps.leadership.current();
       return false;
     },
-    fallback: async (exchange) => (await router.answer(exchange, rootAccess)) || engines.answer(exchange),
+    fallback: async (exchange) => (await router.answer(exchange, rootAccess())) || engines.answer(exchange),
   });
 
   const server = createServer();

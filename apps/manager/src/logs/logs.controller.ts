@@ -6,7 +6,7 @@ import { EngineClient } from '../api/engine/engine-client.js';
 import { TaskLogStream } from './task-log-stream.js';
 import { Controller, Get, Inject } from '@nestjs/common';
 import { clockToken, storeToken } from '../api/edge/providers.js';
-import { Permission, Raw } from '../api/routing/index.js';
+import { Permission, Raw, requireInScope, serviceOfTask, type Access } from '../api/routing/index.js';
 
 interface LogDependencies {
   store: ClusterStore;
@@ -28,9 +28,10 @@ export class LogsController {
 
   @Get('services/:id/logs')
   @Raw()
-  @Permission('operator')
-  async ofService(request: ApiRequest, response: ApiResponse): Promise<void> {
+  @Permission('operator', { scoped: true })
+  async ofService(request: ApiRequest, response: ApiResponse, access: Access): Promise<void> {
     const service = findService(this.#deps.store.view(), request.params['id'] ?? '');
+    requireInScope(access, 'service', service.spec);
     await streamLogs(this.#deps, request, response, {
       tty: service.spec.TaskTemplate.ContainerSpec?.TTY === true,
       tasks: (view) => view.tasksOfService(service.id),
@@ -39,10 +40,11 @@ export class LogsController {
 
   @Get('tasks/:id/logs')
   @Raw()
-  @Permission('operator')
-  async ofTask(request: ApiRequest, response: ApiResponse): Promise<void> {
+  @Permission('operator', { scoped: true })
+  async ofTask(request: ApiRequest, response: ApiResponse, access: Access): Promise<void> {
     const view = this.#deps.store.view();
     const task = findTask(view, request.params['id'] ?? '');
+    requireInScope(access, 'service', serviceOfTask(view, task));
     await streamLogs(this.#deps, request, response, {
       tty: view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.TTY === true,
       tasks: (now) => [now.tasks.get(task.id)].filter((each) => each !== undefined),

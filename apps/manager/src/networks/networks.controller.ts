@@ -19,7 +19,7 @@ import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
 import { networkSpecOf } from './network-rules.js';
 import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
-import { Permission } from '../api/routing/index.js';
+import { Caller, inScope, Permission, requireInScope, type Access } from '../api/routing/index.js';
 
 const filterNames = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 /** How long `docker network rm` waits for containers that may just have ended. */
@@ -33,11 +33,12 @@ export class NetworksController {
   ) {}
 
   @Get()
-  @Permission('viewer')
-  list(@Query('filters') text: string | undefined): unknown {
+  @Permission('viewer', { scoped: true })
+  list(@Caller() access: Access, @Query('filters') text: string | undefined): unknown {
     const filters = parseFilters(text, filterNames);
     const view = this.store.view();
     const matches = ({ id, spec }: Readonly<Network>): boolean =>
+      inScope(access, spec) &&
       anyValue(filters, 'id', (value) => id.startsWith(value)) &&
       anyValue(filters, 'name', (value) => spec.Name.includes(value)) &&
       anyValue(filters, 'driver', (value) => value === (spec.Driver ?? 'overlay')) &&
@@ -49,29 +50,38 @@ export class NetworksController {
   }
 
   @Get(':id')
-  @Permission('viewer')
-  inspect(@Param('id') reference: string): unknown {
+  @Permission('viewer', { scoped: true })
+  inspect(@Caller() access: Access, @Param('id') reference: string): unknown {
     const view = this.store.view();
     if (reference === hostNetwork || reference === bridgeNetwork)
       return presentNodesNetwork(reference, view.cluster?.createdAtMs ?? 0);
-    return presentNetwork(requireNetwork(view, reference));
+    return presentNetwork(requireNetwork(access, view, reference));
   }
 
   @Post('create')
-  @Permission('deployer')
+  @Permission('deployer', { scoped: true })
   @HttpCode(201)
-  async create(@Body(bodyOf(NetworkCreateDto)) body: NetworkCreateDto): Promise<unknown> {
+  async create(
+    @Caller() access: Access,
+    @Body(bodyOf(NetworkCreateDto)) body: NetworkCreateDto,
+  ): Promise<unknown> {
     const id = this.newId<NetworkId>();
-    const spec = networkSpecOf(this.store.view(), body);
+    const view = this.store.view();
+    requireInScope(access, 'network', body);
+    access.policy?.checkNew(view, 'network', body);
+    const spec = networkSpecOf(view, body);
+    access.policy?.checkNetwork(view, spec);
     await this.store.propose([{ op: 'put', table: 'networks', object: { id, spec, blocks: {} } }]);
     return { Id: id, Warning: '' };
   }
 
   @Delete(':id')
-  @Permission('deployer')
+  @Permission('deployer', { scoped: true })
   @HttpCode(204)
-  async remove(@Param('id') reference: string): Promise<void> {
-    const network = requireNetwork(this.store.view(), reference);
+  async remove(@Caller() access: Access, @Param('id') reference: string): Promise<void> {
+    const network = requireNetwork(access, this.store.view(), reference);
+    // What a token could not create again, such as the ingress network, it may not remove.
+    access.policy?.checkNetwork(this.store.view(), network.spec);
     await containersLeft(this.store, network.id, leavingMsMax);
     const isIngress = network.spec.Ingress === true;
     const user = isIngress ? publisherOf(this.store.view(), network) : userOf(this.store.view(), network.id);
@@ -87,9 +97,10 @@ export class NetworksController {
   }
 }
 
-function requireNetwork(view: ClusterView, reference: string): Readonly<Network> {
+function requireNetwork(access: Access, view: ClusterView, reference: string): Readonly<Network> {
   const network = findNetwork(view, reference);
   if (network === undefined) throw new EnxameError('not-found', `network ${reference} not found`);
+  requireInScope(access, 'network', network.spec);
   return network;
 }
 

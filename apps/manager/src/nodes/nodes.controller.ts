@@ -43,7 +43,7 @@ export class NodesController {
   }
 
   @Get()
-  @Permission('viewer')
+  @Permission('viewer', { scoped: true })
   list(@Query('filters') text: string | undefined): unknown {
     const filters = parseFilters(text, filterNames);
     const view = this.store.view();
@@ -59,7 +59,7 @@ export class NodesController {
   }
 
   @Get(':id')
-  @Permission('viewer')
+  @Permission('viewer', { scoped: true })
   inspect(@Param('id') id: string): unknown {
     const view = this.store.view();
     return presentNode(findNode(view, id, this.#self.idIn(view)), this.#context(view));

@@ -28,21 +28,28 @@ import { presentMeta } from '../api/edge/present.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { checkPayload, checkPayloadUpdate, type PayloadNoun } from './payload-rules.js';
 import { PayloadSpecDto } from './payload-spec.dto.js';
-import { Permission } from '../api/routing/index.js';
+import {
+  Caller,
+  inScope,
+  Permission,
+  requireInScope,
+  seesValues,
+  type Access,
+} from '../api/routing/index.js';
 
 type Payload = Readonly<Secret | Config>;
 
 const filterNames = ['id', 'label', 'name', 'names'];
 const tables = { secret: 'secrets', config: 'configs' } as const;
 
-function present(noun: PayloadNoun, payload: Payload): Record<string, unknown> {
+function present(access: Access, noun: PayloadNoun, payload: Payload): Record<string, unknown> {
   const { Data: data, Templating: templating, Name, Labels } = payload.spec;
   return {
     ...presentMeta(payload),
     Spec: {
       Name,
       Labels: Labels ?? {},
-      ...(noun === 'config' ? { Data: data ?? '' } : {}),
+      ...(noun === 'config' && seesValues(access) ? { Data: data ?? '' } : {}),
       ...(templating === undefined ? {} : { Templating: templating }),
     },
   };
@@ -59,21 +66,27 @@ function payloadRoutes(noun: PayloadNoun): Type {
     ) {}
 
     @Get()
-    @Permission('viewer')
-    list(@Query('filters') text: string | undefined): unknown[] {
+    @Permission('viewer', { scoped: true })
+    list(@Caller() access: Access, @Query('filters') text: string | undefined): unknown[] {
       const filters = parseFilters(text, filterNames);
       const matches = ({ id, spec }: Payload): boolean =>
+        inScope(access, spec) &&
         anyValue(filters, 'id', (value) => id.startsWith(value)) &&
         anyValue(filters, 'name', (value) => spec.Name.startsWith(value)) &&
         anyValue(filters, 'names', (value) => spec.Name === value) &&
         labelsMatch(filters, 'label', spec.Labels);
-      return [...all(this.store.view())].filter(matches).map((payload) => present(noun, payload));
+      return [...all(this.store.view())].filter(matches).map((payload) => present(access, noun, payload));
     }
 
     @Post('create')
-    @Permission('deployer')
+    @Permission('deployer', { scoped: true })
     @HttpCode(201)
-    async create(@Body(bodyOf(PayloadSpecDto)) spec: PayloadSpecDto): Promise<unknown> {
+    async create(
+      @Caller() access: Access,
+      @Body(bodyOf(PayloadSpecDto)) spec: PayloadSpecDto,
+    ): Promise<unknown> {
+      requireInScope(access, noun, spec);
+      access.policy?.checkNew(this.store.view(), noun, spec);
       checkPayload(noun, spec);
       const { Driver: _driver, ...own } = spec;
       if (noun === 'secret') {
@@ -87,37 +100,39 @@ function payloadRoutes(noun: PayloadNoun): Type {
     }
 
     @Get(':id')
-    @Permission('viewer')
-    inspect(@Param('id') reference: string): unknown {
-      return present(noun, this.#find(reference));
+    @Permission('viewer', { scoped: true })
+    inspect(@Caller() access: Access, @Param('id') reference: string): unknown {
+      return present(access, noun, this.#find(access, reference));
     }
 
     /** The store refuses it while a service refers to it. */
     @Delete(':id')
-    @Permission('deployer')
+    @Permission('deployer', { scoped: true })
     @HttpCode(204)
-    async remove(@Param('id') reference: string): Promise<void> {
+    async remove(@Caller() access: Access, @Param('id') reference: string): Promise<void> {
       await this.store.propose([
         noun === 'secret'
-          ? { op: 'delete', table: 'secrets', id: this.#find(reference).id as SecretId }
-          : { op: 'delete', table: 'configs', id: this.#find(reference).id as ConfigId },
+          ? { op: 'delete', table: 'secrets', id: this.#find(access, reference).id as SecretId }
+          : { op: 'delete', table: 'configs', id: this.#find(access, reference).id as ConfigId },
       ]);
     }
 
     @Post(':id/update')
-    @Permission('deployer')
+    @Permission('deployer', { scoped: true })
     @HttpCode(200)
     async update(
+      @Caller() access: Access,
       @Param('id') reference: string,
       @Query('version') versionText: string | undefined,
       @Body(bodyOf(PayloadSpecDto)) sent: PayloadSpecDto,
     ): Promise<void> {
       const version = parseObjectVersion(versionText);
       await proposeInSequence(this.store, () => {
-        const payload = this.#find(reference);
+        const payload = this.#find(access, reference);
         checkPayloadUpdate(payload.spec, sent);
         requireSpecOf(payload, version);
         const spec: PayloadSpec = { ...payload.spec, Labels: sent.Labels ?? {} };
+        requireInScope(access, noun, spec);
         const guarded = { op: 'patch', fields: { spec }, ifVersion: payload.version } as const;
         return [
           noun === 'secret'
@@ -127,8 +142,10 @@ function payloadRoutes(noun: PayloadNoun): Type {
       });
     }
 
-    #find(reference: string): Payload {
-      return findPayload(this.store.view(), noun, reference);
+    #find(access: Access, reference: string): Payload {
+      const payload = findPayload(this.store.view(), noun, reference);
+      requireInScope(access, noun, payload.spec);
+      return payload;
     }
   }
   return PayloadsController;

@@ -39,6 +39,7 @@ import { randomName } from './random-name.js';
 import { payloadGuards } from './payload-references.js';
 import { withOrderOf } from './reference-order.js';
 import { checkServiceSpec } from './service-rules.js';
+import { hasRole, requireInScope, type Access } from '../api/routing/index.js';
 
 const nameAttemptsMax = 100;
 /** Tasks changed in one transaction: a log entry has a size limit, and the leader's loops do the rest. */
@@ -53,12 +54,14 @@ export class ServiceWriter {
     @Inject(randomToken) private readonly randomBytes: RandomBytes,
   ) {}
 
-  async create(sent: ServiceSpec, auth?: RegistryAuth): Promise<ServiceId> {
+  async create(access: Access, sent: ServiceSpec, auth?: RegistryAuth): Promise<ServiceId> {
     const view = this.store.view();
-    const spec = completed(view, {
+    const asked = completed(view, {
       ...sent,
       Name: (sent.Name ?? '') === '' ? this.#freeName(view) : sent.Name,
     });
+    requireInScope(access, 'service', asked);
+    const spec = access.policy?.admitCreate(view, asked) ?? asked;
     checkServiceSpec(view, spec);
     if (view.serviceByName(spec.Name) !== undefined) {
       throw new EnxameError(
@@ -78,15 +81,19 @@ export class ServiceWriter {
 
   /** Without credentials of its own an update keeps those of the spec it replaces, or of the one before. */
   async update(
+    access: Access,
     reference: string,
     version: number,
     sent: ServiceSpec,
     registry: { auth: RegistryAuth | undefined; isFromPrevious: boolean },
   ): Promise<void> {
-    await proposeInSequence(this.store, () => this.#updating(reference, version, sent, registry));
+    // Scaling and restarting must not replace the credentials.
+    const credentials = hasRole(access, 'deployer') ? registry : { auth: undefined, isFromPrevious: false };
+    await proposeInSequence(this.store, () => this.#updating(access, reference, version, sent, credentials));
   }
 
   #updating(
+    access: Access,
     reference: string,
     version: number,
     sent: ServiceSpec,
@@ -94,11 +101,13 @@ export class ServiceWriter {
   ): Change[] {
     const view = this.store.view();
     const service = findService(view, reference);
+    requireInScope(access, 'service', service.spec);
     requireSpecOf(service, version);
-    const spec = withOrderOf(
+    const asked = withOrderOf(
       service.spec,
       completed(view, { ...sent, Name: sent.Name ?? service.spec.Name }),
     );
+    const spec = access.policy?.admitUpdate(view, asked, service.spec) ?? asked;
     if (spec.Name !== service.spec.Name) {
       throw new EnxameError('not-implemented', 'invalid Name: renaming services is not supported');
     }
@@ -141,18 +150,20 @@ export class ServiceWriter {
   }
 
   /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */
-  async rollBack(reference: string, version: number): Promise<void> {
-    await proposeInSequence(this.store, () => this.#rollingBack(reference, version));
+  async rollBack(access: Access, reference: string, version: number): Promise<void> {
+    await proposeInSequence(this.store, () => this.#rollingBack(access, reference, version));
   }
 
-  #rollingBack(reference: string, version: number): Change[] {
+  #rollingBack(access: Access, reference: string, version: number): Change[] {
     const view = this.store.view();
     const service = findService(view, reference);
+    requireInScope(access, 'service', service.spec);
     requireSpecOf(service, version);
     const { previousSpec } = service;
     if (previousSpec === undefined) {
       throw new EnxameError('failed-precondition', `service ${service.id} does not have a previous spec`);
     }
+    access.policy?.checkService(view, previousSpec);
     checkServiceSpec(view, previousSpec, service.id);
     const kept =
       !isJob(previousSpec) &&
@@ -186,9 +197,10 @@ export class ServiceWriter {
   }
 
   /** The service is gone at once and its name free; its tasks are told to go in the same transaction. */
-  async remove(reference: string): Promise<void> {
+  async remove(access: Access, reference: string): Promise<void> {
     const view = this.store.view();
     const service = findService(view, reference);
+    requireInScope(access, 'service', service.spec);
     const tasks = view.tasksOfService(service.id).filter((task) => task.desiredState !== 'remove');
     const changes: Change[] = [{ op: 'delete', table: 'services', id: service.id }];
     for (const task of tasks.slice(0, tasksPerTransactionMax)) {

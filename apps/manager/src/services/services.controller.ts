@@ -18,7 +18,7 @@ import { ServiceSpecDto } from './service-spec.dto.js';
 import { hasRuntime } from './runtime-filter.js';
 import { modeOf, ServiceWriter } from './service-writer.js';
 import { presentService } from './service.presenter.js';
-import { Permission } from '../api/routing/index.js';
+import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
 
 const filterNames = ['id', 'label', 'mode', 'name', 'runtime'];
 
@@ -34,44 +34,56 @@ export class ServicesController {
   }
 
   @Get()
-  @Permission('viewer')
-  list(@Query() query: Record<string, string>): unknown {
+  @Permission('viewer', { scoped: true })
+  list(@Caller() access: Access, @Query() query: Record<string, string>): unknown {
     const filters = parseFilters(query['filters'], filterNames);
     const view = this.store.view();
     const withStatus = queryFlag(new URLSearchParams(query), 'status');
     const matches = ({ id, spec }: Readonly<Service>): boolean =>
+      inScope(access, spec) &&
       anyValue(filters, 'id', (value) => id.startsWith(value)) &&
       anyValue(filters, 'name', (value) => spec.Name.startsWith(value)) &&
       anyValue(filters, 'mode', (value) => value === modeOf(spec)) &&
       hasRuntime(filters, spec.TaskTemplate) &&
       labelsMatch(filters, 'label', spec.Labels);
     const present = (service: Readonly<Service>) =>
-      presentService(view, service, { insertDefaults: false, withStatus });
+      shownTo(access, presentService(view, service, { insertDefaults: false, withStatus }));
     return listAnswer(view.services.all(), { matches, present });
   }
 
   @Post('create')
-  @Permission('deployer')
+  @Permission('deployer', { scoped: true })
   @HttpCode(201)
   async create(
+    @Caller() access: Access,
     @Headers('x-registry-auth') auth: string | undefined,
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
   ): Promise<unknown> {
-    return { ID: await this.#writer.create(spec, parseRegistryAuth(auth)), Warnings: warningsOf(spec) };
+    return {
+      ID: await this.#writer.create(access, spec, parseRegistryAuth(auth)),
+      Warnings: warningsOf(spec),
+    };
   }
 
   @Get(':id')
-  @Permission('viewer')
-  inspect(@Param('id') id: string, @Query() query: Record<string, string>): unknown {
+  @Permission('viewer', { scoped: true })
+  inspect(
+    @Caller() access: Access,
+    @Param('id') id: string,
+    @Query() query: Record<string, string>,
+  ): unknown {
     const view = this.store.view();
     const insertDefaults = queryFlag(new URLSearchParams(query), 'insertDefaults');
-    return presentService(view, findService(view, id), { insertDefaults, withStatus: false });
+    const service = findService(view, id);
+    requireInScope(access, 'service', service.spec);
+    return shownTo(access, presentService(view, service, { insertDefaults, withStatus: false }));
   }
 
   @Post(':id/update')
-  @Permission('operator')
+  @Permission('operator', { scoped: true })
   @HttpCode(200)
   async update(
+    @Caller() access: Access,
     @Param('id') id: string,
     @Query('version') versionText: string | undefined,
     @Query('rollback') rollback: string | undefined,
@@ -81,11 +93,11 @@ export class ServicesController {
   ): Promise<unknown> {
     const version = parseObjectVersion(versionText);
     if (rollback === 'previous') {
-      await this.#writer.rollBack(id, version);
+      await this.#writer.rollBack(access, id, version);
       return { Warnings: null };
     }
     if (rollback === undefined || rollback === '' || rollback === 'none') {
-      await this.#writer.update(id, version, spec, {
+      await this.#writer.update(access, id, version, spec, {
         auth: parseRegistryAuth(auth),
         isFromPrevious: authFrom === 'previous-spec',
       });
@@ -94,9 +106,9 @@ export class ServicesController {
   }
 
   @Delete(':id')
-  @Permission('deployer')
+  @Permission('deployer', { scoped: true })
   @HttpCode(200)
-  async remove(@Param('id') id: string): Promise<void> {
-    await this.#writer.remove(id);
+  async remove(@Caller() access: Access, @Param('id') id: string): Promise<void> {
+    await this.#writer.remove(access, id);
   }
 }

@@ -19,8 +19,8 @@ import type { Clock } from '../clock.js';
 import { requireWireGuard } from '../api/edge/wireguard.js';
 import { mergedSpec } from './merged-spec.js';
 import { SwarmSpecDto } from './swarm-spec.dto.js';
-import { presentSwarm, requireCluster } from './swarm.presenter.js';
-import { Permission } from '../api/routing/index.js';
+import { presentClusterInfo, presentSwarm, requireCluster } from './swarm.presenter.js';
+import { Caller, hasRole, Permission, type Access } from '../api/routing/index.js';
 
 @Controller('swarm')
 export class SwarmController {
@@ -32,9 +32,11 @@ export class SwarmController {
   ) {}
 
   @Get()
-  @Permission('viewer')
-  inspect(): unknown {
-    return presentSwarm(this.store.view());
+  @Permission('viewer', { scoped: true })
+  inspect(@Caller() access: Access): unknown {
+    const view = this.store.view();
+    // A join token makes its holder a node.
+    return hasRole(access, 'admin') ? presentSwarm(view) : presentClusterInfo(view);
   }
 
   /** Empty while autolock is off. */

@@ -7,7 +7,15 @@ import { listAnswer } from '../api/edge/list-answer.js';
 import { storeToken } from '../api/edge/providers.js';
 import { selectTasks } from './task-filters.js';
 import { presentTask } from './task.presenter.js';
-import { Permission } from '../api/routing/index.js';
+import {
+  Caller,
+  inScope,
+  Permission,
+  requireInScope,
+  serviceOfTask,
+  shownTo,
+  type Access,
+} from '../api/routing/index.js';
 
 @Controller('tasks')
 export class TasksController {
@@ -21,18 +29,23 @@ export class TasksController {
   }
 
   @Get()
-  @Permission('viewer')
-  list(@Query('filters') filters: string | undefined): unknown {
+  @Permission('viewer', { scoped: true })
+  list(@Caller() access: Access, @Query('filters') filters: string | undefined): unknown {
     const view = this.store.view();
     const self: NodeId | undefined = this.#self.idIn(view);
     const { candidates, matches } = selectTasks(view, filters, self);
-    return listAnswer(candidates, { matches, present: (task) => presentTask(view, task) });
+    return listAnswer(candidates, {
+      matches: (task) => matches(task) && inScope(access, serviceOfTask(view, task)),
+      present: (task) => shownTo(access, presentTask(view, task)),
+    });
   }
 
   @Get(':id')
-  @Permission('viewer')
-  inspect(@Param('id') id: string): unknown {
+  @Permission('viewer', { scoped: true })
+  inspect(@Caller() access: Access, @Param('id') id: string): unknown {
     const view = this.store.view();
-    return presentTask(view, findTask(view, id));
+    const task = findTask(view, id);
+    requireInScope(access, 'service', serviceOfTask(view, task));
+    return shownTo(access, presentTask(view, task));
   }
 }

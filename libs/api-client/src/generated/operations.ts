@@ -1,13 +1,305 @@
 // Generated from the manager's controllers by `npm run generate:api`. Do not edit.
 
+export interface AuditEntry {
+  id: string;
+  /** When the request arrived, RFC 3339 */
+  time: string;
+  /** The token's name. Absent for a node's own socket */
+  token?: string;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** The client's IP address */
+  address?: string;
+  /** The manager that served the request */
+  manager: string;
+  method: string;
+  path: string;
+  /** Such as "service shop_web" */
+  object?: string;
+  /** HTTP status; 0 if the client left before the response */
+  status: number;
+  /** Why permission was denied */
+  refusal?: string;
+}
+
+export interface AuditPage {
+  /** Pass as `after` for the next page. Absent on the last page */
+  next?: string;
+  items: Array<AuditEntry>;
+}
+
+export interface Change {
+  type: 'service' | 'task' | 'node' | 'rollout';
+  action: 'create' | 'update' | 'remove';
+  /** For a rollout, its service's id */
+  id: string;
+  /** The node's host name, or the service's name */
+  name: string;
+  /** Of a task, node or rollout */
+  state?: string;
+  /** Of a task */
+  desiredState?: string;
+  /** Of a task */
+  serviceId?: string;
+  /** Of a task */
+  nodeId?: string;
+}
+
+export interface ChangeBatch {
+  /** The same on every manager. Pass it as `since` to resume */
+  position: number;
+  /** Empty in the first line and in keep-alive lines */
+  changes: Array<Change>;
+  /** Changes before this position were lost: read the lists again */
+  reset?: boolean;
+}
+
+export interface CreateToken {
+  name: string;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** Limit the token to these stacks. Absent: the whole cluster */
+  stacks?: Array<string>;
+  /** Absent: never */
+  expiresInSeconds?: number;
+}
+
+export interface CreatedToken {
+  id: string;
+  name: string;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** Absent: the whole cluster */
+  stacks?: Array<string>;
+  /** RFC 3339 */
+  createdAt: string;
+  /** RFC 3339. Absent: never */
+  expiresAt?: string;
+  /** The secret. It cannot be retrieved later */
+  token: string;
+  /** sha256:HEX of the cluster's CA certificate */
+  caFingerprint: string;
+  /** This manager's HTTPS API. Absent if it could not be opened */
+  url?: string;
+  warnings: Array<string>;
+}
+
+export interface Identity {
+  /** The token's name. Absent on a node's own socket */
+  name?: string;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** Absent: the whole cluster */
+  stacks?: Array<string>;
+}
+
+export interface NodePage {
+  /** Pass as `after` for the next page. Absent on the last page */
+  next?: string;
+  /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
+  position: number;
+  items: Array<NodeSummary>;
+}
+
+export interface NodeSummary {
+  id: string;
+  /** The host name */
+  name: string;
+  address: string;
+  role: 'manager' | 'worker';
+  leader: boolean;
+  state: 'unknown' | 'down' | 'ready' | 'disconnected';
+  availability: 'active' | 'pause' | 'drain';
+  labels: Record<string, string>;
+  engineVersion: string;
+  cpus: number;
+  memoryBytes: number;
+}
+
+export interface ServicePage {
+  /** Pass as `after` for the next page. Absent on the last page */
+  next?: string;
+  /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
+  position: number;
+  items: Array<ServiceSummary>;
+}
+
+export interface ServiceSummary {
+  id: string;
+  name: string;
+  stack?: string;
+  /** Absent for a plugin */
+  image?: string;
+  mode: 'replicated' | 'global' | 'replicated-job' | 'global-job';
+  labels: Record<string, string>;
+  runningTasks: number;
+  desiredTasks: number;
+  /** Docker's UpdateStatus.State */
+  rollout?: string;
+  /** RFC 3339 */
+  updatedAt: string;
+}
+
+export interface TaskPage {
+  /** Pass as `after` for the next page. Absent on the last page */
+  next?: string;
+  /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
+  position: number;
+  items: Array<TaskSummary>;
+}
+
+export interface TaskSummary {
+  id: string;
+  /** Also its container's name */
+  name: string;
+  serviceId: string;
+  /** Absent until the task is scheduled */
+  nodeId?: string;
+  image?: string;
+  state: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
+  desiredState: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
+  error?: string;
+  /** When it reached its state, RFC 3339 */
+  since: string;
+}
+
+export interface Token {
+  id: string;
+  name: string;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** Absent: the whole cluster */
+  stacks?: Array<string>;
+  /** RFC 3339 */
+  createdAt: string;
+  /** RFC 3339. Absent: never */
+  expiresAt?: string;
+}
+
+export interface TokenList {
+  items: Array<Token>;
+}
+
 export interface Operations {
+  /** List changes and refused requests, newest first */
+  listAudit: {
+    request: {
+      query?: {
+        /** Page size. Default: 100 */
+        limit?: number;
+        /** `next` of the previous page */
+        after?: string;
+        /** Only requests made with the token of this name */
+        token?: string;
+      };
+    };
+    response: AuditPage;
+  };
+  /** Stream the changes of services, tasks, nodes and rollouts */
+  watchChanges: {
+    request: {
+      query?: {
+        /** The position of a list or of an earlier line. Default: now */
+        since?: number;
+        /** Default: all */
+        type?: Array<'service' | 'task' | 'node' | 'rollout'>;
+      };
+    };
+    line: ChangeBatch;
+  };
+  /** List nodes, ordered by id */
+  listNodes: {
+    request: {
+      query?: {
+        /** Page size. Default: 100 */
+        limit?: number;
+        /** `next` of the previous page */
+        after?: string;
+        /** Part of the host name */
+        name?: string;
+        role?: 'manager' | 'worker';
+        state?: 'unknown' | 'down' | 'ready' | 'disconnected';
+        availability?: 'active' | 'pause' | 'drain';
+        /** KEY or KEY=VALUE. If repeated, all must match */
+        label?: Array<string>;
+      };
+    };
+    response: NodePage;
+  };
   /** Get this document */
   getOpenApi: {
     request: object;
     response: Record<string, unknown>;
   };
+  /** List services, ordered by id */
+  listServices: {
+    request: {
+      query?: {
+        /** Page size. Default: 100 */
+        limit?: number;
+        /** `next` of the previous page */
+        after?: string;
+        /** Part of the name */
+        name?: string;
+        stack?: string;
+        mode?: 'replicated' | 'global' | 'replicated-job' | 'global-job';
+        /** KEY or KEY=VALUE. If repeated, all must match */
+        label?: Array<string>;
+      };
+    };
+    response: ServicePage;
+  };
+  /** List tasks, ordered by id */
+  listTasks: {
+    request: {
+      query?: {
+        /** Page size. Default: 100 */
+        limit?: number;
+        /** `next` of the previous page */
+        after?: string;
+        /** Name or id */
+        service?: string;
+        /** Name or id */
+        node?: string;
+        stack?: string;
+        state?: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
+        desiredState?: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
+      };
+    };
+    response: TaskPage;
+  };
+  /** Remove an API token and close its connections */
+  removeToken: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: void;
+  };
+  /** List API tokens */
+  listTokens: {
+    request: object;
+    response: TokenList;
+  };
+  /** Create an API token */
+  createToken: {
+    request: {
+      body: CreateToken;
+    };
+    response: CreatedToken;
+  };
+  /** Show the caller's token name, role and stacks */
+  whoami: {
+    request: object;
+    response: Identity;
+  };
 }
 
 export const routes = {
+  listAudit: ['GET', '/enxame/v1/audit'],
+  watchChanges: ['GET', '/enxame/v1/changes'],
+  listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
+  listServices: ['GET', '/enxame/v1/services'],
+  listTasks: ['GET', '/enxame/v1/tasks'],
+  removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],
+  listTokens: ['GET', '/enxame/v1/tokens'],
+  createToken: ['POST', '/enxame/v1/tokens'],
+  whoami: ['GET', '/enxame/v1/whoami'],
 } as const;

@@ -10,7 +10,7 @@ import {
   type Image,
   type SourceTree,
 } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, imageRefusal } from '#libs/model';
 import type { BuildClient, BuildContext } from './build-client.js';
 import type { BuildParts } from './build.js';
 import type { BuildDependencies } from './dependencies.js';
@@ -85,6 +85,9 @@ export class BaseImages {
   /** Undefined for `scratch`. */
   async find(name: string, platformWord: string | undefined): Promise<Image | undefined> {
     if (name === 'scratch') return undefined;
+    const { scope } = this.#parts.request.confinement ?? {};
+    const refusal = scope && imageRefusal(name, scope);
+    if (refusal !== undefined) throw new EnxameError('forbidden', `permission denied: ${refusal}`);
     const image = await this.#find(name, platformWord);
     this.#parts.onImage?.(name, image);
     return image;

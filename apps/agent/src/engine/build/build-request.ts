@@ -9,7 +9,7 @@ import {
   type Platform,
   type RegistryAuth,
 } from '#libs/images';
-import { EnxameError, invalidArgument } from '#libs/model';
+import { confinedBuildParameter, EnxameError, invalidArgument, type BuildConfinement } from '#libs/model';
 import type { IncomingHttpHeaders } from 'node:http';
 import { classicRules, type BuildRules } from './build-rules.js';
 
@@ -38,6 +38,8 @@ export interface BuildRequest {
   hostname?: string;
   /** The client allows `RUN --security=insecure`. */
   allowsInsecure?: boolean;
+  /** Set by the manager for a build with a deployer's token. */
+  confinement?: BuildConfinement;
   /** Settings of the containers that RUN uses, in the words of Docker's create. */
   hostConfig: Record<string, unknown>;
 }
@@ -61,6 +63,7 @@ export function buildRequestOf(query: URLSearchParams): BuildRequest {
     cacheFrom: listOf(query, 'cachefrom'),
     target: query.get('target') ?? '',
     hostConfig: hostConfigOf(query),
+    confinement: jsonOf(query, confinedBuildParameter) as BuildConfinement | undefined,
   };
 }
 

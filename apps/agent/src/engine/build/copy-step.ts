@@ -30,12 +30,14 @@ import { filesOf, filesWithParents, type FileStep } from './file-step.js';
 import { ownerOf } from './ownership.js';
 import { sha256Of, type FetchedSource } from './remote-context.js';
 import { fetchRepository, gitPlaceOf, type RepositoryKeys } from './repository.js';
+import type { BuildRequest } from './build-request.js';
 
 export interface CopyStep extends FileStep {
   rules: BuildRules;
   instruction: { kind: 'COPY' | 'ADD' } & CopyInstruction;
   onSource?(source: FetchedSource): void;
   client: RepositoryKeys;
+  request: Pick<BuildRequest, 'confinement'>;
 }
 
 export interface PreparedCopy {
@@ -132,6 +134,9 @@ async function itemsOf(
   const checksum = expand(instruction.checksum ?? '');
   if (checksum !== '' && place === undefined && !isUrl(path))
     throw new EnxameError('invalid-argument', "checksum can't be specified for non-HTTP sources");
+  // The agent would fetch it from the node's own network, including loopback.
+  if (step.request.confinement !== undefined && kind === 'ADD' && (place !== undefined || isUrl(path)))
+    throw new EnxameError('forbidden', 'ADD from a URL needs the role admin: download it in a RUN step');
   if (place !== undefined) {
     const { keepGitDir } = instruction;
     const { outbound } = deps.images;

@@ -27,6 +27,8 @@ export interface PreparedRun {
 export async function prepareRun(deps: BuildDependencies, step: RunInstructionStep): Promise<PreparedRun> {
   const { instruction, state, request } = step;
   const { command, heredocs, mounts: asked, network, isInsecure = false } = instruction;
+  if (request.confinement !== undefined && network === 'host')
+    throw new EnxameError('forbidden', 'RUN --network=host needs the role admin');
   const [document] = heredocs;
   const isScript =
     document !== undefined && command.kind === 'shell' && heredocOpenedBy(command.line.trim()) !== undefined;
@@ -42,6 +44,7 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
   const mounts = await prepareMounts(deps, {
     ...step,
     mounts: asked,
+    cacheOwner: request.confinement?.token,
     ...(isProgram ? { script: document } : {}),
   });
   const count = shown.length + mounts.contents.length;

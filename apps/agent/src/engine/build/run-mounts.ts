@@ -28,6 +28,8 @@ export interface MountsStep extends FileStep {
   /** A here-document that is the command itself. */
   script?: { name: string; content: string };
   client: BuildClient;
+  /** Cache mounts are shared only by builds with the same owner. */
+  cacheOwner?: string;
 }
 
 export interface OpenedMounts {
@@ -130,7 +132,8 @@ async function openOne(
         item === undefined
           ? undefined
           : { hash: item.hash, folder: () => folderOf(deps, step, target, item) };
-      const { path, release } = await deps.caches.take(mount, step.signal, begins);
+      const id = step.cacheOwner === undefined ? mount.id : `token ${step.cacheOwner}: ${mount.id}`;
+      const { path, release } = await deps.caches.take({ ...mount, id }, step.signal, begins);
       releases.push(release);
       return bind(path, mount.readOnly);
     }

@@ -97,7 +97,7 @@ export class EngineProxy {
 export async function findContainer(
   view: ClusterView,
   reference: string,
-): Promise<{ nodeId: NodeId; containerId: string }> {
+): Promise<{ task: Readonly<Task>; nodeId: NodeId; containerId: string }> {
   const named = view.tasks.get(reference.slice(reference.lastIndexOf('.') + 1));
   const found =
     named !== undefined && taskName(view, named) === reference
@@ -110,7 +110,7 @@ export async function findContainer(
   if (found.length > 1) {
     throw new EnxameError('invalid-argument', `Multiple IDs found with provided prefix: ${reference}`);
   }
-  return { nodeId: first.nodeId, containerId: first.status.container.id };
+  return { task: first, nodeId: first.nodeId, containerId: first.status.container.id };
 }
 
 /** Looks at every task: an index of containers would cost each start more than these rare questions do. */

@@ -24,19 +24,27 @@ export interface Access {
   readonly stacks?: readonly string[];
   /** Absent: any valid spec is accepted. */
   readonly policy?: WritePolicy;
+  /** Filled in while the request is handled: what it was about ("service web"), and why it was refused. */
+  readonly audit: { object?: string; refusal?: string };
 }
 
 /** Checks specs after their defaults are filled in. Every method throws `forbidden` with the reason. */
 export interface WritePolicy {
-  /** For a create or a rollback. */
-  checkService(view: ClusterView, spec: ServiceSpec): void;
-  /** Returns the spec to store: `spec` itself, or `before` scaled or restarted if that is all the caller may do. */
+  /** Returns the spec to store. */
+  admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec;
+  /** Returns the spec to store: `before` scaled or restarted, if that is all the caller may do. */
   admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec;
+  /** For the spec that a rollback returns to. */
+  checkService(view: ClusterView, spec: ServiceSpec): void;
   checkNetwork(view: ClusterView, spec: NetworkSpec): void;
-  checkPayload(view: ClusterView, noun: 'secret' | 'config', spec: Named): void;
+  /** The name and stack of a new object. */
+  checkNew(view: ClusterView, noun: string, spec: Named): void;
 }
 
-export const rootAccess: Access = { role: 'admin' };
+/** For one request on a node's own socket. */
+export function rootAccess(): Access {
+  return { role: 'admin', audit: {} };
+}
 
 export function hasRole(access: Access, role: Role): boolean {
   return roles.indexOf(access.role) >= roles.indexOf(role);
@@ -49,7 +57,9 @@ export function inScope({ stacks }: Access, { Name, Labels }: Named): boolean {
   return stack === undefined ? stacks.some((each) => Name.startsWith(`${each}_`)) : stacks.includes(stack);
 }
 
+/** The first object that a request checks is the one that the audit log names. */
 export function requireInScope(access: Access, noun: string, spec: Named): void {
+  access.audit.object ??= `${noun} ${spec.Name}`;
   if (!inScope(access, spec))
     throw forbidden(
       access,
@@ -70,7 +80,8 @@ export function describeStacks({ stacks = [] }: Access): string {
 }
 
 /** `reason` continues the sentence: "token ci (deployer) may not ...". */
-export function forbidden({ token, role }: Access, reason: string): EnxameError {
+export function forbidden({ token, role, audit }: Access, reason: string): EnxameError {
+  audit.refusal = reason;
   return new EnxameError('forbidden', `permission denied: token ${token?.name ?? ''} (${role}) ${reason}`);
 }
 

@@ -4,6 +4,7 @@ import type { ArgumentMetadata, PipeTransform } from '@nestjs/common';
 import { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { fieldsOf, parseQuery } from './field.js';
+import { invalidArgument } from '#libs/model';
 
 export class DtoPipe implements PipeTransform {
   async transform(value: unknown, { type, metatype: Dto }: ArgumentMetadata): Promise<unknown> {
@@ -12,7 +13,13 @@ export class DtoPipe implements PipeTransform {
     if (type !== 'body') return value;
     if (value instanceof IncomingMessage) refuseOtherTypes(value.headers);
     const body = value === undefined || value === null ? {} : await readJson(value as Readable, undefined);
-    return validateBody(Dto, body ?? {});
+    const dto = validateBody(Dto, body ?? {}) as object;
+    // Unlike in Docker's API: a misspelled limit, or one that only a newer manager knows, must not be dropped silently.
+    const unknown = Object.keys(body ?? {}).find(
+      (name) => !fieldsOf(Dto).some((field) => field.name === name),
+    );
+    if (unknown !== undefined) throw invalidArgument(`unknown field ${unknown}`);
+    return dto;
   }
 }
 

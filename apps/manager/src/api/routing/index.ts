@@ -2,3 +2,4 @@
 export * from './access.js';
 export { LeaderLoop, Operation, Permission, Raw } from './decorators.js';
 export { Field, parseQuery } from './field.js';
+export { seesValues, shownTo } from './hidden-values.js';

@@ -142,7 +142,7 @@ export interface TestApi {
 export async function openTestApi(
   objects: PlainObjects,
   engines?: EngineDirectory,
-  more: Pick<ApiDependencies, 'faults'> & { newId?: IdSource } = {},
+  more: Partial<ApiDependencies> = {},
 ): Promise<TestApi> {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-api-'));
   const socketPath = join(folder, 'manager.sock');

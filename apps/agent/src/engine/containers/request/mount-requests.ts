@@ -1,6 +1,6 @@
 /** `-v`, `--mount`, `--tmpfs`, `--volumes-from` and the image's volumes, as mounts of the runtime. */
 import type { ImageStore } from '#libs/images';
-import { EnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, plainVolumeLabel, type ContainerId } from '#libs/model';
 import { volumeSource, type ContainerConfig, type ContainerMount, type VolumeStore } from '#libs/runtime';
 import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
@@ -262,6 +262,13 @@ async function volumeOf(
     labels: asked.labels ?? {},
     anonymous: asked.anonymous ?? false,
   });
+  const isPlain = volume.driver === undefined && volume.options === undefined;
+  if (!isPlain && asked.labels?.[plainVolumeLabel] !== undefined) {
+    throw new EnxameError(
+      'forbidden',
+      `volume ${name} has a plugin or driver options on this node, and only an admin may deploy a service that mounts it`,
+    );
+  }
   return {
     type: 'volume',
     name: volume.name,

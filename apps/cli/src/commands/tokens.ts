@@ -1,0 +1,63 @@
+/** Commands for API tokens, logging in with one, and the audit log. */
+import { Option } from 'commander';
+import { showAudit } from '../tokens/audit.js';
+import { parseDuration } from '../tokens/duration.js';
+import { login } from '../tokens/login.js';
+import { createToken, listTokens, removeTokens } from '../tokens/tokens.js';
+import { wholeNumber, type CliCommand } from './command.js';
+
+export function addTokenCommands(program: CliCommand): void {
+  const token = program.command('token').description('Manage API tokens for people and CI jobs');
+
+  token
+    .command('create <name>')
+    .description('Create an API token and print it once. The first token opens port 7443 on all managers')
+    .addOption(
+      new Option('--role <role>', 'What the token may do')
+        .choices(['viewer', 'operator', 'deployer', 'admin'])
+        .makeOptionMandatory(),
+    )
+    .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
+      ...names,
+      name,
+    ])
+    .option('--expires <duration>', 'Lifetime, such as 12h or 90d (default: never expires)', parseDuration)
+    .option('-q, --quiet', 'Print only the token', false)
+    .example('enxame token create shop-ci --role deployer --stack shop --expires 90d')
+    .action(createToken);
+
+  token
+    .command('ls')
+    .description('List API tokens')
+    .option('--json', 'Print JSON', false)
+    .example('enxame token ls')
+    .action(listTokens);
+
+  token
+    .command('rm <names...>')
+    .description('Remove API tokens and close their connections')
+    .example('enxame token rm shop-ci')
+    .action(removeTokens);
+
+  program
+    .command('login <url>')
+    .description(
+      'Create a Docker context for a cluster and switch to it. Reads the token from ENXAME_TOKEN or stdin',
+    )
+    .option('--name <name>', 'Docker context name (default: enxame-HOST)')
+    .option('--fingerprint <sha256>', "Fingerprint of the cluster's CA (default: the one in the token)")
+    .addOption(new Option('--ca <file>', 'Trust this CA certificate instead').conflicts('fingerprint'))
+    .option('--no-use', 'Do not switch to the context')
+    .example('enxame login https://manager.example.com:7443')
+    .example('enxame login https://10.0.1.11:7443 --name production < token.txt')
+    .action(login);
+
+  program
+    .command('audit')
+    .description('Show who changed what and which requests were refused, oldest first')
+    .option('--token <name>', 'Only requests made with this token')
+    .option('-n, --last <count>', 'Number of entries', wholeNumber, 50)
+    .option('--json', 'Print JSON', false)
+    .example('enxame audit --token shop-ci')
+    .action(showAudit);
+}

@@ -1,0 +1,75 @@
+/** Decides which CA a manager's certificate is checked against. Nothing secret is sent until that check has passed. */
+import { describeError } from '#libs/model';
+import { caFingerprint } from '#libs/pki';
+import { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import { connect } from '../endpoint/endpoint.js';
+import { readFileOf, UserError } from '../user-error.js';
+
+export interface TrustOptions {
+  ca?: string;
+  fingerprint?: string;
+}
+
+/**
+ * Resolves with the CA to pin, or with undefined if the system's CAs vouch for the server, which is the case for a
+ * manager with a public certificate. `inToken` is the fingerprint that the token carries.
+ */
+export async function trustedCa(
+  host: string,
+  options: TrustOptions,
+  inToken: string,
+): Promise<Buffer | undefined> {
+  const fingerprint = options.fingerprint === undefined ? inToken : normalized(options.fingerprint);
+  const ca = options.ca === undefined ? await caInChain(host, fingerprint) : readFileOf(options.ca);
+  const mismatch =
+    `the certificate of ${urlOf(host)} is not from the CA with fingerprint ${fingerprint}, so the token was not sent. ` +
+    'Check the address. After "docker swarm ca --rotate" pass the new fingerprint with --fingerprint; for a manager with its own certificate pass --ca';
+  if (ca === undefined && options.fingerprint !== undefined) throw new UserError(mismatch);
+  try {
+    (await connect({ host, tls: { ca, rejectUnauthorized: true } })).destroy();
+    return ca;
+  } catch (cause) {
+    if ((cause as { code?: string }).code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+      const name = new URL(host).hostname;
+      const fix = `Add it to "api-names" in /etc/enxame/config.json on that manager and restart enxame there`;
+      throw new UserError(`the certificate of ${urlOf(host)} is not valid for ${name}. ${fix}`, { cause });
+    }
+    throw new UserError(
+      ca === undefined ? mismatch : `cannot verify ${urlOf(host)}: ${describeError(cause)}`,
+      { cause },
+    );
+  }
+}
+
+async function caInChain(host: string, fingerprint: string): Promise<Buffer | undefined> {
+  const socket = (await connect({ host, tls: { rejectUnauthorized: false } }).catch((cause: unknown) => {
+    const hint = 'The port is open only on managers, only while a token exists, and a firewall must allow it';
+    throw new UserError(`cannot connect to ${urlOf(host)}: ${describeError(cause)}. ${hint}`, { cause });
+  })) as TLSSocket;
+  const chain = new Set<DetailedPeerCertificate>();
+  // A root is its own issuer.
+  for (
+    let next = socket.getPeerCertificate(true);
+    next?.raw && !chain.has(next);
+    next = next.issuerCertificate
+  )
+    chain.add(next);
+  socket.destroy();
+  const pem = [...chain]
+    .map(({ raw }) => new X509Certificate(raw).toString())
+    .find((each) => caFingerprint(each) === fingerprint);
+  return pem === undefined ? undefined : Buffer.from(pem);
+}
+
+/** Also accepts the form that openssl prints. */
+function normalized(fingerprint: string): string {
+  const hex = fingerprint.toLowerCase().replace(/^sha256:|:/g, '');
+  if (!/^[0-9a-f]{64}$/.test(hex))
+    throw new UserError('--fingerprint must be "sha256:" followed by 64 hex digits');
+  return `sha256:${hex}`;
+}
+
+function urlOf(host: string): string {
+  return host.replace('tcp://', 'https://');
+}

@@ -1,0 +1,67 @@
+/** `enxame token create`, `ls` and `rm`. */
+import type { Identity, Token } from '#libs/api-client';
+import { apiClient } from '../api.js';
+import { printJson } from '../print-json.js';
+import { aligned } from '../status/screen.js';
+
+interface CreateOptions {
+  role: Token['role'];
+  stack?: string[];
+  /** In seconds. */
+  expires?: number;
+  quiet: boolean;
+}
+
+export async function createToken(
+  name: string,
+  { role, stack, expires, quiet }: CreateOptions,
+): Promise<void> {
+  const body = { name, role, stacks: stack, expiresInSeconds: expires };
+  const created = await apiClient().call('createToken', { body });
+  for (const warning of created.warnings) console.error(`Warning: ${warning}`);
+  if (quiet) return console.log(created.token);
+  const expiry =
+    created.expiresAt === undefined ? 'does not expire' : `expires ${shownTime(created.expiresAt)} UTC`;
+  console.log(
+    [
+      `Created token ${name} (${describeRights(created)}; ${expiry}). It is shown only once:`,
+      '',
+      `  ${created.token}`,
+      '',
+      `CA fingerprint: ${created.caFingerprint}`,
+      'To use it, run this with the address of any manager and paste the token, or set ENXAME_TOKEN:',
+      '',
+      `  enxame login ${created.url ?? 'https://MANAGER:7443'}`,
+    ].join('\n'),
+  );
+}
+
+export async function listTokens({ json }: { json: boolean }): Promise<void> {
+  const { items } = await apiClient().call('listTokens');
+  if (json) return printJson(items);
+  const rows = items.map(({ name, role, stacks, createdAt, expiresAt }) => [
+    name,
+    role,
+    stacks?.join(',') ?? 'all',
+    shownTime(createdAt),
+    expiresAt === undefined
+      ? 'never'
+      : shownTime(expiresAt) + (Date.parse(expiresAt) <= Date.now() ? ' (expired)' : ''),
+  ]);
+  console.log(aligned([['NAME', 'ROLE', 'STACKS', 'CREATED (UTC)', 'EXPIRES (UTC)'], ...rows]).join('\n'));
+}
+
+export async function removeTokens(names: string[]): Promise<void> {
+  for (const name of names) {
+    await apiClient().call('removeToken', { params: { name } });
+    console.log(name);
+  }
+}
+
+export function describeRights({ role, stacks }: Identity): string {
+  return stacks === undefined ? role : `${role} of ${stacks.join(', ')}`;
+}
+
+export function shownTime(rfc3339: string): string {
+  return rfc3339.slice(0, 19).replace('T', ' ');
+}

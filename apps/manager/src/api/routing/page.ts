@@ -1,0 +1,67 @@
+/** Paged lists under `/enxame/v1/`. The cursor is an id, so a page repeats and skips nothing when objects come and go. */
+import { unhurried } from '#libs/concurrency';
+import { labelsMatch } from '#libs/docker-api';
+import { Field } from './field.js';
+
+const limitDefault = 100;
+
+export class PageQueryDto {
+  @Field('integer', {
+    optional: true,
+    min: 1,
+    max: 1_000,
+    description: `Page size. Default: ${limitDefault}`,
+  })
+  limit?: number;
+  @Field('string', { optional: true, description: '`next` of the previous page' }) after?: string;
+}
+
+export class PageDto {
+  @Field('string', {
+    optional: true,
+    description: 'Pass as `after` for the next page. Absent on the last page',
+  })
+  next?: string;
+}
+
+export class StorePageDto extends PageDto {
+  @Field('integer', {
+    description: 'The state that this page shows. Pass it as `since` to /enxame/v1/changes',
+  })
+  position!: number;
+}
+
+export const labelFilter = 'KEY or KEY=VALUE. If repeated, all must match';
+
+export function hasLabels(wanted: string[] | undefined, labels: Record<string, string> | undefined): boolean {
+  return wanted === undefined || labelsMatch(new Map([['label', wanted]]), 'label', labels);
+}
+
+/** True if the filter is absent or equals the value. */
+export function isAny<T>(wanted: T | undefined, value: T | undefined): boolean {
+  return wanted === undefined || wanted === value;
+}
+
+/** `rows` must be ordered by id. Scanning pauses for other requests, because a filter may pass over millions of tasks. */
+export function pageOf<Row extends { id: string }, Item>(
+  rows: Iterable<Row>,
+  { limit = limitDefault, after }: PageQueryDto,
+  options: { matches(row: Row): boolean; present(row: Row): Item; descending?: boolean },
+): Promise<{ items: Item[]; next?: string }> {
+  const isAfter = ({ id }: Row): boolean =>
+    after === undefined || (options.descending ? id < after : id > after);
+  function* scan(): Generator<void, { items: Item[]; next?: string }> {
+    const items: Item[] = [];
+    let last: string | undefined;
+    for (const row of rows) {
+      if (isAfter(row) && options.matches(row)) {
+        if (items.length === limit) return { items, next: last };
+        items.push(options.present(row));
+        last = row.id;
+      }
+      yield;
+    }
+    return { items };
+  }
+  return unhurried(scan());
+}

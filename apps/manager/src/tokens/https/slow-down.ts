@@ -1,0 +1,21 @@
+/** How long the answer to a wrong token is held back, by client address. Pure. */
+const freeAttempts = 5;
+const delayMs = { first: 250, max: 8_000 };
+const forgetAfterMs = 10 * 60_000;
+const addressesMax = 10_000;
+
+export class SlowDown {
+  /** Least recently failed first. */
+  readonly #failures = new Map<string, { count: number; lastAtMs: number }>();
+
+  /** Counts a wrong token and returns the delay. A valid token is never delayed: clients may share an address. */
+  failed(address: string, nowMs: number): number {
+    const earlier = this.#failures.get(address);
+    const count = earlier !== undefined && nowMs - earlier.lastAtMs < forgetAfterMs ? earlier.count + 1 : 1;
+    this.#failures.delete(address);
+    this.#failures.set(address, { count, lastAtMs: nowMs });
+    const [oldest = address] = this.#failures.keys();
+    if (this.#failures.size > addressesMax) this.#failures.delete(oldest);
+    return count <= freeAttempts ? 0 : Math.min(delayMs.first * 2 ** (count - freeAttempts - 1), delayMs.max);
+  }
+}

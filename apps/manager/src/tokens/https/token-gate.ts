@@ -1,0 +1,52 @@
+/** Every request on the HTTPS port passes through here. What no route permits is for admins only. */
+import type { Exchange } from '#libs/docker-api';
+import { EnxameError } from '#libs/model';
+import { Inject, Injectable } from '@nestjs/common';
+import { ApiRouter } from '../../api/routing/api-router.js';
+import { privatePrefix, publicPrefix } from '../../api/routing/declarations.js';
+import { forbidden, type Access } from '../../api/routing/index.js';
+import { AuditLog, recordedHeader } from '../audit/audit-log.js';
+import { accessOfToken } from '../policy/token-policy.js';
+import { Authenticator } from './authenticator.js';
+import { NodeRoutes } from './node-routes.js';
+
+@Injectable()
+export class TokenGate {
+  constructor(
+    @Inject(Authenticator) private readonly authenticator: Authenticator,
+    @Inject(AuditLog) private readonly audit: AuditLog,
+    @Inject(ApiRouter) private readonly router: ApiRouter,
+    @Inject(NodeRoutes) private readonly node: NodeRoutes,
+  ) {}
+
+  async answer(exchange: Exchange): Promise<void> {
+    const { request } = exchange;
+    const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
+    const access = accessOfToken(await this.authenticator.authenticate(exchange, address));
+    // A client that has left would get its change made without an audit entry.
+    if (exchange.signal.aborted) return;
+    // The request may be passed on to other nodes, which have no use for the token.
+    delete request.headers.authorization;
+    request.headers[recordedHeader] = '1';
+    this.audit.follow(exchange, access, address);
+    await (access.role === 'admin'
+      ? this.#answerAdmin(exchange, access)
+      : this.#answerOthers(exchange, access));
+  }
+
+  /** An admin gets what the node's own socket gives: its private routes, and its local networks in `/networks`. */
+  async #answerAdmin(exchange: Exchange, access: Access): Promise<void> {
+    const isOfNode = exchange.path.startsWith('/networks') || exchange.path.startsWith(privatePrefix);
+    if (isOfNode || !(await this.router.answer(exchange, access))) await this.node.passToAgent(exchange);
+  }
+
+  async #answerOthers(exchange: Exchange, access: Access): Promise<void> {
+    if ((await this.node.answer(exchange, access)) || (await this.router.answer(exchange, access))) return;
+    if (exchange.path.startsWith(publicPrefix)) throw new EnxameError('not-found', 'page not found');
+    const hint = ['/grpc', '/session'].includes(exchange.path) ? '. Build with DOCKER_BUILDKIT=0' : '';
+    throw forbidden(
+      access,
+      `may not call ${exchange.request.method} ${exchange.path}: it needs the role admin${hint}`,
+    );
+  }
+}

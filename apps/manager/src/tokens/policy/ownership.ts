@@ -1,0 +1,132 @@
+/**
+ * Which volumes and images a token may use. They live on the nodes and have only their names to go by: `shop_data` and
+ * `registry.example.com/shop_web` belong to the stack `shop`. Pure.
+ */
+import { parseReference } from '#libs/images';
+import {
+  imageBaseName,
+  imageRefusal,
+  stackOfName,
+  type ClusterView,
+  type ServiceSpec,
+  type StackScope,
+} from '#libs/model';
+import { describeStacks, forbidden, inScope, stackLabel, type Access } from '../../api/routing/index.js';
+import { tokenTable } from '../token-table.js';
+import { templateRefusal } from './spec-allowlist.js';
+
+/** Placeholders that expand to text which the token's holder cannot choose. */
+const fixedPlaceholders = /\{\{\s*\.(Task\.(Slot|ID)|Node\.(ID|Hostname)|Service\.ID)\s*\}\}/g;
+
+export class Ownership {
+  /** Absent: the token is not limited to stacks. */
+  readonly scope: StackScope | undefined;
+  readonly #view: ClusterView;
+  readonly #access: Access;
+
+  constructor(view: ClusterView, access: Access) {
+    this.#view = view;
+    this.#access = access;
+    this.scope = access.stacks && {
+      own: access.stacks,
+      known: [...new Set([...access.stacks, ...stacksIn(view)])],
+    };
+  }
+
+  /** A new object's name must start with its stack's, or the token could take a name that another stack will need. */
+  requireOwnName(noun: string, name: string): void {
+    if (this.scope === undefined) return;
+    const owner = stackOfName(name, this.scope);
+    if (owner !== undefined && this.scope.own.includes(owner)) return;
+    const prefixes = this.scope.own.map((stack) => `"${stack}_"`).join(' or ');
+    throw this.#outside(
+      `${noun} ${name} ${owner ? `belongs to stack ${owner}` : `does not start with ${prefixes}`}`,
+    );
+  }
+
+  requireVolumeUse(source: string, serviceName: string): void {
+    const pattern = volumePattern(source, serviceName);
+    if (pattern.includes('{{')) {
+      const allowed = '.Service.Name, .Service.ID, .Task.Slot, .Task.ID, .Node.ID and .Node.Hostname';
+      throw forbidden(
+        this.#access,
+        `may not name a volume ${source}: the placeholders allowed are ${allowed}`,
+      );
+    }
+    this.requireOwnName('volume', pattern);
+    this.#requireUnshared(`use the volume ${source}`, (spec) =>
+      (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
+        ({ Type, Source }) =>
+          Type === 'volume' && Source && mayBeSame(pattern, volumePattern(Source, spec.Name)),
+      ),
+    );
+  }
+
+  requireImageUse(image: string): void {
+    const refusal = this.scope && imageRefusal(image, this.scope);
+    if (refusal !== undefined) throw this.#outside(refusal);
+  }
+
+  /** For building and pushing. Nodes take a service's image from each other, so whoever writes the name decides what runs. */
+  requireOwnImage(image: string): void {
+    this.requireOwnName('image', imageBaseName(image));
+    const repository = repositoryOf(image);
+    this.#requireUnshared(`write the image ${image}`, (spec) =>
+      imagesOf(spec).map(repositoryOf).includes(repository),
+    );
+  }
+
+  /** Refuses what a service uses that the token could not have deployed, now or after a rollback. */
+  #requireUnshared(action: string, uses: (spec: ServiceSpec) => boolean): void {
+    for (const service of this.#view.services.all()) {
+      const specs = [service.spec, service.previousSpec ?? []].flat().filter(uses);
+      if (specs.length === 0) continue;
+      if (!inScope(this.#access, service.spec))
+        throw forbidden(this.#access, `may not ${action}: a service outside its stacks uses it`);
+      const refusal = specs.map((spec) => templateRefusal(this.#view, spec.TaskTemplate)).find(Boolean);
+      if (refusal !== undefined)
+        throw forbidden(
+          this.#access,
+          `may not ${action}: service ${service.spec.Name} uses it with ${refusal}`,
+        );
+    }
+  }
+
+  #outside(reason: string): Error {
+    return forbidden(this.#access, `is limited to ${describeStacks(this.#access)}, and ${reason}`);
+  }
+}
+
+export function imagesOf({ TaskTemplate: { ContainerSpec: container } }: ServiceSpec): string[] {
+  const mounted = (container?.Mounts ?? []).filter(({ Type }) => Type === 'image');
+  return [container?.Image, ...mounted.map(({ Source }) => Source)].flatMap((image) => image || []);
+}
+
+/** The volume's name with `*` for the parts that differ between tasks. */
+function volumePattern(source: string, serviceName: string): string {
+  return source.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, () => serviceName).replace(fixedPlaceholders, '*');
+}
+
+/** Errs towards true: with a placeholder only the text before it is compared. */
+function mayBeSame(a: string, b: string): boolean {
+  const [startOfA = '', startOfB = ''] = [a, b].map((pattern) => pattern.split(/\*|\{\{/)[0]);
+  return a === b || (startOfA !== a && b.startsWith(startOfA)) || (startOfB !== b && a.startsWith(startOfB));
+}
+
+function repositoryOf(image: string): string {
+  try {
+    const { domain, path } = parseReference(image);
+    return `${domain}/${path}`;
+  } catch {
+    // Whoever uses the name reports what is wrong with it.
+    return image;
+  }
+}
+
+/** Stacks that have a service or a token. */
+function stacksIn(view: ClusterView): string[] {
+  return [
+    ...[...view.services.all()].flatMap(({ spec }) => spec.Labels?.[stackLabel] ?? []),
+    ...[...tokenTable.rows(view).all()].flatMap(({ stacks = [] }) => stacks),
+  ];
+}

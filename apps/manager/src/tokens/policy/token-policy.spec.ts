@@ -1,0 +1,302 @@
+/** What operators, deployers and tokens of one stack may read and write, through the real controllers. */
+import { plainVolumeLabel, type ServiceSpec } from '#libs/model';
+import { expect } from 'chai';
+import { stackLabel } from '../../api/routing/index.js';
+import { TokenApi, type Reply } from '../testing/token-api.js';
+
+function spec(container: object = {}, task: object = {}, top: object = {}): object {
+  return {
+    Name: 'shop_web',
+    TaskTemplate: { ContainerSpec: { Image: 'demo:1', ...container }, ...task },
+    ...top,
+  };
+}
+const volume = (Source: string, more: object = {}): object =>
+  spec({ Mounts: [{ Type: 'volume', Source, Target: '/d', ...more }] });
+const bindMounts = { Mounts: [{ Type: 'bind', Source: '/srv', Target: '/srv' }] };
+
+const reserved: [string, object][] = [
+  ['a bind mount', spec(bindMounts)],
+  ['a bind mount', spec({ Mounts: [{ Source: '/srv', Target: '/srv' }] })],
+  ['a bind mount', spec({ mounts: [{ type: 'BIND', source: '/srv', target: '/srv' }] })],
+  [
+    'the volume driver option',
+    volume('shop_d', { VolumeOptions: { DriverConfig: { Options: { o: 'bind', device: '/srv' } } } }),
+  ],
+  ['the volume driver nfs', volume('shop_d', { VolumeOptions: { DriverConfig: { Name: 'nfs' } } })],
+  [
+    'this tmpfs option',
+    spec({ Mounts: [{ Type: 'tmpfs', Target: '/t', TmpfsOptions: { Options: [['dev']] } }] }),
+  ],
+  ['the label com.enxame.host-config', spec({ Labels: { 'com.enxame.host-config': '{"Privileged":true}' } })],
+  ['the added capability SYS_ADMIN', spec({ CapabilityAdd: ['CHOWN', 'SYS_ADMIN'] })],
+  ['the added capability ALL', spec({ CapabilityAdd: ['ALL'] })],
+  ['the seccomp mode unconfined', spec({ Privileges: { Seccomp: { Mode: 'unconfined' } } })],
+  ['the seccomp mode custom', spec({ Privileges: { Seccomp: { Mode: 'custom', Profile: 'e30=' } } })],
+  ['the AppArmor mode disabled', spec({ Privileges: { AppArmor: { Mode: 'disabled' } } })],
+  ['SELinux options', spec({ Privileges: { SELinuxContext: { Disable: true } } })],
+  ['a field that is reserved for admins', spec({ Privileges: { CredentialSpec: { File: 'x' } } })],
+  ['the sysctl kernel.core_pattern', spec({ Sysctls: { 'kernel.core_pattern': 'x' } })],
+  ['the ulimit rtprio', spec({ Ulimits: [{ Name: 'rtprio', Soft: 9, Hard: 9 }] })],
+  ['a negative OOM score', spec({ OomScoreAdj: -1_000 })],
+  ['the network host', spec({}, { Networks: [{ Target: 'host' }] })],
+  ['the network host', spec({}, {}, { Networks: [{ Target: 'host' }] })],
+  ['the network shop_lan', spec({}, { Networks: [{ Target: 'shop_lan' }] })],
+  ['the log driver syslog', spec({}, { LogDriver: { Name: 'syslog' } })],
+  [
+    'the published port 22',
+    spec({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 22, PublishedPort: 22 }] } }),
+  ],
+  [
+    'plugin',
+    { Name: 'shop_web', TaskTemplate: { Runtime: 'plugin', PluginSpec: { remote: 'example/plugin' } } },
+  ],
+];
+
+describe('what a token may write', function () {
+  this.timeout(60_000);
+  let api: TokenApi;
+  let deployer: string;
+  let ofShop: string;
+  beforeEach(async () => {
+    api = await new TokenApi().start();
+    deployer = await api.token('deployer');
+    ofShop = await api.token('deployer', { stacks: ['shop'] });
+  });
+  afterEach(() => api.close());
+
+  async function asRoot(path: string, body: object): Promise<string> {
+    const reply = await api.local.call('POST', path, body);
+    expect(reply.status, JSON.stringify(reply.body)).to.be.below(300);
+    const { ID, Id } = reply.body as { ID?: string; Id?: string };
+    return ID ?? Id ?? '';
+  }
+  const stored = (): ServiceSpec => api.local.store.view().serviceByName('shop_web')!.spec;
+  const updatePath = (): string =>
+    `/services/shop_web/update?version=${api.local.store.view().serviceByName('shop_web')?.version}`;
+  const create = (token: string, body: object): Promise<Reply> =>
+    api.call(token, 'POST /services/create', body);
+  const update = (token: string, body: object, query = ''): Promise<Reply> =>
+    api.call(token, `POST ${updatePath()}${query}`, body);
+  function expectRefusal({ status, text }: Reply, reason: string): void {
+    expect({ status, text }).to.deep.include({ status: 403 }, text);
+    expect(text).to.include(reason);
+  }
+
+  it('refuses what gives root at create, update and rollback', async () => {
+    await asRoot('/networks/create', { Name: 'shop_lan', Driver: 'macvlan', Scope: 'swarm' });
+    for (const [reason, body] of reserved) expectRefusal(await create(deployer, body), reason);
+    expect((await create(deployer, spec())).status).to.equal(201);
+    for (const [reason, body] of reserved) expectRefusal(await update(deployer, body), reason);
+    await asRoot(updatePath(), spec(bindMounts));
+    await asRoot(updatePath(), spec());
+    for (const token of [deployer, await api.token('operator')])
+      expectRefusal(await update(token, spec(), '&rollback=previous'), 'a bind mount');
+    expect((await update(await api.token('admin'), spec(), '&rollback=previous')).status).to.equal(200);
+  });
+
+  it('accepts a hardened service, and has the node check its named volumes', async () => {
+    const container = {
+      CapabilityDrop: ['ALL'],
+      CapabilityAdd: ['CAP_NET_BIND_SERVICE'],
+      Privileges: { NoNewPrivileges: true, SELinuxContext: null },
+      Sysctls: { 'net.core.somaxconn': '1024' },
+      Ulimits: [{ Name: 'nofile', Soft: 9, Hard: 9 }],
+      Mounts: [
+        { Type: 'volume', Source: '{{.Service.Name}}-{{.Task.Slot}}', Target: '/d' },
+        { Type: 'tmpfs', Target: '/t' },
+      ],
+    };
+    const body = spec(container, { LogDriver: { Name: 'local', Options: { 'max-size': '1m' } } });
+    expect((await create(ofShop, body)).status).to.equal(201);
+    expect(stored().TaskTemplate.ContainerSpec?.Mounts?.[0]?.VolumeOptions?.Labels).to.have.property(
+      plainVolumeLabel,
+    );
+    const { size } = api.local.store.view().revisions;
+    expect((await update(ofShop, body)).status).to.equal(200);
+    expect(api.local.store.view().revisions.size, 'the same spec restarts nothing').to.equal(size);
+  });
+
+  it('lets an operator scale and restart any service and change nothing else', async () => {
+    await asRoot('/services/create', spec({ ...bindMounts, Env: ['KEY=hunter2'] }));
+    const operator = await api.token('operator');
+    for (const [token, Replicas] of [
+      [operator, 3],
+      [deployer, 0],
+    ] as const) {
+      const { Spec: shown } = JSON.parse((await api.call(token, 'GET /services/shop_web')).text) as {
+        Spec: ServiceSpec;
+      };
+      const withContainer = (more: object): object => ({
+        ...shown,
+        TaskTemplate: {
+          ...shown.TaskTemplate,
+          ContainerSpec: { ...shown.TaskTemplate.ContainerSpec, ...more },
+        },
+      });
+      for (const more of [{ Image: 'other:1' }, { Env: ['KEY=new'] }, { Args: ['sh'] }])
+        expectRefusal(
+          await update(token, withContainer(more)),
+          token === operator ? 'may only scale' : 'a bind mount',
+        );
+      if (token === operator)
+        expectRefusal(await update(token, withContainer({ Env: ['KEY=hunter2'] })), 'may only scale');
+      const TaskTemplate = { ...shown.TaskTemplate, Resources: {}, ForceUpdate: Replicas + 1 };
+      expect(
+        (await update(token, { ...shown, TaskTemplate, Mode: { Replicated: { Replicas } } })).status,
+      ).to.equal(200);
+      expect(stored().Mode).to.deep.equal({ Replicated: { Replicas } });
+      expect(stored().TaskTemplate.ForceUpdate).to.equal(Replicas + 1);
+      expect(stored().TaskTemplate.ContainerSpec?.Env).to.deep.equal(['KEY=hunter2']);
+    }
+  });
+
+  it('hides values from viewers and operators, and join tokens from all but admins', async () => {
+    const task = { LogDriver: { Name: 'fluentd', Options: { tag: 'hunter2' } } };
+    await asRoot('/services/create', spec({ Env: ['KEY=hunter2'] }, task));
+    await asRoot(updatePath(), spec({ Env: ['KEY=hunter2=2'] }));
+    await asRoot('/configs/create', { Name: 'c', Data: Buffer.from('hunter2').toString('base64') });
+    await addTask('shop_web');
+    for (const role of ['viewer', 'operator', 'deployer', 'admin'] as const) {
+      const token = await api.token(role);
+      for (const path of [
+        '/services',
+        '/services/shop_web',
+        '/tasks',
+        '/tasks/task-of',
+        '/configs',
+        '/configs/c',
+        '/volumes',
+      ]) {
+        const { status, text } = await api.call(token, `GET ${path}`);
+        expect([status, /hunter2|aHVudGVy/.test(text)], `${role} ${path}`).to.deep.equal([
+          200,
+          ['deployer', 'admin'].includes(role),
+        ]);
+      }
+      expect((await api.call(token, 'GET /swarm')).text.includes('SWMTKN')).to.equal(role === 'admin');
+    }
+  });
+
+  async function addTask(name: string): Promise<void> {
+    const { id: serviceId, revisionId } = api.local.store.view().serviceByName(name)!;
+    const status = {
+      state: 'running',
+      atMs: 0,
+      message: '',
+      container: { id: `container-of-${name}`, pid: 1 },
+    };
+    const object = {
+      id: `task-of-${name}`,
+      serviceId,
+      revisionId,
+      slot: 1,
+      nodeId: 'n',
+      networks: [],
+      desiredState: 'running',
+      status,
+    };
+    await api.local.store.propose([{ op: 'put', table: 'tasks', object: object as never }]);
+  }
+
+  it("keeps a stack's token away from other stacks", async () => {
+    const Labels = { [stackLabel]: 'shop_eu' };
+    const payload = { Name: 'shop_eu_key', Labels, Data: 'eA==' };
+    const [SecretID, ConfigID] = [
+      await asRoot('/secrets/create', payload),
+      await asRoot('/configs/create', payload),
+    ];
+    await asRoot('/networks/create', { Name: 'shop_eu_net', Driver: 'overlay', Labels });
+    await asRoot('/services/create', { ...volume('shop_shared'), Name: 'shop_eu_db', Labels });
+    await addTask('shop_eu_db');
+    for (const list of ['services', 'tasks', 'secrets', 'configs', 'networks'])
+      expect((await api.call(ofShop, `GET /${list}`)).text, list).to.equal('[]');
+    for (const list of ['services', 'tasks'])
+      expect((await api.call(ofShop, `GET /enxame/v1/${list}`)).text).to.include('"items":[]');
+    for (const line of [
+      ...[
+        'services/shop_eu_db',
+        'secrets/shop_eu_key',
+        'configs/shop_eu_key',
+        'networks/shop_eu_net',
+      ].flatMap((path) => [`GET /${path}`, `DELETE /${path}`]),
+      ...[
+        'services/shop_eu_db/logs',
+        'tasks/task-of',
+        'tasks/task-of/logs',
+        'containers/container-of/json',
+        'containers/container-of/logs',
+      ].map((path) => `GET /${path}`),
+      'POST /containers/container-of/exec',
+    ])
+      expectRefusal(await api.call(ofShop, line), 'is outside it');
+    expectRefusal(
+      await api.call(ofShop, 'POST /services/shop_eu_db/update?version=1', spec()),
+      'is outside it',
+    );
+    const File = { Name: 'f' };
+    for (const [reason, body] of [
+      ['secret shop_eu_key is outside', spec({ Secrets: [{ SecretID, SecretName: 'shop_mine', File }] })],
+      ['config shop_eu_key is outside', spec({ Configs: [{ ConfigID, ConfigName: 'shop_mine', File }] })],
+      ['network shop_eu_net is outside', spec({}, { Networks: [{ Target: 'shop_eu_net' }] })],
+      ['belongs to stack shop_eu', volume('shop_eu_data')],
+      ['does not start with', volume('data')],
+      ['a service outside its stacks uses it', volume('shop_shared')],
+      ['a service outside its stacks uses it', volume('shop_{{.Node.Hostname}}')],
+      ['placeholders allowed', volume('shop_{{index .Service.Labels "x"}}')],
+      ['belongs to stack shop_eu', spec({ Image: 'registry.test:5000/shop_eu_db:1' })],
+      ['belongs to stack shop_eu', spec({ Mounts: [{ Type: 'image', Source: 'shop_eu_db', Target: '/i' }] })],
+      ['belongs to no stack', spec({ Image: '0123abcd' })],
+      ['does not start with', spec({}, {}, { Name: 'db', Labels: { [stackLabel]: 'shop' } })],
+      ['is outside it', spec({}, {}, { Labels })],
+    ] as const)
+      expectRefusal(await create(ofShop, body), reason);
+    await create(ofShop, spec());
+    expectRefusal(await update(ofShop, spec({}, {}, { Labels })), 'is outside it');
+    expectRefusal(
+      await api.call(ofShop, 'POST /secrets/create', { Name: 'shop_eu_new', Data: 'eA==' }),
+      'belongs to stack shop_eu',
+    );
+  });
+
+  it('keeps a deployer away from what a privileged service runs on', async () => {
+    const Mounts = [...bindMounts.Mounts, { Type: 'volume', Source: 'scripts', Target: '/scripts' }];
+    await asRoot('/services/create', spec({ Image: 'proxy:3', Mounts }, {}, { Name: 'proxy' }));
+    await addTask('proxy');
+    expectRefusal(await create(deployer, volume('scripts')), 'service proxy uses it with a bind mount');
+    for (const line of ['POST /build?t=docker.io/library/proxy:4', 'POST /images/proxy/push'])
+      expectRefusal(await api.call(deployer, line), 'service proxy uses it');
+    for (const verb of ['exec', 'attach'])
+      expectRefusal(
+        await api.call(deployer, `POST /containers/container-of-proxy/${verb}`),
+        'a container with a bind mount',
+      );
+  });
+
+  it('allows only plain overlay networks', async () => {
+    const network = (more: object): Promise<Reply> =>
+      api.call(deployer, 'POST /networks/create', { Name: 'n', Driver: 'overlay', ...more });
+    expectRefusal(await network({ Driver: 'macvlan' }), 'the network driver macvlan');
+    expectRefusal(await network({ IPAM: { Config: [{ Subnet: '192.168.7.0/24' }] } }), 'a chosen subnet');
+    expectRefusal(await api.call(deployer, 'DELETE /networks/ingress'), 'the ingress network');
+    expect((await network({ Attachable: true })).status).to.equal(201);
+  });
+
+  it('confines builds', async () => {
+    for (const [query, reason] of [
+      ['networkmode=host', 'networkmode'],
+      ['securityopt=["seccomp=unconfined"]', 'securityopt'],
+      ['cgroupparent=/', 'cgroupparent'],
+      ['remote=context', 'remote'],
+      ['enxame-confined={"token":"other"}', 'enxame-confined'],
+      ['version=2', 'DOCKER_BUILDKIT=0'],
+      ['t=shop_web&t=nginx', 'does not start with'],
+    ] as const)
+      expectRefusal(await api.call(ofShop, `POST /build?${encodeURI(query)}`), reason);
+    await api.call(ofShop, 'POST /v1.41/build?t=shop_web:1&enxame-confined=&cgroupparent=');
+    const confinement = '{"token":"deployer-2","scope":{"own":["shop"],"known":["shop"]}}';
+    expect(api.atAgent.map(decodeURIComponent)).to.deep.equal([
+      `POST /v1.41/build?t=shop_web:1&enxame-confined=${confinement}`,
+    ]);
+  });
+});

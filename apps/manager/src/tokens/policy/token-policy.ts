@@ -1,0 +1,152 @@
+/** What a token below `admin` may write. Pure. */
+import {
+  plainVolumeLabel,
+  shownServiceSpec,
+  type ClusterView,
+  type Mount,
+  type NetworkSpec,
+  type ServiceSpec,
+} from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  forbidden,
+  hasRole,
+  requireInScope,
+  shownTo,
+  type Access,
+  type Named,
+  type WritePolicy,
+} from '../../api/routing/index.js';
+import type { Token } from '../token-table.js';
+import { imagesOf, Ownership } from './ownership.js';
+import { isEmpty, networkRefusal, serviceRefusal } from './spec-allowlist.js';
+
+/** For one request. */
+export function accessOfToken({
+  id,
+  name,
+  role,
+  stacks,
+}: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>): Access {
+  const access: Access = { token: { id, name }, role, stacks, audit: {} };
+  return role === 'admin' ? access : { ...access, policy: new TokenPolicy(access) };
+}
+
+class TokenPolicy implements WritePolicy {
+  readonly #access: Access;
+
+  constructor(access: Access) {
+    this.#access = access;
+  }
+
+  admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec {
+    this.checkNew(view, 'service', spec);
+    this.checkService(view, spec);
+    return withPlainVolumes(spec);
+  }
+
+  admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec {
+    // Built from the stored spec, so it is safe whatever was sent, also for a service that only an admin could create.
+    const scaled = scaledLike(before, spec);
+    const [wanted, permitted] = [shownServiceSpec(spec), shownServiceSpec(scaled)];
+    // An operator has not seen the hidden values, and must not learn from the answer that a guess was right.
+    const onlyScales = isDeepStrictEqual(essence(wanted), essence(shownTo(this.#access, permitted)));
+    if (!hasRole(this.#access, 'deployer')) {
+      if (onlyScales) return scaled;
+      throw forbidden(
+        this.#access,
+        'may only scale, restart and roll back: other updates need the role deployer',
+      );
+    }
+    if (isDeepStrictEqual(wanted, permitted)) return scaled;
+    try {
+      this.checkService(view, spec);
+    } catch (refusal) {
+      if (!onlyScales) throw refusal;
+      delete this.#access.audit.refusal;
+      return scaled;
+    }
+    return withPlainVolumes(spec);
+  }
+
+  checkService(view: ClusterView, spec: ServiceSpec): void {
+    const access = this.#access;
+    requireInScope(access, 'service', spec);
+    this.#refuse(serviceRefusal(view, spec));
+    const { Networks = [], ContainerSpec: container } = spec.TaskTemplate;
+    const used = [
+      ...Networks.map(({ Target = '' }) => ['network', view.networks.get(Target)] as const),
+      ...(container?.Secrets ?? []).map(
+        ({ SecretID = '' }) => ['secret', view.secrets.get(SecretID)] as const,
+      ),
+      ...(container?.Configs ?? []).map(
+        ({ ConfigID = '' }) => ['config', view.configs.get(ConfigID)] as const,
+      ),
+    ];
+    // The service's own validation refuses references to what does not exist.
+    for (const [noun, object] of used) if (object !== undefined) requireInScope(access, noun, object.spec);
+    const ownership = new Ownership(view, access);
+    for (const { Source } of namedVolumes(spec)) ownership.requireVolumeUse(Source ?? '', spec.Name);
+    for (const image of imagesOf(spec)) {
+      if (image.includes('{{'))
+        throw forbidden(access, `may not use a placeholder in the image name ${image}`);
+      ownership.requireImageUse(image);
+    }
+  }
+
+  checkNetwork(view: ClusterView, spec: NetworkSpec): void {
+    this.#refuse(networkRefusal(view, spec));
+  }
+
+  checkNew(view: ClusterView, noun: string, spec: Named): void {
+    new Ownership(view, this.#access).requireOwnName(noun, spec.Name);
+    requireInScope(this.#access, noun, spec);
+  }
+
+  #refuse(refusal: string | undefined): void {
+    if (refusal !== undefined)
+      throw forbidden(this.#access, `may not use ${refusal}: it needs the role admin`);
+  }
+}
+
+/** `before` with the number of replicas and the restart counter of `sent`. */
+function scaledLike(before: ServiceSpec, sent: ServiceSpec): ServiceSpec {
+  const { ForceUpdate } = sent.TaskTemplate;
+  return {
+    ...before,
+    Mode: sent.Mode,
+    TaskTemplate: { ...before.TaskTemplate, ...(ForceUpdate && { ForceUpdate }) },
+  };
+}
+
+const orderedLists = ['Command', 'Args', 'Test', 'Preferences', 'Nameservers', 'Search'];
+
+/** Leaves out what the docker CLI changes in a spec that it sends back: it adds empty members and sorts lists. */
+function essence(value: unknown, key = ''): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) {
+    const items = value.map((item) => JSON.stringify(essence(item)));
+    return orderedLists.includes(key) ? items : items.sort();
+  }
+  const members = Object.entries(value).filter(([, member]) => !isEmpty(member));
+  members.sort(([a], [b]) => (a < b ? -1 : 1));
+  return Object.fromEntries(members.map(([name, member]) => [name, essence(member, name)]));
+}
+
+function namedVolumes(spec: ServiceSpec): Mount[] {
+  return (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(
+    ({ Type, Source }) => Type === 'volume' && Source,
+  );
+}
+
+/** Only a node knows whether it already has a volume of that name with driver options. The label makes it refuse one. */
+function withPlainVolumes(spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  const named = namedVolumes(spec);
+  if (container === undefined || named.length === 0) return spec;
+  const Mounts = container.Mounts?.map((mount) => {
+    const Labels = { ...mount.VolumeOptions?.Labels, [plainVolumeLabel]: 'true' };
+    return named.includes(mount) ? { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } } : mount;
+  });
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...container, Mounts } } };
+}

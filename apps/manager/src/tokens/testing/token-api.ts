@@ -1,0 +1,101 @@
+/** The real API with its HTTPS port open on loopback. The node's agent is a server that records what reaches it. */
+import { EnxameError, type NodeConfig } from '#libs/model';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type IncomingMessage } from 'node:http';
+import { request, type RequestOptions } from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type { Role } from '../../api/routing/index.js';
+import { openTestApi, smallCluster, type TestApi } from '../../api/testing/test-api.js';
+import type { CreatedTokenDto } from '../token.dto.js';
+
+export interface Reply {
+  status: number;
+  text: string;
+}
+
+export class TokenApi {
+  /** Request lines, with the Authorization header if there was one. */
+  readonly atAgent: string[] = [];
+  readonly #directory = mkdtempSync(join(tmpdir(), 'enxame-tokens-'));
+  readonly #agent = createServer(({ method, url = '', headers }, response) => {
+    this.atAgent.push(`${method} ${url} ${headers.authorization ?? ''}`.trim());
+    response.end(url.includes('/volumes') ? '{"Volumes":[{"Options":{"o":"password=hunter2"}}]}' : '[]');
+  });
+  local!: TestApi;
+  url = '';
+  clockAheadMs = 0;
+  hasQuorum = true;
+  #count = 0;
+
+  async start(publicApi: NodeConfig['publicApi'] = {}): Promise<this> {
+    const apiSocket = join(this.#directory, 'agent.sock');
+    await once(this.#agent.listen(apiSocket), 'listening');
+    const config = { nodeName: 'node-1', address: '10.9.0.1', clusterPort: 2377, apiSocket };
+    this.local = await openTestApi(await smallCluster(), undefined, {
+      config: { ...config, publicApi: { address: '127.0.0.1', port: 0, ...publicApi } } as NodeConfig,
+      clock: { nowMs: () => Date.now() + this.clockAheadMs },
+      randomBytes,
+      leadership: {
+        leaderId: () => 'r1',
+        leaderNode: () => undefined,
+        leading: true,
+        current: async () => {
+          if (!this.hasQuorum) throw new EnxameError('not-manager', 'no leader');
+        },
+      },
+    });
+    return this;
+  }
+
+  async close(): Promise<void> {
+    await this.local.close();
+    this.#agent.close().closeAllConnections();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async token(role: Role, more: object = {}): Promise<string> {
+    const body = { name: `${role}-${++this.#count}`, role, ...more };
+    const created = await this.local.call('POST', '/enxame/v1/tokens', body);
+    if (created.status !== 201) throw new Error(JSON.stringify(created));
+    const { token, url = '' } = created.body as CreatedTokenDto;
+    this.url = url;
+    return token;
+  }
+
+  /** `line` is "METHOD /path". */
+  open(
+    token: string | undefined,
+    line: string,
+    body?: unknown,
+    more: RequestOptions = {},
+  ): Promise<IncomingMessage> {
+    const [method, path] = line.split(' ');
+    const ca = this.local.store.view().cluster?.rootCa.certificatePem;
+    const headers = {
+      'content-type': 'application/json',
+      ...(token && { authorization: `Bearer ${token}` }),
+    };
+    return new Promise((resolve, reject) => {
+      request(this.url, { method, path, headers, ca, agent: false, ...more }, resolve)
+        .on('error', reject)
+        .end(body === undefined ? undefined : JSON.stringify(body));
+    });
+  }
+
+  async call(...call: Parameters<TokenApi['open']>): Promise<Reply> {
+    const response = await this.open(...call);
+    return { status: response.statusCode ?? 0, text: await text(response) };
+  }
+}
+
+export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  const deadline = performance.now() + 30_000;
+  while (!(await holds())) {
+    if (performance.now() > deadline) throw new Error(`timed out: ${what}`);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+}

@@ -1,0 +1,23 @@
+import { FeatureTable, type ObjectMeta } from '#libs/model';
+import type { Role } from '../api/routing/index.js';
+
+export interface Token extends ObjectMeta {
+  id: string;
+  name: string;
+  /** The token itself is never stored. */
+  hash: string;
+  role: Role;
+  /** Absent: the whole cluster. */
+  stacks?: string[];
+  /** Absent: never. */
+  expiresAtMs?: number;
+}
+
+export const tokenTable = new FeatureTable<Token, 'name' | 'hash'>({
+  name: 'api-tokens/token',
+  unique: { name: ({ name }) => name, hash: ({ hash }) => hash },
+});
+
+export function isExpired({ expiresAtMs }: Readonly<Token>, nowMs: number): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= nowMs;
+}

@@ -1,0 +1,16 @@
+/** API tokens: the HTTPS port that accepts them, what each role may do there, and the audit log. */
+import { Module } from '@nestjs/common';
+import { AuditLog } from './audit/audit-log.js';
+import { AuditTrimmer } from './audit/audit-trimmer.js';
+import { AuditController } from './audit/audit.controller.js';
+import { Authenticator } from './https/authenticator.js';
+import { HttpsListener } from './https/https-listener.js';
+import { NodeRoutes } from './https/node-routes.js';
+import { TokenGate } from './https/token-gate.js';
+import { TokensController } from './tokens.controller.js';
+
+@Module({
+  controllers: [TokensController, AuditController],
+  providers: [AuditLog, AuditTrimmer, Authenticator, HttpsListener, NodeRoutes, TokenGate],
+})
+export class TokensModule {}
