@@ -108,6 +108,7 @@ export class LiveCluster {
   readonly store: MemoryStore;
   readonly agents: LiveAgent[] = [];
   readonly managers: Membership[] = [];
+  readonly events: ClusterEvent[] = [];
   /** Moves on with the real one, from where it is set. */
   aheadMs = 0;
   port = 0;
@@ -150,7 +151,7 @@ export class LiveCluster {
       store,
       membership,
       leaders: { whenKnown: async () => undefined },
-      telemetry: silentTelemetry,
+      telemetry: { ...silentTelemetry, publishEvent: (event) => this.events.push(event) },
       clock,
       log,
     });

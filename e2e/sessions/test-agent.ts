@@ -4,7 +4,7 @@ import type { NodeIdentity } from '#libs/pki';
 import type { session } from '#libs/rpc';
 import { AssignmentSet } from '../../apps/agent/src/session/assignment-set.js';
 import { FollowedCluster } from '../../apps/agent/src/session/followed-cluster.js';
-import { SessionClient } from '../../apps/agent/src/session/session-client.js';
+import { SessionClient, type SessionClientOptions } from '../../apps/agent/src/session/session-client.js';
 import { KnownManagers } from '../../apps/agent/src/session/known-managers.js';
 
 /** The set that it was told, and what it does when told. */
@@ -27,7 +27,12 @@ export class TestAgent {
   /** False: the node's kernel never takes a program. */
   applies = true;
 
-  constructor(identity: NodeIdentity, port: number, address: string) {
+  constructor(
+    identity: NodeIdentity,
+    port: number,
+    address: string,
+    claims: Partial<SessionClientOptions> = {},
+  ) {
     this.managers = new KnownManagers([{ nodeId: '', address: `127.0.0.1:${port}` }], 0);
     this.client = new SessionClient({
       managers: this.managers,
@@ -60,6 +65,7 @@ export class TestAgent {
         this.logged.push(`${message} ${JSON.stringify(fields)}`);
         if (message === 'a manager is not believed') this.refused++;
       },
+      ...claims,
     });
   }
 

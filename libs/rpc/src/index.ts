@@ -9,3 +9,4 @@ export * as group from './generated/group.js';
 export * as raft from './generated/raft.js';
 export * as session from './generated/session.js';
 export * from './ready-messages.js';
+export { containerIdOf } from './container-id.js';

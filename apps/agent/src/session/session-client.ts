@@ -82,6 +82,8 @@ type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
   'it is of a restored backup, or of a time before one, and the cluster of this node lives';
+/** Errors that the user has to act on, which `docker info` shows. */
+const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
 const missedPeriodsMax = 3;
 /** Least silence after which the agent leaves a leader: a new one is busy at first. */
@@ -291,7 +293,7 @@ export class SessionClient implements LeaderSession {
       mine(() => {
         const broken = fromServiceError(error);
         const { code, message } = broken;
-        const isRefused = code === 'forbidden' || code === 'unauthorized';
+        const isRefused = refusalCodes.has(code);
         if (isRefused) this.#refusal = broken;
         const fields = { manager: target, code, reason: message };
         if (isRefused) this.#logRefusal('warn', 'the managers refuse this node', fields);

@@ -13,7 +13,6 @@ import {
   type ContainerId,
   type FaultDomain,
   type RevisionItem,
-  type TaskId,
   type TaskItem,
   type TaskState,
   type TaskStatus,
@@ -21,7 +20,7 @@ import {
 } from '#libs/model';
 import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
-import { createHash } from 'node:crypto';
+import { containerIdOf } from '#libs/rpc';
 import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
@@ -37,10 +36,7 @@ const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'startin
 const connectionIdleMs = 1000;
 const retryMs = { first: 1000, max: 1000 };
 
-/** A task has one container at most: its id follows from the task's, so there can be no second one. */
-export function containerIdOf(taskId: TaskId): ContainerId {
-  return createHash('sha256').update(`task ${taskId}`).digest('hex') as ContainerId;
-}
+export { containerIdOf };
 
 export class TaskController {
   readonly #deps: TaskDependencies;

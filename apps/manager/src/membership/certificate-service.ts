@@ -40,6 +40,7 @@ export function certificateService(membership: Membership): RpcService {
               hostname,
               address,
               availability,
+              remote: hostOf(call),
               features: call.request.features,
               ...(linkKey === '' ? {} : { link: { linkKey, enginePort, linksNodes: true } }),
               ...(site === undefined ? {} : { site }),

@@ -30,9 +30,9 @@ import {
   type NodeIdentity,
 } from '#libs/pki';
 import type { ServerTls } from '#libs/rpc';
-import { isIP } from 'node:net';
 import { Admissions } from './admissions.js';
 import { bootstrapChanges, type NewNodeFacts } from './bootstrap.js';
+import { checkAddress, checkLinkKey, checkPort, isLinkKeyTaken, requireOwnAddresses } from './node-claims.js';
 import { OwnCertificate } from './own-certificate.js';
 import { roleOf } from './role.js';
 import type { Clock } from '../clock.js';
@@ -179,6 +179,8 @@ export class Membership {
     link?: NewNodeFacts['link'];
     /** The router that hides it. */
     site?: string;
+    /** Where its connection comes from. Absent: from `address`. */
+    remote?: string;
   }): Promise<IssuedCertificate> {
     parseJoinToken(options.token);
     await this.#options.current();
@@ -187,8 +189,11 @@ export class Membership {
     if (options.hostname.length === 0 || options.hostname.length > hostnameLengthMax) {
       throw new EnxameError('invalid-argument', `hostname: must have 1 to ${hostnameLengthMax} characters`);
     }
-    if (isIP(options.address) === 0)
-      throw new EnxameError('invalid-argument', 'address: must be an IP address');
+    checkAddress('address', options.address);
+    if (options.link !== undefined) {
+      checkLinkKey(options.link.linkKey);
+      checkPort('engine_port', options.link.enginePort);
+    }
     const availability = options.availability || 'active';
     if (!isAvailability(availability)) {
       throw new EnxameError('invalid-argument', 'availability: must be active, pause or drain');
@@ -198,9 +203,12 @@ export class Membership {
     if (role === 'manager' && refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
     const request = await checkCertificateRequest(options.requestPem);
     const nodeId = objectIdFromBytes<NodeId>(request.fingerprint);
-    const { hostname, address, link, site } = options;
+    const { hostname, address, link, site, remote = address } = options;
     const hidden = site === undefined ? {} : { site };
-    const linked = link === undefined ? {} : { link };
+    const view = this.#options.store.view();
+    requireOwnAddresses(view, { nodeId, remote }, { address, ...hidden });
+    const linked =
+      link === undefined || isLinkKeyTaken(view, { nodeId, remote }, link.linkKey) ? {} : { link };
     // Get the certificate before creating the node: an external CA may be unreachable.
     const issued = await this.#issue(request, nodeId, role);
     await this.#admissions.admit({

@@ -1,12 +1,23 @@
-import type { Attachment, AttachmentClaim, Change, NodeId } from '#libs/model';
+import type { Attachment, AttachmentClaim, Change, Network, NodeId, Service } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
 import { AttachmentWriter, planAttachments } from './attachment-writer.js';
 import { exampleObjects, ingress } from './testing/example-cluster.js';
 import { MemoryStore } from './testing/memory-store.js';
 
+const shared = { id: 'shared', spec: { Name: 'Shared', Attachable: true }, blocks: {} } as Network;
+const database = {
+  id: 'db',
+  spec: { Name: 'app_db', TaskTemplate: { Networks: [{ Target: shared.id, Aliases: ['db'] }] } },
+  revisionId: 'r',
+} as unknown as Service;
+const { nodes = [], networks: others = [] } = exampleObjects([]);
+const networks = [...others, shared];
+const put = (table: string, objects: readonly object[]): Change[] =>
+  objects.map((object) => ({ op: 'put', table, object }) as Change);
+
 const claim = (id: string, names: string[] = [id]): AttachmentClaim =>
-  ({ id, networkId: ingress, containerId: `c-${id}`, names }) as AttachmentClaim;
+  ({ id, networkId: shared.id, containerId: `c-${id}`, names }) as AttachmentClaim;
 const held = (id: string, nodeId: string): Omit<Attachment, 'version' | 'createdAtMs' | 'updatedAtMs'> => ({
   ...claim(id),
   nodeId: nodeId as NodeId,
@@ -19,7 +30,7 @@ describe('planAttachments', () => {
     attachments: ReturnType<typeof held>[],
     claims: Record<string, AttachmentClaim[]>,
   ): unknown[] => {
-    const view = viewOf({ ...exampleObjects([]), attachments });
+    const view = viewOf({ ...exampleObjects([]), networks, attachments });
     return planAttachments(view, new Map(Object.entries(claims)) as never).map((change) =>
       change.op === 'put' ? ['put', change.object.id] : [change.op, change.id],
     );
@@ -52,6 +63,29 @@ describe('planAttachments', () => {
     ]);
   });
 
+  it('lets no container onto a network that is not attachable', () => {
+    const claims = [ingress, 'net2'].map(
+      (networkId) => ({ ...claim(networkId), networkId }) as AttachmentClaim,
+    );
+    expect(plan([], { a: claims })).to.deep.equal([]);
+    expect(plan([{ ...held('old', 'a'), networkId: ingress }], {})).to.deep.equal([['delete', 'old']]);
+  });
+
+  it('gives no container the names of a service on its network', () => {
+    const view = viewOf({ ...exampleObjects([]), networks, services: [database] });
+    const taken = [
+      'app_db',
+      'DB',
+      'tasks.db',
+      'db.shared',
+      'tasks.app_db.shared',
+      `app_db.1.${'x'.repeat(25)}`,
+    ];
+    const free = ['mine', 'db.example.com', 'web'];
+    const [change] = planAttachments(view, new Map([['a' as NodeId, [claim('x', [...taken, ...free])]]]));
+    expect(change).to.have.deep.nested.property('object.names', free);
+  });
+
   it('takes no claims for networks and nodes that are not there', () => {
     const lost = { ...claim('x'), networkId: 'gone' } as AttachmentClaim;
     expect(plan([], { a: [lost], stranger: [claim('y')] })).to.deep.equal([]);
@@ -59,11 +93,23 @@ describe('planAttachments', () => {
 });
 
 describe('AttachmentWriter', () => {
+  it('takes a name from a container for as long as a later service has it', async () => {
+    const store = new MemoryStore(() => 1);
+    await store.propose([...put('nodes', nodes), ...put('networks', networks)]);
+    const named = (names: string): Promise<void> =>
+      new Promise((resolve) => {
+        store.watch(() => store.view().attachments.get('x')?.names.join() === names && resolve());
+      });
+    const writer = new AttachmentWriter({ store, clock: { nowMs: () => 1 }, log: () => undefined });
+    writer.start();
+    await Promise.all([named('x,db'), writer.set('a' as NodeId, [claim('x', ['x', 'db'])])]);
+    await Promise.all([named('x'), store.propose(put('services', [database]))]);
+    await Promise.all([named('x,db'), store.propose([{ op: 'delete', table: 'services', id: database.id }])]);
+    writer.stop();
+  });
+
   it('gives a container to the node that runs it once the one that had it is down', async () => {
     const store = new MemoryStore(() => 1);
-    const { nodes = [], networks = [] } = exampleObjects([]);
-    const put = (table: string, objects: readonly object[]): Change[] =>
-      objects.map((object) => ({ op: 'put', table, object }) as Change);
     const state = (node: string, is: string): Promise<unknown> => {
       const fields = { status: { state: is, message: '', address: '10.0.0.9' } };
       return store.propose([{ op: 'patch', table: 'nodes', id: node, fields } as Change]);

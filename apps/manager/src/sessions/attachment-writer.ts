@@ -12,9 +12,11 @@ import {
   type ClusterStore,
   type ClusterView,
   type NodeId,
+  type Service,
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../clock.js';
+import { grantedClaims, isAttachable } from './attachment-claims.js';
 
 export type Claims = ReadonlyMap<NodeId, readonly AttachmentClaim[]>;
 
@@ -30,14 +32,15 @@ export function planAttachments(view: ClusterView, claims: Claims, only?: readon
   const claimed = new Map<NodeId, Map<string, AttachmentClaim>>();
   for (const nodeId of only ?? claims.keys()) {
     const list = claims.get(nodeId);
-    if (list !== undefined) claimed.set(nodeId, new Map(list.map((claim) => [claim.id, claim])));
+    if (list !== undefined)
+      claimed.set(nodeId, new Map(grantedClaims(view, list).map((claim) => [claim.id, claim])));
   }
   const held = only?.flatMap((nodeId) => view.attachmentsOfNode(nodeId)) ?? view.attachments.all();
   for (const { id, nodeId, networkId, names } of held) {
     const claim = claimed.get(nodeId)?.get(id);
     const isLost = (view.nodes.get(nodeId)?.status.state ?? 'down') === 'down';
     const isOver = claimed.has(nodeId) ? claim === undefined : isLost;
-    if (isOver || view.networks.get(networkId) === undefined) {
+    if (isOver || !isAttachable(view.networks.get(networkId))) {
       changes.push({ op: 'delete', table: 'attachments', id });
     } else if (claim !== undefined && !isDeepStrictEqual(names, claim.names)) {
       changes.push({ op: 'patch', table: 'attachments', id, fields: { names: claim.names } });
@@ -49,7 +52,6 @@ export function planAttachments(view: ClusterView, claims: Claims, only?: readon
     for (const claim of list.values()) {
       // An attachment of another node is skipped, too: no node takes over what is not its own.
       if (view.attachments.get(claim.id) !== undefined || made.has(claim.id)) continue;
-      if (!view.networks.get(claim.networkId)) continue;
       made.add(claim.id);
       changes.push({ op: 'put', table: 'attachments', object: { ...claim, nodeId } });
     }
@@ -87,7 +89,8 @@ export class AttachmentWriter {
     this.#due = undefined;
     this.#unwatch = this.#store.watch(({ changes }) => {
       for (const change of changes)
-        for (const nodeId of this.#concernedBy(change)) this.#lookAt(nodeId, 'node or network changed');
+        for (const nodeId of this.#concernedBy(change))
+          this.#lookAt(nodeId, 'node, network or service changed');
     });
     this.reconciler.start();
   }
@@ -120,6 +123,11 @@ export class AttachmentWriter {
   /** Attachments end with their node or network, and one that ends may be claimed by another node. */
   #concernedBy({ table, id, before, after }: AppliedChange): Iterable<NodeId> {
     if (table === 'nodes') return before?.status.state === after?.status.state ? [] : [id];
+    // A service takes its names from containers, and leaves them when it goes.
+    if (table === 'services')
+      return before?.revisionId === after?.revisionId
+        ? []
+        : [before, after].flatMap((each) => this.#neighborsOf(each));
     if (after !== undefined) return [];
     if (table === 'networks')
       return this.#store
@@ -127,6 +135,15 @@ export class AttachmentWriter {
         .attachmentsOfNetwork(id)
         .map(({ nodeId }) => nodeId);
     return table === 'attachments' ? this.#unserved : [];
+  }
+
+  /** Nodes with containers on the networks of a service. */
+  #neighborsOf(service: Readonly<Service> | undefined): NodeId[] {
+    const view = this.#store.view();
+    return (service?.spec.TaskTemplate.Networks ?? []).flatMap(({ Target = '' }) => {
+      const network = view.networks.get(Target) ?? view.networkByName(Target);
+      return network === undefined ? [] : view.attachmentsOfNetwork(network.id).map(({ nodeId }) => nodeId);
+    });
   }
 
   async #write(): Promise<void> {

@@ -54,7 +54,7 @@ export function firstGeneration(term: number): number {
 }
 
 /** A connected node, to its session. */
-export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged'>;
+export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged' | 'generationOffset'>;
 
 /** True when the node would be told the same as before: most changes of a task are its own reports. */
 function isShownAlike(
@@ -205,7 +205,8 @@ export class Dispatcher {
   attach(nodeId: NodeId, options: FeedOptions & { appliedGeneration: number }): Feed {
     const feed = new NodeFeed(nodeId, options);
     this.#refreshShared(this.#store.view(), isNeededByTasks);
-    this.#generation = Math.max(this.#generation, options.appliedGeneration) + 1;
+    feed.generationOffset = Math.max(0, options.appliedGeneration - this.#generation);
+    this.#generation += 1;
     this.#feeds.set(nodeId, feed);
     this.#update(feed);
     return feed;
@@ -216,7 +217,8 @@ export class Dispatcher {
   }
 
   /** The node's kernel has a generation. */
-  acknowledge(feed: Feed, generation: number): void {
+  acknowledge(feed: Feed, applied: number): void {
+    const generation = applied - feed.generationOffset;
     if (generation > this.#generation || generation <= feed.acknowledged) return;
     feed.acknowledged = generation;
     this.#check(this.#gate.waitingFor(feed.nodeId));

@@ -56,6 +56,11 @@ export class NodeFeed {
   #isNew = true;
   /** Newest generation the node has acknowledged in this session. */
   acknowledged = 0;
+  /**
+   * Added to every generation that the node is sent, where it is ahead of the leader, as after a restore. It is per node, so that
+   * no node can use up the generations of all others.
+   */
+  generationOffset = 0;
   /** A generation the node has to acknowledge though nothing in its set changes. */
   announce = false;
   congested = false;
@@ -121,7 +126,7 @@ export class NodeFeed {
     if (shared.puts.length === 0 && shared.removes.length === 0 && !this.announce && !complete) return false;
     const silent = !complete && !this.announce && !now.isAnyoneWaiting;
     this.announce = false;
-    this.#send({ generation: now.generation, complete, silent }, shared);
+    this.#send({ generation: now.generation + this.generationOffset, complete, silent }, shared);
     return true;
   }
 

@@ -33,6 +33,12 @@ import type { Leaders } from '../group/leaders.js';
 import { certifiedCaller } from '../membership/certificate-service.js';
 import type { Membership } from '../membership/membership.js';
 import type { Clock } from '../clock.js';
+import {
+  checkLinkKey,
+  isLinkKeyTaken,
+  requireOwnAddresses,
+  type Claimant,
+} from '../membership/node-claims.js';
 import { managersOf, roleOf } from '../membership/role.js';
 import { managerLinks } from './assignment-items.js';
 import { AttachmentWriter } from './attachment-writer.js';
@@ -45,7 +51,7 @@ import { protocolError, SessionStream, type AgentBody } from './session-stream.j
 import { StandingTeller, type StandingSession } from './standing-teller.js';
 import { StatusWriter } from './status-writer.js';
 import {
-  decodeClaim,
+  decodeClaims,
   decodeRegistration,
   decodeDescription,
   decodeEvent,
@@ -53,6 +59,7 @@ import {
   decodeSample,
   decodeTls,
   encodeItem,
+  text,
 } from './wire.js';
 
 export interface SessionServerOptions {
@@ -65,8 +72,7 @@ export interface SessionServerOptions {
   log: Log;
 }
 
-interface LiveSession extends StandingSession {
-  nodeId: NodeId;
+interface LiveSession extends StandingSession, Claimant {
   stream: SessionStream;
   feed: Feed;
   /** Address of the node's engine port. */
@@ -277,6 +283,9 @@ export class SessionServer {
     const { clock, log } = this.#options;
     const site = siteOf(register.address, remote);
     const registration = { ...decodeRegistration(register), ...(site === undefined ? {} : { site }) };
+    requireOwnAddresses(this.#options.store.view(), { nodeId, remote }, registration);
+    if (registration.linkKey !== undefined && !this.#mayUseKey({ nodeId, remote }, registration.linkKey))
+      delete registration.linkKey;
     const previous = this.#sessions.get(nodeId);
     if (previous) {
       this.#sessions.delete(nodeId);
@@ -294,6 +303,7 @@ export class SessionServer {
     });
     const live: LiveSession = {
       nodeId,
+      remote,
       stream,
       feed,
       standing: '',
@@ -306,6 +316,14 @@ export class SessionServer {
     log('info', 'node registered', { node: nodeId, address: register.address });
     void this.#nodes.reconcile(nodeId);
     return live;
+  }
+
+  /** Machines cloned from one image share a key until their first renewal, so a duplicate is ignored, not refused. */
+  #mayUseKey(claimant: Claimant, linkKey: string): boolean {
+    const { store, log } = this.#options;
+    if (!isLinkKeyTaken(store.view(), claimant, linkKey)) return true;
+    log('warn', "ignoring a node's WireGuard key: another node has the same", { node: claimant.nodeId });
+    return false;
   }
 
   #receive(live: LiveSession, body: AgentBody): void {
@@ -333,8 +351,8 @@ export class SessionServer {
         this.#images.set(live.nodeId, body.images);
         return;
       case 'events':
-        for (const event of body.events.events) {
-          telemetry.publishEvent({ ...decodeEvent(event), nodeId: live.nodeId });
+        for (const event of body.events.events.map(decodeEvent)) {
+          if (event !== undefined) telemetry.publishEvent({ ...event, nodeId: live.nodeId });
         }
         return;
       case 'stats':
@@ -349,7 +367,7 @@ export class SessionServer {
         return;
       }
       case 'startFault': {
-        const { reason } = body.startFault;
+        const reason = text(body.startFault.reason);
         if (observation && reason === '') delete observation.startFault;
         else if (observation) observation.startFault = reason;
         void this.#nodes.reconcile(live.nodeId);
@@ -362,6 +380,8 @@ export class SessionServer {
         return;
       }
       case 'linkKey':
+        checkLinkKey(body.linkKey.linkKey);
+        if (!this.#mayUseKey(live, body.linkKey.linkKey)) return;
         if (observation) observation.registration = { ...observation.registration, ...body.linkKey };
         void this.#nodes.reconcile(live.nodeId);
         return;
@@ -381,7 +401,7 @@ export class SessionServer {
         live.stream.send({ $case: 'imageAccess', imageAccess: this.#images.access(body.imageAccessQuery) });
         return;
       case 'attachments':
-        this.#attachments.set(live.nodeId, body.attachments.claims.map(decodeClaim));
+        this.#attachments.set(live.nodeId, decodeClaims(body.attachments.claims));
         return;
       case 'networkQuery':
         live.stream.send({

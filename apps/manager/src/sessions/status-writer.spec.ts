@@ -1,5 +1,6 @@
 import type { NodeId, TaskId, TaskState } from '#libs/model';
 import { viewOf } from '#libs/store';
+import { containerIdOf } from '#libs/rpc';
 import { expect } from 'chai';
 import { exampleObjects, plainTask } from './testing/example-cluster.js';
 import { acceptReports, StatusWriter } from './status-writer.js';
@@ -40,7 +41,13 @@ describe('task statuses', () => {
     expect(() => decodeReport(Buffer.from('{'))).to.throw('not JSON');
   });
 
-  it('writes what comes together as one proposal, the newest of each task', async () => {
+  it('does not let a node choose the id of a container', () => {
+    const status = { state: 'running', atMs: 1, message: '', container: { id: 'db', pid: 1 } };
+    const decoded = decodeReport(Buffer.from(JSON.stringify({ taskId: 't1', status })));
+    expect(decoded.status.container?.id).to.equal(containerIdOf(decoded.taskId));
+  });
+
+  it('writes what comes together as one proposal, the newest of each task from its own node', async () => {
     const store = new MemoryStore(() => 1);
     const objects = exampleObjects([
       plainTask('t1', 'a', 'assigned', 'running'),
@@ -63,6 +70,7 @@ describe('task statuses', () => {
       writer.add(report('t2', 'a', state));
     }
     writer.add(report('t2', 'a', 'accepted'));
+    writer.add(report('t1', 'b', 'failed'));
     await new Promise<void>((resolve) => {
       const stop = store.watch(() => {
         stop();

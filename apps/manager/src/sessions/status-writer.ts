@@ -48,10 +48,15 @@ export function acceptReports(
   return accepted;
 }
 
+/** By node as well: a report about another node's task must not displace that node's own. */
+function keyOf({ nodeId, taskId }: ReportedStatus): string {
+  return `${nodeId} ${taskId}`;
+}
+
 export class StatusWriter {
   readonly #store: ClusterStore;
   readonly #onUnknown: (nodeId: NodeId, taskId: TaskId) => void;
-  readonly #pending = new Map<TaskId, ReportedStatus>();
+  readonly #pending = new Map<string, ReportedStatus>();
   readonly reconciler: Reconciler;
 
   constructor(options: {
@@ -81,14 +86,9 @@ export class StatusWriter {
   }
 
   add(report: ReportedStatus): void {
-    const waiting = this.#pending.get(report.taskId);
-    if (
-      waiting?.nodeId === report.nodeId &&
-      compareTaskStates(waiting.status.state, report.status.state) > 0
-    ) {
-      return;
-    }
-    this.#pending.set(report.taskId, report);
+    const waiting = this.#pending.get(keyOf(report));
+    if (waiting !== undefined && compareTaskStates(waiting.status.state, report.status.state) > 0) return;
+    this.#pending.set(keyOf(report), report);
     this.reconciler.kick('status reported');
   }
 
@@ -96,7 +96,7 @@ export class StatusWriter {
     while (this.#pending.size > 0 && this.reconciler.isOn) {
       const batch: ReportedStatus[] = [];
       for (const report of this.#pending.values()) if (batch.push(report) === changesPerProposalMax) break;
-      for (const report of batch) this.#pending.delete(report.taskId);
+      for (const report of batch) this.#pending.delete(keyOf(report));
       const { changes, unknown } = acceptReports(this.#store.view(), batch);
       for (const { nodeId, taskId } of unknown) this.#onUnknown(nodeId, taskId);
       if (changes.length === 0) continue;
@@ -104,7 +104,7 @@ export class StatusWriter {
         await this.#store.propose(changes);
       } catch (error) {
         for (const report of batch)
-          if (!this.#pending.has(report.taskId)) this.#pending.set(report.taskId, report);
+          if (!this.#pending.has(keyOf(report))) this.#pending.set(keyOf(report), report);
         // A task deleted meanwhile refuses the whole batch: the next round sees the newer picture and leaves it out.
         if (!isEnxameError(error) || error.code !== 'not-found') throw error;
       }

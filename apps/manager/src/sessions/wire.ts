@@ -14,8 +14,9 @@ import {
   type StatsSample,
   type TaskStatusReport,
 } from '#libs/model';
-import { putField, type session } from '#libs/rpc';
-import { isIP, isIPv4 } from 'node:net';
+import { containerIdOf, putField, type session } from '#libs/rpc';
+import { isIPv4 } from 'node:net';
+import { checkAddress, checkLinkKey, checkPort, mtuMin } from '../membership/node-claims.js';
 import type { NodeRegistration } from './node-states.js';
 import { protocolError } from './session-stream.js';
 
@@ -33,6 +34,9 @@ export function itemField(item: AssignmentItem): Buffer {
   return field;
 }
 
+/** What nodes say goes into the replicated log and the managers' memory. */
+const documentBytesMax = 256 * 1024;
+
 function parse(bytes: Buffer, what: string): Record<string, unknown> {
   let value: unknown;
   try {
@@ -48,7 +52,7 @@ function parse(bytes: Buffer, what: string): Record<string, unknown> {
 
 const textLengthMax = 4096;
 
-function text(value: unknown): string {
+export function text(value: unknown): string {
   return typeof value === 'string' ? value.slice(0, textLengthMax) : '';
 }
 
@@ -105,9 +109,10 @@ export function decodeRegistration(register: session.Register): NodeRegistration
   const { address, enginePort, dataPathAddress, dataPathMtu, linkKey, linksNodes, ipv4Address } = register;
   const description = decodeDescription(register.description);
   const tls = decodeTls(register.tls);
-  if (isIP(address) === 0) throw protocolError('address: must be an IP address');
-  if (dataPathAddress !== '' && isIP(dataPathAddress) === 0)
-    throw protocolError('data_path_address: must be an IP address');
+  checkAddress('address', address);
+  checkPort('engine_port', enginePort);
+  if (dataPathAddress !== '') checkAddress('data_path_address', dataPathAddress);
+  if (linkKey !== '') checkLinkKey(linkKey);
   if (ipv4Address !== '' && !isIPv4(ipv4Address))
     throw protocolError('ipv4_address: must be an IPv4 address');
   return {
@@ -116,7 +121,7 @@ export function decodeRegistration(register: session.Register): NodeRegistration
     enginePort,
     ...(tls === undefined ? {} : { tls }),
     ...(dataPathAddress === '' ? {} : { dataPathAddress }),
-    ...(dataPathMtu === 0 ? {} : { dataPathMtu }),
+    ...(dataPathMtu < mtuMin ? {} : { dataPathMtu }),
     ...(linkKey === '' ? {} : { linkKey }),
     ...(linksNodes ? { linksNodes } : {}),
     ...(ipv4Address === '' ? {} : { ipv4Address }),
@@ -124,6 +129,8 @@ export function decodeRegistration(register: session.Register): NodeRegistration
 }
 
 export function decodeDescription(bytes: Buffer): NodeDescription {
+  if (bytes.length > documentBytesMax)
+    throw protocolError(`node description: over ${documentBytesMax} bytes`);
   const value = parse(bytes, 'node description');
   const part = (name: string): Record<string, unknown> => (value[name] ?? {}) as Record<string, unknown>;
   return {
@@ -155,8 +162,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
     throw new EnxameError('invalid-argument', `task status: an agent may not report ${state}`);
   }
   const { container } = status;
+  const taskId = value['taskId'] as TaskStatusReport['taskId'];
   return {
-    taskId: value['taskId'] as TaskStatusReport['taskId'],
+    taskId,
     status: {
       state,
       atMs: count(status.atMs),
@@ -165,7 +173,8 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       ...(container && typeof container.id === 'string'
         ? {
             container: {
-              id: container.id,
+              // The id is a DNS name and routes `docker exec`, so a node must not choose it.
+              id: containerIdOf(taskId),
               pid: count(container.pid),
               ...(typeof container.exitCode === 'number' ? { exitCode: container.exitCode } : {}),
               ...(container.oomKilled === true ? { oomKilled: true } : {}),
@@ -177,35 +186,53 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
 }
 
 const namesMax = 256;
+const idLengthMax = 128;
+/** Of a DNS name. */
+const nameLengthMax = 253;
+/** Of all claims of one node: they may be written in one transaction. */
+const claimsBytesMax = 2 * 1024 * 1024;
 
-export function decodeClaim(bytes: Buffer): AttachmentClaim {
+export function decodeClaims(claims: readonly Buffer[]): AttachmentClaim[] {
+  if (claims.reduce((sum, { length }) => sum + length, 0) > claimsBytesMax)
+    throw protocolError(`attachments: over ${claimsBytesMax} bytes`);
+  return claims.map(decodeClaim);
+}
+
+function decodeClaim(bytes: Buffer): AttachmentClaim {
   const value = parse(bytes, 'attachment');
   const { id, networkId, containerId } = value as Partial<AttachmentClaim>;
   if (typeof id !== 'string' || typeof networkId !== 'string' || typeof containerId !== 'string') {
     throw new EnxameError('invalid-argument', 'attachment: id, networkId and containerId are required');
   }
+  if (id === '' || Math.max(id.length, containerId.length) > idLengthMax)
+    throw protocolError(`attachment: ids must have 1 to ${idLengthMax} characters`);
   const names: unknown[] = Array.isArray(value['names']) ? value['names'].slice(0, namesMax) : [];
   const wanted = value['wanted'] as Partial<NonNullable<AttachmentClaim['wanted']>> | undefined;
   return {
     id,
     networkId,
     containerId,
-    names: names.map(text),
+    names: names.map(text).filter((name) => name !== '' && name.length <= nameLengthMax),
     ...(wanted?.address
       ? { wanted: { address: text(wanted.address), isRequired: wanted.isRequired === true } }
       : {}),
   };
 }
 
-export function decodeEvent(bytes: Buffer): ClusterEvent {
+const clusterEventTypes = new Set(['service', 'node', 'secret', 'config']);
+
+/** Undefined for an event that is too large, or that only the leader may publish. */
+export function decodeEvent(bytes: Buffer): ClusterEvent | undefined {
+  if (bytes.length > documentBytesMax) return undefined;
   const value = parse(bytes, 'event') as unknown as ClusterEvent;
   if (typeof value.Type !== 'string' || typeof value.Actor?.ID !== 'string') {
     throw new EnxameError('invalid-argument', 'event: Type and Actor.ID are required');
   }
-  return value;
+  return value.scope === 'local' && !clusterEventTypes.has(value.Type) ? value : undefined;
 }
 
 export function decodeSample(bytes: Buffer): StatsSample {
+  if (bytes.length > documentBytesMax) throw protocolError(`stats sample: over ${documentBytesMax} bytes`);
   const value = parse(bytes, 'stats sample') as unknown as StatsSample;
   if (typeof value.containerId !== 'string' || typeof value.atMs !== 'number') {
     throw new EnxameError('invalid-argument', 'stats sample: containerId and atMs are required');
