@@ -42,6 +42,18 @@ describe('certificates of nodes', function () {
     for (const node of managers) expect(identity(node).notAfterMs).to.be.greaterThan(Date.now());
   });
 
+  it('are all from a clock that was ahead: every node renews its own and stays the same node', async () => {
+    const all = [...managers, worker];
+    const ids = (): string[] => all.map((node) => identity(node).identity.nodeId);
+    const before = ids();
+    await cluster.down();
+    for (const node of all) await expireIdentity(stateDir(node), root, -100);
+    await cluster.start();
+    await cluster.allReachable(managers, 4, 60_000);
+    expect(ids()).to.deep.equal(before);
+    for (const node of all) expect(identity(node).notBeforeMs).to.be.below(Date.now());
+  });
+
   it('of a worker that was off too long: it says what to do, and joins again by a fresh token', async () => {
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')], { node: worker });
     await cluster.docker(['run', '-d', '--name', 'alone', 'enxame/demo:1'], { node: worker });

@@ -251,11 +251,10 @@ describe('certificates of a running cluster', function () {
   });
 
   it('of a node that was off past its end: by a fresh token it joins again, by an old one it hears what to do', async () => {
-    await makeLong(60);
-    live.aheadMs = -91 * 24 * hourMs;
     const old = live.identityOptions('asleep');
-    const { identity } = await obtainIdentity(old, AbortSignal.timeout(10_000));
-    live.aheadMs = 0;
+    const asleep = await live.addAgent('asleep');
+    asleep.stop();
+    const { identity } = await live.expire(asleep, cluster().rootCa, old.config.stateDir);
     const { worker: before, manager } = cluster().joinTokens;
     const fresh = makeJoinToken(cluster().rootCa.certificatePem, randomBytes(16));
     await patch({ joinTokens: { worker: fresh, manager } });

@@ -73,6 +73,7 @@ export class SimulatedNode {
         address,
         availability: '',
         linkKey: '',
+        earlyCertificatePem: '',
         enginePort: 0,
         features: [],
       },

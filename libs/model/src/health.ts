@@ -80,8 +80,11 @@ export interface GatheredHealth {
   /** Address that its overlay traffic goes to. */
   overlayAddress?: string;
   hasWireGuard?: boolean;
-  /** Why it did not answer. `stopped`: the machine refuses the connection. `unreachable`: the machine is silent, too. */
-  silence?: 'stopped' | 'unreachable';
+  /**
+   * Why it did not answer. `stopped`: the machine refuses the connection. `unreachable`: the machine is silent, too. `clock`: its
+   * certificate is not valid yet by this manager's clock.
+   */
+  silence?: 'stopped' | 'unreachable' | 'clock';
   /** Absent: no answer. `clockAheadMs`: the clock's offset beyond what the round trip explains; negative: behind. */
   health?: NodeHealth & { clockAheadMs: number };
 }

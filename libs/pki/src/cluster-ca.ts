@@ -2,6 +2,7 @@
 import { EnxameError, nanosecondsPerMillisecond, remembered, type Cluster, type HeldTls } from '#libs/model';
 import { issuerFacts } from './certificate-chain.js';
 import { acceptNodeCertificate, nodeSigningRequest } from './cfssl.js';
+import { notYetValid } from './clock-fault.js';
 import { externalCasOf, type ExternalSigner } from './external-ca.js';
 import type { CheckedRequest } from './certificate-request.js';
 import { issueNodeCertificate, type CertifiedIdentity } from './node-certificate.js';
@@ -28,6 +29,9 @@ export async function certifyNode(options: {
 }): Promise<string> {
   const { cluster, signer, request, identity, nowMs } = options;
   const ca = signingCa(cluster);
+  const fault = notYetValid("the cluster's root certificate", ca.certificatePem, nowMs);
+  if (fault !== undefined)
+    throw new EnxameError('unavailable', `this manager cannot issue certificates: ${fault}`);
   const external = externalCasOf(ca, cluster);
   if (external.length > 0 && signer !== undefined) {
     const asked = nodeSigningRequest(request.requestPem, identity);

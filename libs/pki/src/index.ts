@@ -8,6 +8,7 @@ export {
   requestBytesMax,
 } from './certificate-request.js';
 export { acceptCrossSigned, crossSigningRequest } from './cfssl.js';
+export * from './clock-fault.js';
 export * from './cluster-ca.js';
 export * from './external-ca.js';
 export {

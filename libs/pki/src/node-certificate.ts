@@ -164,11 +164,35 @@ export function verifyNodeCertificate(options: {
   issuerIn(options.certificatePem, options.rootCertificatePem);
   const notBeforeMs = Date.parse(certificate.validFrom);
   const notAfterMs = Date.parse(certificate.validTo);
-  if (options.nowMs < notBeforeMs) refuse(`it is not valid before ${certificate.validFrom}`);
-  if (options.nowMs > notAfterMs) refuse(`it expired at ${certificate.validTo}`);
+  const clock = `and this clock says ${new Date(options.nowMs).toISOString()}`;
+  if (options.nowMs < notBeforeMs) refuse(`it is not valid before ${certificate.validFrom}, ${clock}`);
+  if (options.nowMs > notAfterMs) refuse(`it expired at ${certificate.validTo}, ${clock}`);
   const identity = identityFromSubject(parseSubject(certificate.subject));
   if (!identity) throw new EnxameError('unauthorized', 'node certificate: its subject names no node');
   return { identity, notBeforeMs, notAfterMs };
+}
+
+/**
+ * Identifies a node whose certificate TLS refuses because it is not valid yet. The request, which is signed by the certificate's
+ * own key, proves that the caller holds it. `unauthorized` with the failed rule otherwise.
+ */
+export function holderOfEarlyCertificate(options: {
+  certificatePem: string;
+  request: CheckedRequest;
+  rootCertificatePem: string;
+  nowMs: number;
+}): CertifiedIdentity {
+  let certificate: X509Certificate;
+  try {
+    certificate = new X509Certificate(options.certificatePem);
+  } catch (cause) {
+    throw new EnxameError('unauthorized', 'node certificate: it cannot be read', { cause });
+  }
+  const nowMs = Math.max(options.nowMs, Date.parse(certificate.validFrom));
+  const { identity } = verifyNodeCertificate({ ...options, nowMs });
+  if (!certificate.publicKey.export({ type: 'spki', format: 'der' }).equals(options.request.publicKey))
+    throw new EnxameError('unauthorized', 'node certificate: the request is for another key');
+  return identity;
 }
 
 /** node:crypto gives a subject as lines of `KEY=value`. */

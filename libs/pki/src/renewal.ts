@@ -16,12 +16,12 @@ export interface RenewalTimerOptions {
   nowMs(): number;
   /** In [0, 1). */
   fraction(): number;
-  /** Called once for each certificate, when its renewal is due. */
+  /** Called once for each certificate, when its renewal is due or the clock is before its start. */
   renew(): void;
   lookIntervalMs?: number;
 }
 
-const lookIntervalMsDefault = 30_000;
+const lookIntervalMsDefault = 10_000;
 
 /**
  * Tells when a certificate is to be renewed. It looks at the clock again and again: a timer of weeks would not notice
@@ -31,6 +31,7 @@ export class RenewalTimer {
   readonly #options: RenewalTimerOptions;
   #interval: NodeJS.Timeout | undefined;
   #dueMs = Number.POSITIVE_INFINITY;
+  #startMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RenewalTimerOptions) {
     this.#options = options;
@@ -39,6 +40,7 @@ export class RenewalTimer {
   /** From now on this certificate counts. */
   follow(validity: Validity): void {
     this.#dueMs = renewalTimeMs({ ...validity, random: this.#options.fraction() });
+    this.#startMs = validity.notBeforeMs;
     this.#interval ??= setInterval(
       () => this.look(),
       this.#options.lookIntervalMs ?? lookIntervalMsDefault,
@@ -46,14 +48,20 @@ export class RenewalTimer {
   }
 
   look(): void {
-    if (this.#options.nowMs() < this.#dueMs) return;
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    const nowMs = this.#options.nowMs();
+    if (nowMs >= this.#startMs && nowMs < this.#dueMs) return;
+    this.#forget();
     this.#options.renew();
   }
 
   stop(): void {
     clearInterval(this.#interval);
     this.#interval = undefined;
+    this.#forget();
+  }
+
+  #forget(): void {
+    this.#startMs = Number.NEGATIVE_INFINITY;
     this.#dueMs = Number.POSITIVE_INFINITY;
   }
 }

@@ -21,6 +21,14 @@ export const rootCaLifeMsMin = 365 * 24 * 3_600_000;
 /** Clocks of nodes differ; a certificate is valid from a little before it was made. */
 export const backdateMs = 3_600_000;
 
+/**
+ * A CA's certificate cannot be renewed, and the clock may be far ahead when it is created. So it starts at a date before this
+ * software existed; a clock that shows an even earlier one is certainly wrong.
+ */
+function caStartOf(nowMs: number): Date {
+  return new Date(Math.min(nowMs - backdateMs, Date.UTC(2025, 0, 1)));
+}
+
 /** Makes the cluster's own certificate authority: CN `swarm-ca`, P-256, 20 years, as SwarmKit's. */
 export async function createRootCa(options: { nowMs: number }): Promise<RootCa> {
   const keys = await generateKeys();
@@ -30,7 +38,7 @@ export async function createRootCa(options: { nowMs: number }): Promise<RootCa> 
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: randomSerialNumber().toString('hex'),
     name: [{ CN: ['swarm-ca'] }],
-    notBefore: new Date(options.nowMs - backdateMs),
+    notBefore: caStartOf(options.nowMs),
     notAfter,
     signingAlgorithm,
     keys,
@@ -81,7 +89,10 @@ export async function checkRootCa(given: {
   if (!openssl.checkIssued(openssl) || !openssl.verify(openssl.publicKey))
     refuse('SigningCACert', 'it is not self-signed');
   if (Date.parse(openssl.validFrom) > given.nowMs)
-    refuse('SigningCACert', `it is not valid before ${openssl.validFrom}`);
+    refuse(
+      'SigningCACert',
+      `it is not valid before ${openssl.validFrom}, and this clock says ${new Date(given.nowMs).toISOString()}`,
+    );
   if (Date.parse(openssl.validTo) < given.nowMs + rootCaLifeMsMin)
     refuse('SigningCACert', `it expires too soon, at ${openssl.validTo}: it must be valid for a year`);
   const certificatePem = `${certificate.toString('pem')}\n`;
@@ -109,7 +120,7 @@ export async function crossSign(options: { by: RootCa; nowMs: number; root: Root
     serialNumber: randomSerialNumber().toString('hex'),
     subject: root.subjectName,
     issuer: issuer.subjectName,
-    notBefore: new Date(options.nowMs - backdateMs),
+    notBefore: caStartOf(options.nowMs),
     notAfter: new Date(Math.min(root.notAfter.getTime(), issuer.notAfter.getTime())),
     signingAlgorithm: algorithm,
     publicKey: root.publicKey,

@@ -1,5 +1,5 @@
 /** Every client and server says who it is and whom it trusts: there is no default and no plain-text transport. */
-import { ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
+import { ChannelCredentials, type ChannelOptions, type VerifyOptions } from '@grpc/grpc-js';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 
 export interface ServerTls {
@@ -8,6 +8,9 @@ export interface ServerTls {
   /** Root of the certificates that callers present. */
   rootCertificatePem: string;
 }
+
+/** Returns why a server with a valid certificate is refused all the same. */
+type RefuseServer = (certificate: PeerCertificate) => Error | undefined;
 
 export type ClientTls =
   /** Both sides show certificates of the cluster. */
@@ -18,11 +21,10 @@ export type ClientTls =
       rootCertificatePem: string;
       /** The name the other side's certificate must carry. */
       serverName: string;
-      /** Returns why a server with a valid certificate is refused all the same. */
-      refuseServer?(certificate: PeerCertificate): Error | undefined;
+      refuseServer?: RefuseServer;
     }
   /** The caller has no certificate yet but knows the root. */
-  | { kind: 'server-only'; rootCertificatePem: string; serverName: string }
+  | { kind: 'server-only'; rootCertificatePem: string; serverName: string; refuseServer?: RefuseServer }
   /** Only to fetch the root certificate, which the caller then checks against the hash in its join token. */
   | { kind: 'unverified' };
 
@@ -37,16 +39,18 @@ export function channelCredentials(tls: ClientTls): {
           Buffer.from(tls.rootCertificatePem),
           Buffer.from(tls.keyPem),
           Buffer.from(tls.certificatePem),
-          {
-            checkServerIdentity: (name, certificate) =>
-              checkServerIdentity(name, certificate) ?? tls.refuseServer?.(certificate),
-          },
+          checking(tls.refuseServer),
         ),
         options: { 'grpc.ssl_target_name_override': tls.serverName },
       };
     case 'server-only':
       return {
-        credentials: ChannelCredentials.createSsl(Buffer.from(tls.rootCertificatePem)),
+        credentials: ChannelCredentials.createSsl(
+          Buffer.from(tls.rootCertificatePem),
+          null,
+          null,
+          checking(tls.refuseServer),
+        ),
         options: { 'grpc.ssl_target_name_override': tls.serverName },
       };
     case 'unverified':
@@ -56,4 +60,11 @@ export function channelCredentials(tls: ClientTls): {
         options: { 'grpc.ssl_target_name_override': 'swarm-manager' },
       };
   }
+}
+
+function checking(refuse: RefuseServer | undefined): VerifyOptions {
+  return {
+    checkServerIdentity: (name, certificate) =>
+      checkServerIdentity(name, certificate) ?? refuse?.(certificate),
+  };
 }

@@ -55,6 +55,11 @@ export function fromServiceError(error: unknown): EnxameError {
   return new EnxameError(code, withoutLibraryWords(words));
 }
 
+/** True when one end of a call refused the other's certificate for a reason that a wrong clock explains. */
+export function isClockError(error: unknown): boolean {
+  return isEnxameError(error) && /by (this machine's|the manager's) clock/.test(error.message);
+}
+
 /** `connect ECONNREFUSED 10.0.0.1:2377`, without what the gRPC library puts around it. */
 function withoutLibraryWords(text: string): string {
   // With the time in it, every try would fail for another reason.
@@ -64,6 +69,8 @@ function withoutLibraryWords(text: string): string {
   const [, reason] =
     /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/s.exec(words) ?? [];
   if (reason === undefined || reason === 'null') return words;
+  if (/^certificate (is not yet valid|has expired)/.test(reason))
+    return `the manager's ${reason.trim()} by this machine's clock: check the clocks of both machines`;
   const [, alert] = /SSL routines:[^:]*:([^:]+):/.exec(reason) ?? [];
   return alert === undefined ? reason.trim() : `TLS: ${alert}`;
 }

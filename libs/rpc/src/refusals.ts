@@ -13,7 +13,7 @@ const lifeMsMax = 5_000;
 
 const reasons: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'it has expired',
-  CERT_NOT_YET_VALID: 'it is not valid yet',
+  CERT_NOT_YET_VALID: "it is not valid yet by the manager's clock",
 };
 
 /** `rule`: node:tls's word for what is wrong with the certificate. */

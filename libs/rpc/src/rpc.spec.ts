@@ -135,6 +135,7 @@ describe('rpc', () => {
         linkKey: '',
         enginePort: 0,
         features: [],
+      earlyCertificatePem: '',
       },
       { timeoutMs: 5000 },
     ).catch((reason: unknown) => reason);

@@ -7,21 +7,35 @@ import {
   isBetweenRoots,
   isOwnIssuer,
   managerServerName,
+  notYetValid,
   RenewalTimer,
   writeNodeIdentity,
   type NodeIdentity,
 } from '#libs/pki';
+import { isClockError, type ClientTls } from '#libs/rpc';
+import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { Backoff } from '#libs/concurrency';
 import { issuedBy, managerInTurn, rootShownBy } from './certificate-calls.js';
 import type { IdentityOptions } from './identity.js';
-import type { ObtainedIdentity } from './own-manager.js';
+import type { IssuedPems, ObtainedIdentity } from './own-manager.js';
 
 const renewalBackoff = { firstMs: 500, maxMs: 3_600_000 };
 /** A session, which says what to trust, is there sooner as a rule. */
 const trustBackoff = { firstMs: 2_000, maxMs: 60_000 };
 
-/** Renews the certificate at 50 to 80 % of its life, and when asked, for as long as the process lives. */
+const notJoining = {
+  joinToken: '',
+  hostname: '',
+  address: '',
+  availability: '',
+  linkKey: '',
+  enginePort: 0,
+  features: [],
+};
+
+/** Renews the certificate at 50 to 80 % of its life, when it is not valid yet, and when asked, for as long as the process lives. */
 export class IdentityKeeper {
   readonly #options: IdentityOptions;
   readonly #onRenewed: (identity: NodeIdentity) => void;
@@ -164,44 +178,58 @@ export class IdentityKeeper {
   }
 
   async #renew(): Promise<void> {
-    const { log, nowMs, expired, refuseServer } = this.#options;
+    const { nowMs, expired } = this.#options;
     try {
-      const { keyPem, requestPem } = await createCertificateRequest();
       const target = managerInTurn(this.#options, this.#attempts++);
-      const shown = {
-        ...this.#identity,
-        kind: 'mutual',
-        serverName: managerServerName,
-        refuseServer,
-      } as const;
-      const unused = {
-        joinToken: '',
-        hostname: '',
-        address: '',
-        availability: '',
-        linkKey: '',
-        enginePort: 0,
-        features: [],
-      };
-      const request = { requestPem, ...unused };
-      const { certificatePem, rootCertificatePem, restoredAtMs } = await issuedBy(target, shown, request);
+      const { restoredAtMs, ...pems } = await this.#request(target);
       if (this.#stopped) return;
       // A manager of a restored copy may count this one as a worker.
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
         throw new EnxameError('conflict', `${target} is a manager of another copy of this cluster`);
       }
-      this.#keep({ keyPem, certificatePem, rootCertificatePem });
+      const fault = notYetValid(`the certificate from ${target}`, pems.certificatePem, nowMs());
+      if (fault !== undefined && this.#isOnlyNewer(pems)) throw new EnxameError('unavailable', fault);
+      this.#keep(pems);
       this.#onRenewed(this.#identity);
       if (this.#isAsWanted()) {
         this.#backoff.reset();
-        this.start();
+        this.#renewal.follow(this.#identity);
       } else this.#tryAgain();
     } catch (error) {
-      log('warn', 'renewing the certificate failed; trying again', { error });
+      this.#options.log('warn', 'renewing the certificate failed; trying again', { error });
       const isRefused = isEnxameError(error) && error.code === 'unauthorized';
-      // Certificate and manager agree that it has expired: it is not this machine's clock alone.
+      // Certificate and manager agree that it has expired, so it is not only this machine's clock.
       if (isRefused && this.#identity.notAfterMs <= nowMs()) expired?.();
+      // A manager's clock may be corrected at any moment: no growing pauses.
+      else if (this.#identity.notBeforeMs > nowMs() && !this.#stopped) this.#renewal.follow(this.#identity);
       else this.#tryAgain();
+    }
+  }
+
+  /** True when a certificate differs from the present one only in key and dates. */
+  #isOnlyNewer(pems: Omit<IssuedPems, 'restoredAtMs'>): boolean {
+    const { subject } = new X509Certificate(pems.certificatePem);
+    return (
+      subject === new X509Certificate(this.#identity.certificatePem).subject &&
+      isDeepStrictEqual(heldTls(pems), heldTls(this.#identity))
+    );
+  }
+
+  /** Shows the present certificate in TLS. One that the manager refuses as not valid yet goes in the request instead, with its key kept. */
+  async #request(target: string): Promise<IssuedPems & { keyPem: string }> {
+    const present = this.#identity;
+    const server = { serverName: managerServerName, refuseServer: this.#options.refuseServer };
+    const ask = async (tls: ClientTls, early?: NodeIdentity): Promise<IssuedPems & { keyPem: string }> => {
+      const { keyPem, requestPem } = await createCertificateRequest(early?.keyPem);
+      const request = { ...notJoining, requestPem, earlyCertificatePem: early?.certificatePem ?? '' };
+      const { certificatePem, rootCertificatePem, restoredAtMs } = await issuedBy(target, tls, request);
+      return { keyPem, certificatePem, rootCertificatePem, restoredAtMs };
+    };
+    try {
+      return await ask({ ...present, ...server, kind: 'mutual' });
+    } catch (error) {
+      if (!isClockError(error) || !isEnxameError(error) || error.code !== 'unauthorized') throw error;
+      return ask({ ...server, kind: 'server-only', rootCertificatePem: present.rootCertificatePem }, present);
     }
   }
 }

@@ -144,7 +144,7 @@ async function join(
   const { enginePort } = options.config;
   const linkKey = options.linkKey?.() ?? '';
   const facts = { hostname, address, availability, linkKey, enginePort, features: [...supportedFeatures] };
-  return issuedBy(target, tls, { requestPem, joinToken, ...facts });
+  return issuedBy(target, tls, { requestPem, joinToken, earlyCertificatePem: '', ...facts });
 }
 
 /** A target that answers without TLS, or not at all, is no manager's cluster port. Certificates are not checked yet. */

@@ -1,6 +1,7 @@
 /** Advice in `docker info` where a cluster does not accept its node any more. Pure. */
 import type { EnxameError } from '#libs/model';
-import type { NodeRole } from '#libs/pki';
+import { notYetValid, type NodeIdentity, type NodeRole } from '#libs/pki';
+import { isClockError } from '#libs/rpc';
 
 /** `refusal`: a manager's words, which knows nothing of what this node has missed. */
 export function refusalWords({ code, message }: EnxameError, role: NodeRole): string {
@@ -10,4 +11,20 @@ export function refusalWords({ code, message }: EnxameError, role: NodeRole): st
   const isRemoved = code === 'forbidden';
   const when = 'If it was removed, or the root of the cluster was replaced without it,';
   return `the cluster refuses this node (${message}). ${isRemoved ? 'To come back,' : when} ${remedy}`;
+}
+
+/** Undefined unless a clock keeps the node from its cluster, or would at the next connection. */
+export function clockWords(
+  identity: NodeIdentity,
+  refusal: EnxameError | undefined,
+  nowMs: number,
+): string | undefined {
+  const fix = 'If this clock is wrong, run "timedatectl set-ntp true"';
+  const root = notYetValid("the cluster's root certificate", identity.rootCertificatePem, nowMs);
+  if (root !== undefined)
+    return `${root}. ${fix}; otherwise the cluster was created with a clock that was ahead`;
+  const own = notYetValid("this node's certificate", identity.certificatePem, nowMs);
+  if (own !== undefined) return `${own}. ${fix}; otherwise a manager with the right time will renew it`;
+  if (refusal === undefined || !isClockError(refusal)) return undefined;
+  return `${refusal.message}; this clock says ${new Date(nowMs).toISOString()}. ${fix}`;
 }

@@ -17,7 +17,7 @@ import {
 import type { LocatedImage } from '#libs/images';
 import type { LearnedLinks } from '#libs/network';
 import { heldTls, managerServerName, type NodeIdentity, type NodeRole } from '#libs/pki';
-import { createRpcClient, fromServiceError, session, unpackedAssignment } from '#libs/rpc';
+import { createRpcClient, fromServiceError, isClockError, session, unpackedAssignment } from '#libs/rpc';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { isDeepStrictEqual } from 'node:util';
 import { throttled, type Log } from '#libs/log';
@@ -293,7 +293,7 @@ export class SessionClient implements LeaderSession {
       mine(() => {
         const broken = fromServiceError(error);
         const { code, message } = broken;
-        const isRefused = refusalCodes.has(code);
+        const isRefused = refusalCodes.has(code) || isClockError(broken);
         if (isRefused) this.#refusal = broken;
         const fields = { manager: target, code, reason: message };
         if (isRefused) this.#logRefusal('warn', 'the managers refuse this node', fields);

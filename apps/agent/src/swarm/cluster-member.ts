@@ -29,7 +29,7 @@ import { IdentityKeeper } from '../node/identity-keeper.js';
 import { obtainIdentity } from '../node/identity.js';
 import type { ManagerProcess } from '../node/manager-process.js';
 import { readManagerFailure } from '../node/manager-socket.js';
-import { refusalWords } from '../node/refusal-words.js';
+import { clockWords, refusalWords } from '../node/refusal-words.js';
 import { untilManagerSeals, type ObtainedIdentity } from '../node/own-manager.js';
 import { ClusterConnection, type ClusterConnectionOptions } from '../session/cluster-connection.js';
 import type { NodeStanding } from '../session/session-client.js';
@@ -111,7 +111,8 @@ export class ClusterMember {
 
   status(): NodeStatus {
     const { config, managers } = this.#options;
-    const identity = this.#keeper?.identity.identity;
+    const held = this.#keeper?.identity;
+    const identity = held?.identity;
     const common = { address: config.address, managers: [...managers.peers] };
     if (this.#managing && existsSync(managerLockedFile(config))) {
       return {
@@ -121,12 +122,16 @@ export class ClusterMember {
         nodeId: identity?.nodeId ?? readStoredIdentity(config.stateDir)?.facts.identity.nodeId ?? '',
       };
     }
-    if (identity) {
-      const { nodeId, role } = identity;
+    if (held) {
+      const { nodeId, role } = held.identity;
       const refusal = this.#connection?.refusal;
       const failure = this.inSession.aborted ? undefined : readManagerFailure(config)?.message;
+      // `status` is called for every request, and parsing certificates is slow.
+      const nowMs = this.#options.nowMs();
+      const isSuspect = refusal !== undefined || nowMs < held.notBeforeMs;
       const error =
-        refusal === undefined ? (failure ?? this.#connection?.startFault) : refusalWords(refusal, role);
+        (isSuspect ? clockWords(held, refusal, nowMs) : undefined) ??
+        (refusal === undefined ? (failure ?? this.#connection?.startFault) : refusalWords(refusal, role));
       return { ...common, state: 'active', nodeId, role, ...(error === undefined ? {} : { error }) };
     }
     if (this.#error !== undefined) return { ...common, state: 'error', error: this.#error };

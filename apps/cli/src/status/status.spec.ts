@@ -124,6 +124,18 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ],
     ],
   ],
+  [
+    'a certificate from a clock that was ahead',
+    withNodes(manager(1), silent(node(2, { state: 'unknown', silence: 'clock' }))),
+    [
+      [
+        `! The certificate of m2 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
+          "Either that is behind, or a manager's clock was ahead when it issued the certificate. The node renews it once the clocks are right.",
+        'timedatectl set-ntp true   # on every manager',
+        'ssh root@10.0.1.12 timedatectl set-ntp true',
+      ],
+    ],
+  ],
   ['one machine alone', withNodes(manager(1)), []],
   [
     'traffic that crosses public addresses in plain',

@@ -25,12 +25,16 @@ export async function gatherHealth(
   client: Pick<EngineClient, 'call' | 'open'>,
   probesLinks: boolean,
 ): Promise<ClusterHealth> {
+  const notYetValid = new Set<string>();
   /** A node that is down, silent or of a version that has no such answer tells nothing. */
   async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
     const path = isCheck ? `${nodeHealth}?check=1` : nodeHealth;
     const askedAtMs = clock.nowMs();
     const signal = AbortSignal.timeout(isCheck ? checkWaitMs : answerWaitMs);
-    const answer = await client.call(node.id, 'GET', path, undefined, signal).catch(() => undefined);
+    const answer = await client.call(node.id, 'GET', path, undefined, signal).catch((error: Error) => {
+      if ((error.cause as NodeJS.ErrnoException | undefined)?.code === 'CERT_NOT_YET_VALID')
+        notYetValid.add(node.id);
+    });
     if (answer?.status !== 200) return undefined;
     const health = answer.body as NodeHealth;
     return { ...health, clockAheadMs: outside(health.nowMs, askedAtMs, clock.nowMs()) };
@@ -61,7 +65,7 @@ export async function gatherHealth(
   await Promise.all([
     ...troubled.slice(0, askedAtOnce).map((task) => addEvidence(client, task)),
     ...silent.slice(0, askedAtOnce).map(async (node) => {
-      const silence = await probeSilentNode(view.nodes.get(node.id)!);
+      const silence = notYetValid.has(node.id) ? 'clock' : await probeSilentNode(view.nodes.get(node.id)!);
       if (silence !== undefined) node.silence = silence;
     }),
   ]);

@@ -3,7 +3,7 @@ import { EnxameError, siteOf } from '#libs/model';
 import { identityFromSubject, type CertifiedIdentity } from '#libs/pki';
 import { ca, callerOf, hostOf, toServiceError, type RpcService } from '#libs/rpc';
 import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
-import type { Membership } from './membership.js';
+import type { IssuedCertificate, Membership } from './membership.js';
 
 /** Identity of a caller by its certificate. Undefined without one; `unauthorized` when it names no node. */
 export function certifiedCaller(
@@ -29,22 +29,7 @@ export function certificateService(membership: Membership): RpcService {
       done: sendUnaryData<ca.IssueReply>,
     ) => {
       answer(async () => {
-        const caller = certifiedCaller(call);
-        const { requestPem, joinToken, hostname, address, availability, linkKey, enginePort } = call.request;
-        const site = siteOf(address, hostOf(call));
-        const issued = caller
-          ? await membership.renew(caller, requestPem)
-          : await membership.join({
-              requestPem,
-              token: joinToken,
-              hostname,
-              address,
-              availability,
-              remote: hostOf(call),
-              features: call.request.features,
-              ...(linkKey === '' ? {} : { link: { linkKey, enginePort, linksNodes: true } }),
-              ...(site === undefined ? {} : { site }),
-            });
+        const issued = await issue(membership, call);
         return {
           nodeId: issued.nodeId,
           certificatePem: issued.certificatePem,
@@ -55,6 +40,30 @@ export function certificateService(membership: Membership): RpcService {
     },
   };
   return { definition: ca.CertificateAuthorityService, implementation };
+}
+
+function issue(
+  membership: Membership,
+  call: ServerUnaryCall<ca.IssueRequest, ca.IssueReply>,
+): Promise<IssuedCertificate> {
+  const { requestPem, earlyCertificatePem } = call.request;
+  const caller = certifiedCaller(call);
+  if (caller !== undefined) return membership.renew(caller, requestPem);
+  if (earlyCertificatePem !== '') return membership.renewEarly(earlyCertificatePem, requestPem);
+  const { joinToken, hostname, address, availability, features, linkKey, enginePort } = call.request;
+  const remote = hostOf(call);
+  const site = siteOf(address, remote);
+  return membership.join({
+    requestPem,
+    token: joinToken,
+    hostname,
+    address,
+    availability,
+    features,
+    remote,
+    ...(linkKey === '' ? {} : { link: { linkKey, enginePort, linksNodes: true } }),
+    ...(site === undefined ? {} : { site }),
+  });
 }
 
 function answer<Reply>(compute: () => Promise<Reply>, done: sendUnaryData<Reply>): void {

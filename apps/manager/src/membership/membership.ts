@@ -22,6 +22,7 @@ import {
   checkCertificateRequest,
   createRootCa,
   ExternalSigner,
+  holderOfEarlyCertificate,
   makeJoinToken,
   parseJoinToken,
   roleOfToken,
@@ -163,6 +164,17 @@ export class Membership {
     await this.#options.current();
     const node = this.admit(caller);
     return this.#issue(await checkCertificateRequest(requestPem), node.id, roleOf(node));
+  }
+
+  /** A new certificate for a node whose present one was issued while a clock was ahead. */
+  async renewEarly(certificatePem: string, requestPem: string): Promise<IssuedCertificate> {
+    const request = await checkCertificateRequest(requestPem);
+    const rootCertificatePem = await this.currentRoot();
+    const nowMs = this.#options.clock.nowMs();
+    return this.renew(
+      holderOfEarlyCertificate({ certificatePem, request, rootCertificatePem, nowMs }),
+      requestPem,
+    );
   }
 
   /** Lets a node in by its token. The same key is the same node: a join whose answer was lost can be tried again. */

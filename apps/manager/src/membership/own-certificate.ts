@@ -134,6 +134,8 @@ export class OwnCertificate {
   async #bringUpToDate(): Promise<void> {
     const { store, current } = this.#options;
     if (this.#tls === undefined || store.view().cluster === undefined) return;
+    // With a certificate that is not valid yet there may be no quorum to wait for.
+    if (this.#validity.notBeforeMs > this.#options.clock.nowMs()) this.#renewal.look();
     // A manager that reads its log passes through what was wanted long ago: following that, nobody would know it.
     await current();
     const { cluster } = store.view();

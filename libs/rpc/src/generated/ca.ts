@@ -48,6 +48,8 @@ export interface IssueRequest {
   enginePort: number;
   /** What a new node can store. It cannot join as a manager if the cluster uses a feature that is not listed. */
   features: string[];
+  /** The caller's certificate, where TLS refuses it as not valid yet. The request must be for the same key. */
+  earlyCertificatePem: string;
 }
 
 export interface IssueReply {
@@ -166,6 +168,7 @@ function createBaseIssueRequest(): IssueRequest {
     linkKey: "",
     enginePort: 0,
     features: [],
+    earlyCertificatePem: "",
   };
 }
 
@@ -194,6 +197,9 @@ export const IssueRequest: MessageFns<IssueRequest> = {
     }
     for (const v of message.features) {
       writer.uint32(66).string(v!);
+    }
+    if (message.earlyCertificatePem !== "") {
+      writer.uint32(74).string(message.earlyCertificatePem);
     }
     return writer;
   },
@@ -275,6 +281,14 @@ export const IssueRequest: MessageFns<IssueRequest> = {
             message.features.push(reader.string());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.earlyCertificatePem = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -300,6 +314,7 @@ export const IssueRequest: MessageFns<IssueRequest> = {
     message.linkKey = object.linkKey ?? "";
     message.enginePort = object.enginePort ?? 0;
     message.features = object.features?.map((e) => e) || [];
+    message.earlyCertificatePem = object.earlyCertificatePem ?? "";
     return message;
   },
 };

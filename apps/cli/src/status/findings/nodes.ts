@@ -20,6 +20,7 @@ export function isSchedulable({ state, availability }: NodeFacts): boolean {
 const silences = {
   stopped: 'the machine is up, but Enxame is not running on it.',
   unreachable: 'the machine does not respond. It is off, or its network or a firewall blocks it.',
+  clock: 'its certificate is not valid yet.',
 };
 
 /** The first step to bring back a node that does not answer. */
@@ -36,6 +37,8 @@ export function nodeStates({ nodes, leaderFault }: ClusterFacts): Found[] {
 
 function stateOf(node: NodeFacts): Found[] {
   const { name, state, message, availability } = node;
+  // The clock check explains it.
+  if (node.silence === 'clock') return [];
   if (state === 'down' || state === 'disconnected') {
     const demote = node.role === 'worker' ? '' : `docker node demote ${name} && `;
     return [
@@ -99,8 +102,20 @@ export function diskAndCertificate(node: {
   return found;
 }
 
-export function clocks({ nodes }: ClusterFacts): Found[] {
+export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
   return nodes.flatMap((node) => {
+    if (node.silence === 'clock') {
+      const text =
+        `The certificate of ${node.name} is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
+        "Either that is behind, or a manager's clock was ahead when it issued the certificate. The node renews it once the clocks are right.";
+      return [
+        problem(
+          text,
+          'timedatectl set-ntp true   # on every manager',
+          onNode(node, 'timedatectl set-ntp true'),
+        ),
+      ];
+    }
     const aheadMs = node.health?.clockAheadMs ?? 0;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
     const skew = `${span(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;

@@ -1,0 +1,107 @@
+/** Certificates from a time when the clock was ahead, over real gRPC and mutual TLS on loopback. TLS always has the right time. */
+import {
+  createCertificateRequest,
+  createRootCa,
+  notYetValid,
+  readNodeIdentity,
+  writeNodeIdentity,
+  type NodeIdentity,
+} from '#libs/pki';
+import { expect } from 'chai';
+import { clockWords } from '../../apps/agent/src/node/refusal-words.js';
+import { LiveAgent, LiveCluster, until } from './live-cluster.js';
+import { TestAgent } from './test-agent.js';
+
+const dayMs = 24 * 3_600_000;
+
+describe('a clock that was ahead', function () {
+  this.timeout(30_000);
+  let cluster: LiveCluster;
+  const isValid = (pem: string): boolean => notYetValid('it', pem, Date.now()) === undefined;
+  const managerIsValid = (): boolean => isValid(cluster.tlsOf(0).certificatePem);
+
+  /** A stopped worker whose certificate was issued so many days from now. */
+  async function workerFrom(days: number): Promise<NodeIdentity> {
+    const agent = await cluster.addAgent('worker');
+    agent.stop();
+    const { keyPem, requestPem } = await createCertificateRequest();
+    cluster.aheadMs = days * dayMs;
+    const issued = await cluster.managers[0]!.renew(agent.keeper.identity.identity, requestPem);
+    cluster.aheadMs = 0;
+    return writeNodeIdentity(cluster.identityOptions('worker').config.stateDir, { keyPem, ...issued });
+  }
+
+  beforeEach(() => {
+    cluster = new LiveCluster();
+  });
+  afterEach(() => cluster.stop());
+
+  it('when the cluster was created leaves a root that is valid, and the manager renews its own', async () => {
+    cluster.aheadMs = 100 * dayMs;
+    await cluster.start();
+    expect(managerIsValid()).to.equal(false);
+    cluster.aheadMs = 0;
+    await until('the renewal', managerIsValid);
+    await cluster.addAgent('worker');
+  });
+
+  it('leaves a worker the same node, without a join token', async () => {
+    await cluster.start();
+    const early = await workerFrom(100);
+    const options = cluster.identityOptions('worker');
+    const agent = new LiveAgent(options, early, cluster.port);
+    cluster.agents.push(agent);
+    agent.start();
+    await until('its session', () => agent.begun === 1);
+    const renewed = readNodeIdentity(options.config.stateDir)!;
+    expect([renewed.identity, isValid(renewed.certificatePem)]).to.deep.equal([early.identity, true]);
+  });
+
+  it('opens no way to a certificate for another key, an expired certificate or a removed node', async () => {
+    await cluster.start();
+    const { certificatePem, keyPem, identity } = await workerFrom(100);
+    const failure = async (pem: string, key?: string): Promise<unknown> =>
+      cluster.managers[0]!.renewEarly(pem, (await createCertificateRequest(key)).requestPem).catch(String);
+    expect(await failure(certificatePem)).to.contain('for another key');
+    expect(await failure('nonsense')).to.contain('cannot be read');
+    const foreign = await createRootCa({ nowMs: Date.now() });
+    expect(await failure(foreign.certificatePem, foreign.keyPem)).to.contain('not signed by');
+    cluster.aheadMs = 200 * dayMs;
+    expect(await failure(certificatePem, keyPem)).to.contain('expired');
+    cluster.aheadMs = 0;
+    await cluster.store.propose([{ op: 'delete', table: 'nodes', id: identity.nodeId }]);
+    expect(await failure(certificatePem, keyPem)).to.contain('not part of this cluster');
+  });
+
+  it('on a manager is named by the nodes that cannot connect', async () => {
+    await cluster.start();
+    const { keeper } = await cluster.addAgent('worker');
+    keeper.stop();
+    cluster.aheadMs = 100 * dayMs;
+    await until('a certificate from the future', () => !managerIsValid());
+    const { client } = new TestAgent(keeper.identity, cluster.port, '127.0.0.1');
+    client.start();
+    await until('the refusal', () => client.refusal !== undefined).finally(() => client.stop());
+    expect(clockWords(keeper.identity, client.refusal, Date.now())).to.match(
+      /^the manager's certificate is not yet valid by this machine's clock.*this clock says 2/,
+    );
+  });
+
+  it('is not taken for the cause by a node whose own clock is behind: it keeps its certificate and says why', async () => {
+    await cluster.start();
+    const first = await cluster.addAgent('worker');
+    first.stop();
+    const { identity } = first.keeper;
+    const nowMs = (): number => Date.now() - dayMs;
+    let failures = 0;
+    const options = { ...cluster.identityOptions('worker'), nowMs, log: () => void failures++ };
+    const agent = new LiveAgent(options, identity, cluster.port);
+    cluster.agents.push(agent);
+    agent.start();
+    await until('two attempts', () => failures >= 2);
+    expect(agent.renewals).to.equal(0);
+    expect(clockWords(identity, undefined, nowMs())).to.match(
+      /^this node's certificate is valid from .*, and this clock says /,
+    );
+  });
+});

@@ -1,0 +1,9 @@
+/** Certificates that start after the time on this machine's clock: either that clock is behind, or the issuer's was ahead. */
+import { X509Certificate } from 'node:crypto';
+
+/** Undefined when the certificate has started. `what` is the subject of the sentence. */
+export function notYetValid(what: string, certificatePem: string, nowMs: number): string | undefined {
+  const start = new Date(new X509Certificate(certificatePem).validFrom);
+  if (start.getTime() <= nowMs) return undefined;
+  return `${what} is valid from ${start.toISOString()}, and this clock says ${new Date(nowMs).toISOString()}`;
+}
