@@ -135,7 +135,7 @@ describe('rpc', () => {
         linkKey: '',
         enginePort: 0,
         features: [],
-      earlyCertificatePem: '',
+        earlyCertificatePem: '',
       },
       { timeoutMs: 5000 },
     ).catch((reason: unknown) => reason);
