@@ -132,7 +132,7 @@ describe('docker buildx', function () {
       expect(await sh('saved', 'ls -A /all; echo $WHO')).to.equal('word\nJosé');
     }
     const refused = await build('-f', join(path, 'latin.Dockerfile'), path);
-    expect(refused.stderr).to.include('latin.Dockerfile has bytes in line 3 that are no UTF-8 text');
+    expect(refused.stderr).to.include('latin.Dockerfile is not valid UTF-8 in line 3');
   });
 
   it('takes steps from images that --cache-from names', async () => {

@@ -109,7 +109,7 @@ describe('certificates of nodes', function () {
 
   it('open the log of the managers to managers of the same protocol alone', async () => {
     const refused: [node: number, version: number, words: string][] = [
-      [worker, 1, "the certificate is a worker's, only managers may take part"],
+      [worker, 1, 'the certificate has the role worker, but only managers may connect'],
       [2, 2, 'the peer speaks protocol version 2, this member speaks 1'],
     ];
     for (const [node, version, words] of refused) {
@@ -134,7 +134,7 @@ describe('certificates of nodes', function () {
     await eventually('the reason in docker info', 20_000, async () => {
       const format = '{{.Swarm.LocalNodeState}}: {{.Swarm.Error}}';
       expect(await cluster.docker(['info', '--format', format], { node: removed })).to.match(
-        /^pending: .*not of this cluster's root.*"docker swarm leave --force" here and join again/,
+        /^pending: .*not signed by this cluster's root.*"docker swarm leave --force" here and join again/,
       );
       return true;
     });

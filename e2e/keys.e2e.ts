@@ -129,7 +129,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     const identity = (): string =>
       readFileSync(`${cluster.stateDir}/node-1/certificates/node-identity.pem`, 'utf8');
     const isSealed = (): boolean => identity().startsWith('-----BEGIN ENCRYPTED PRIVATE KEY-----');
-    await eventually('the key is sealed', 20_000, async () => isSealed());
+    await eventually('the key is locked', 20_000, async () => isSealed());
     const plain = await run('grep', ['-rlE', 'BEGIN (EC )?PRIVATE KEY', `${cluster.stateDir}/node-1`]);
     expect(plain.stdout).to.equal('');
     const id = await cluster.docker(['info', '-f', '{{.Swarm.NodeID}}']);
@@ -225,13 +225,13 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     expect((await dev('down')).code).to.equal(0);
     const node = `${cluster.stateDir}/node-1`;
     const restore = () => enxame('cluster', 'restore', file, '--state-dir', node);
-    expect((await restore()).stderr).to.contain('restore goes into an empty state folder');
+    expect((await restore()).stderr).to.contain('restore into an empty state directory');
     for (const name of readdirSync(node)) {
       if (name !== 'config.json') rmSync(join(node, name), { recursive: true });
     }
     writeFileSync(`${file}.cut`, readFileSync(file).subarray(0, -30));
     const cut = await enxame('cluster', 'restore', `${file}.cut`, '--state-dir', node);
-    expect(cut.stderr).to.match(/cluster\.backup\.cut: the backup (broke off|is damaged)/);
+    expect(cut.stderr).to.match(/cluster\.backup\.cut: the backup (is truncated|is damaged)/);
     const restored = await restore();
     expect(restored.code, restored.stderr).to.equal(0);
 

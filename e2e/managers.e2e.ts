@@ -253,7 +253,7 @@ describe('docker swarm and docker node', function () {
     );
     const restored = await enxame('cluster', 'restore', file!, '--state-dir', folder!);
     expect(restored.code, restored.stderr).to.equal(0);
-    expect(restored.stdout).to.match(/The manager at \S+ answers: .* stays apart/);
+    expect(restored.stdout).to.match(/the manager at \S+ responded.* stays isolated/);
   }
 
   it('has an external CA sign every certificate, until the managers get its key', async () => {
@@ -265,7 +265,7 @@ describe('docker swarm and docker node', function () {
     try {
       await signer.start(certificateFile, keyFile, certificatePem);
       expect(await words(first, ...rotate, ...external)).to.contain(
-        'refuses the certificate of this manager',
+        "rejects this manager's certificate",
       );
       await signer.start(certificateFile, keyFile, `${certificatePem}${present}\n`);
       expect(await cluster.docker([...rotate, ...external])).to.contain(certificatePem.trim());

@@ -69,7 +69,7 @@ describe('migration from a Docker Swarm', function () {
     expect(stdout)
       .to.match(/services +shop_web\n/)
       .and.to.match(/containers +old\n/);
-    expect(stdout).to.match(/shop_password: its value is taken from shop_web\.1\./);
+    expect(stdout).to.match(/shop_password: using the value from shop_web\.1\./);
     expect(stderr).to.contain('add --yes');
     expect(await runningIn('default')).to.equal('old,shop_web');
   });
@@ -81,7 +81,7 @@ describe('migration from a Docker Swarm', function () {
       until grep -qs '"phase":"stopping"' $journal || ! kill -0 $migration; do sleep 0.05; done
       kill -9 $migration`);
     const said = await machine.sh('enxame migrate --yes');
-    expect(said).to.contain('The way back: enxame migrate --back');
+    expect(said).to.contain('To undo the migration: enxame migrate --back');
     await answer(80, page + line);
     await answer(9000, '');
     expect(await runningIn('default')).to.equal('');
@@ -90,7 +90,7 @@ describe('migration from a Docker Swarm', function () {
     expect(await machine.sh(stacks)).to.equal('shop 1');
     const address = '{{.NetworkSettings.Networks.back.IPAddress}}';
     expect(await machine.sh(`docker --context enxame inspect -f ${address} old`)).to.equal('172.30.0.9');
-    expect(await machine.sh('enxame migrate --yes')).to.contain('All has moved already');
+    expect(await machine.sh('enxame migrate --yes')).to.contain('Everything has already been migrated');
   });
 
   it('gives the cluster addresses beside the site`s, so the machine`s own programs reach its containers', async () => {

@@ -213,11 +213,13 @@ describe('certificates of a running cluster', function () {
     };
     expect(sealed().open(unlockKey)).to.deep.equal(second.keeper.identity);
     expect(sealed().facts.identity).to.deep.equal(second.keeper.identity.identity);
-    expect(() => sealed().open(makeUnlockKey(randomBytes(32)))).to.throw('sealed with another unlock key');
+    expect(() => sealed().open(makeUnlockKey(randomBytes(32)))).to.throw(
+      'locked with a different unlock key',
+    );
     expect(live.identityOnDisk('worker')).to.deep.equal(worker.keeper.identity);
     const another = makeUnlockKey(randomBytes(32));
     await patch({ unlockKey: another });
-    await until('sealed with another', () => {
+    await until('locked with a different', () => {
       try {
         return sealed().open(another).keyPem === second.keeper.identity.keyPem;
       } catch {
@@ -351,10 +353,10 @@ describe('certificates of a running cluster', function () {
       const nodes = live.store.view().nodes.size;
       const refused: [TestSigner['mood'], RegExp][] = [
         ['silent', /no external CA has signed.*no answer within/],
-        ['nonsense', /what is no JSON/],
+        ['nonsense', /invalid JSON/],
         ['refusing', /it refused: policy violation/],
         ['another root', /not signed by the cluster's root/],
-        ['another node', /it names another node/],
+        ['another node', /it was issued for a different node/],
       ];
       for (const [mood, words] of refused) {
         signer.mood = mood;

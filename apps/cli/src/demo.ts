@@ -39,9 +39,10 @@ export async function deployDemo(socketPath: string): Promise<void> {
       body: demoService,
       timeoutMs: 10_000,
     });
-    if (answer.status !== 201) throw new Error(`creating the demo service: ${answer.status} ${answer.body}`);
+    if (answer.status !== 201)
+      throw new Error(`cannot create the demo service: ${answer.status} ${answer.body}`);
   }
-  await waitFor('running of the demo service', runningTimeoutMs, async () => {
+  await waitFor('the demo service to start', runningTimeoutMs, async () => {
     const [service] = await readEngine<{ ServiceStatus: { RunningTasks: number; DesiredTasks: number } }[]>(
       socketPath,
       `/services?status=true&filters=${encodeURIComponent('{"name":["demo"]}')}`,
@@ -74,7 +75,7 @@ function loadImage(socketPath: string, file: string): Promise<void> {
         response.on('end', () => {
           const text = Buffer.concat(chunks).toString();
           if (response.statusCode === 200 && !text.includes('"error"')) resolve();
-          else reject(new Error(`loading ${file}: ${text.trim()}`));
+          else reject(new Error(`cannot load ${file}: ${text.trim()}`));
         });
       },
     );

@@ -68,7 +68,7 @@ function readProcessFile(pid: number, file: string): string {
 
 async function endProcesses(find: () => number[]): Promise<void> {
   for (const pid of find()) signal(pid, 'SIGKILL');
-  await waitFor('the end of the cluster processes', 10_000, async () => {
+  await waitFor("the cluster's processes to exit", 10_000, async () => {
     const left = find();
     for (const pid of left) signal(pid, 'SIGKILL');
     return left.length === 0 ? true : undefined;
@@ -108,7 +108,7 @@ async function removeCgroup(folder: string): Promise<void> {
     if (entry.isDirectory()) await removeCgroup(join(folder, entry.name));
   }
   // A process that has just died holds its cgroup for a moment.
-  await waitFor(`removal of ${folder}`, 5_000, async () => {
+  await waitFor(`the removal of ${folder}`, 5_000, async () => {
     rmdirSync(folder);
     return true;
   });

@@ -53,7 +53,7 @@ export async function printScreen(
 
 /** Nodes that belong to no cluster yet. */
 export function printBareScreen(layout: DevLayout): void {
-  console.log(`\nThe nodes of "${layout.name}" are up and belong to no cluster.\n\nNodes`);
+  console.log(`\nThe nodes of "${layout.name}" are up and not yet in a cluster.\n\nNodes`);
   for (const { name, address, config } of layout.nodes) {
     console.log(`  ${name.padEnd(10)} ${address.padEnd(14)} unix://${config.apiSocket}`);
   }

@@ -76,7 +76,7 @@ describe('configuration of the machine`s node', () => {
         '{"node-generic-resources": ["gpu=a", "gpu=2"]}',
         '1:28: node-generic-resources must be a list such as',
       ],
-      ['{"mtu": "1400"}', '1:9: mtu must be a whole number from 0'],
+      ['{"mtu": "1400"}', '1:9: mtu must be a non-negative integer'],
       ['{"runtimes": {"x": {"path": "/x", "runtimeArgs": ["-v"]}}}', '1:14: runtimes must be'],
       [
         '{"default-address-pools": [{"base": "10.0.0.0/24", "size": 16}]}',
@@ -84,8 +84,8 @@ describe('configuration of the machine`s node', () => {
       ],
       ['{\n  "debug": true\n  "labels": []\n}', '3:3: not JSON: comma expected'],
       ["{'debug': true}", '1:2: not JSON: invalid symbol'],
-      ['["debug"]', '1:1: must hold an object'],
-      ['{"debug": true,\n "debug": false}', '2:2: debug is there already, at '],
+      ['["debug"]', '1:1: must contain a JSON object'],
+      ['{"debug": true,\n "debug": false}', '2:2: debug is already set at '],
       ['{"hosts": ["tcp://0.0.0.0:2375"]}', '1:2: hosts opens tcp://0.0.0.0:2375 without authentication'],
       ['{"seccomp-profile": "/absent"}', 'cannot read /absent'],
     ];
@@ -105,7 +105,7 @@ describe('configuration of the machine`s node', () => {
           '"exec-opts": ["native.cgroupdriver=systemd"], "features": {"buildkit": true}}',
       );
       expect(warnings.map((words) => words.slice(file.length + 1))).to.deep.equal([
-        '1:2: data_root has no effect in Enxame; is data-root meant?',
+        '1:2: data_root has no effect in Enxame; did you mean data-root?',
         '1:21: live-restore cannot be turned off',
         '2:1: exec-opts asks for systemd, and cgroups are made without it',
       ]);
@@ -245,10 +245,10 @@ describe('configuration of the machine`s node', () => {
       const { config, warnings } = nodeOf('{}');
       expect(config).to.deep.include({ logLevel: 'debug', containerDefaults: {} });
       expect(warnings).to.have.lengthOf(1);
-      expect(warnings[0]).to.match(/daemon\.json:1:16: log-driver must be .*, and is passed over$/);
+      expect(warnings[0]).to.match(/daemon\.json:1:16: log-driver must be .*, and is ignored$/);
       writeFileSync(docker, '{"debug"');
       expect(nodeOf('{}').warnings).to.deep.equal([
-        `${docker}:1:9: not JSON: colon expected (the file is passed over)`,
+        `${docker}:1:9: not JSON: colon expected (the file is ignored)`,
       ]);
     });
   });

@@ -73,7 +73,7 @@ function readDockerSettings(file: string, machine: Machine): Pick<SettingsText, 
   try {
     given = parseSettings(file, read(file), { isOthers: true });
   } catch (error) {
-    return { values: {}, warnings: [`${describeError(error)} (the file is passed over)`] };
+    return { values: {}, warnings: [`${describeError(error)} (the file is ignored)`] };
   }
   const isLeftToDocker = (name: string): boolean =>
     machine.hasDockerd && isSetting(name) && (settings[name] as Setting).exclusive === true;

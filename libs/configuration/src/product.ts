@@ -42,5 +42,7 @@ function readBuild(folder: string): Build {
     };
     if (name === 'enxame' && version !== undefined) return { version };
   }
-  throw new Error(`no build.json beside ${ownFile}, and no package.json of ${productName} above it`);
+  throw new Error(
+    `cannot determine the version: no build.json next to ${ownFile}, and no package.json of ${productName} above it`,
+  );
 }

@@ -31,7 +31,8 @@ export function parseSettings(file: string, text: string, { isOthers = false } =
   const tree = text.trim() === '' ? undefined : parseTree(text, errors, { allowTrailingComma: true });
   const [first] = errors;
   if (first !== undefined) refuse([`${place(first.offset)}: ${wordsOf(first, text)}`]);
-  if (tree !== undefined && tree.type !== 'object') refuse([`${place(tree.offset)}: must hold an object`]);
+  if (tree !== undefined && tree.type !== 'object')
+    refuse([`${place(tree.offset)}: must contain a JSON object`]);
   const fields = new Map<string, { key: Node; value: unknown }>();
   const faults: string[] = [];
   const warnings: string[] = [];
@@ -39,7 +40,7 @@ export function parseSettings(file: string, text: string, { isOthers = false } =
     const [key, value] = children as [Node, Node];
     const name = String(key.value);
     const before = fields.get(name);
-    if (before) faults.push(`${place(key.offset)}: ${name} is there already, at ${place(before.key.offset)}`);
+    if (before) faults.push(`${place(key.offset)}: ${name} is already set at ${place(before.key.offset)}`);
     fields.set(name, { key, value: getNodeValue(value) });
     if (!isSetting(name)) {
       warnings.push(`${place(key.offset)}: ${name} has no effect in Enxame${likeness(name)}`);
@@ -49,7 +50,7 @@ export function parseSettings(file: string, text: string, { isOthers = false } =
     if (!rule.holds(getNodeValue(value))) {
       const fault = `${place(value.offset)}: ${name} ${rule.words}`;
       if (!isOthers) faults.push(fault);
-      else if (fields.delete(name)) warnings.push(`${fault}, and is passed over`);
+      else if (fields.delete(name)) warnings.push(`${fault}, and is ignored`);
     } else {
       const words = objection?.(getNodeValue(value));
       if (words !== undefined) warnings.push(`${place(key.offset)}: ${name} ${words}`);
@@ -79,5 +80,5 @@ function wordsOf({ error, offset, length }: ParseError, text: string): string {
 function likeness(name: string): string {
   const plain = (word: string): string => word.toLowerCase().replaceAll(/[^a-z]/g, '');
   const meant = Object.keys(settings).find((known) => plain(known) === plain(name));
-  return meant === undefined ? '' : `; is ${meant} meant?`;
+  return meant === undefined ? '' : `; did you mean ${meant}?`;
 }

@@ -53,9 +53,9 @@ const flag = rule('true or false', (value) => typeof value === 'boolean');
 const text = rule('a text', isText);
 const texts = listOf('texts', () => true);
 const path = rule('an absolute path', (value) => isText(value) && value.startsWith('/'));
-const count = rule('a whole number from 0', (value) => Number.isInteger(value) && (value as number) >= 0);
+const count = rule('a non-negative integer', (value) => Number.isInteger(value) && (value as number) >= 0);
 const textsByName = rule(
-  'an object of texts',
+  'an object of strings',
   (value) => isRecord(value) && Object.values(value).every(isText),
 );
 const size = rule(
@@ -72,7 +72,7 @@ const address = rule('an IP address', (value) => isText(value) && isIP(value) !=
 const urls = listOf('http or https URLs', (value) => /^https?:\/\/[^\s/]+/.test(value));
 const labels = listOf('labels such as "disk=ssd"', (value) => /^[^=\s]+(=.*)?$/s.test(value));
 const genericResources = rule(
-  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"], where a kind has names or one number',
+  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"], with either names or one count per kind',
   (value) => texts.holds(value) && parseGenericResources(value as string[]) !== undefined,
 );
 const hosts = listOf('unix:///PATH, tcp://ADDRESS:PORT or fd://', (value) =>
@@ -115,7 +115,7 @@ const ulimits = rule(
 );
 
 const flagsByName = rule(
-  'an object of true and false',
+  'an object of booleans',
   (value) => isRecord(value) && Object.values(value).every((one) => typeof one === 'boolean'),
 );
 const isCacheFilter = (value: unknown): boolean =>
@@ -323,7 +323,7 @@ export const settings = {
   'max-concurrent-downloads': works(count, 'layers that come at once, 0 for no limit', reloads),
   'max-concurrent-uploads': works(count, 'layers that go at once, 0 for no limit', reloads),
   'max-download-attempts': works(
-    rule('a whole number from 1', (value) => Number.isInteger(value) && (value as number) > 0),
+    rule('a positive integer', (value) => Number.isInteger(value) && (value as number) > 0),
     'tries of one layer',
     reloads,
   ),

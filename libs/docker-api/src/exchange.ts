@@ -132,7 +132,7 @@ export async function readUpgradeBody(
   if (!Number.isSafeInteger(length) || length < 0 || length > upgradeBodyBytesMax) {
     throw new EnxameError(
       'invalid-argument',
-      `the body of a request that upgrades may have at most ${upgradeBodyBytesMax} bytes`,
+      `the body of an upgrade request may have at most ${upgradeBodyBytesMax} bytes`,
     );
   }
   if (head.length > 0) socket.unshift(head);
@@ -182,7 +182,7 @@ async function readChunked(socket: Duplex): Promise<Buffer> {
 function readUntil<T>(socket: Duplex, waitMs: number, take: () => T | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const deadline = setTimeout(
-      () => finish(new EnxameError('deadline-exceeded', 'the request body did not come before the deadline')),
+      () => finish(new EnxameError('deadline-exceeded', 'timed out waiting for the request body')),
       waitMs,
     );
     function finish(outcome: EnxameError | { value: T }): void {
@@ -202,7 +202,9 @@ function readUntil<T>(socket: Duplex, waitMs: number, take: () => T | undefined)
       }
     }
     function onClose(): void {
-      finish(new EnxameError('invalid-argument', 'the connection ended inside the request body'));
+      finish(
+        new EnxameError('invalid-argument', 'the connection closed before the request body was complete'),
+      );
     }
     socket.on('readable', onReadable);
     socket.on('close', onClose);

@@ -27,7 +27,7 @@ describe('parseFilters', () => {
     ['[]', 'invalid filters: not a JSON object'],
     ['{"nam":["a"]}', "invalid filter 'nam'"],
     ['{"name":[1]}', "invalid filters: values of 'name' must be strings"],
-    ['{"name":"a"}', "invalid filters: 'name' must hold a list or a map of values"],
+    ['{"name":"a"}', "invalid filters: 'name' must be a list or a map of values"],
   ];
   for (const [text, message] of bad) {
     it(`refuses ${text.slice(0, 20)}`, () => expect(() => parseFilters(text, allowed)).to.throw(message));

@@ -43,7 +43,7 @@ function valuesOf(name: string, values: unknown): string[] {
       .filter(([, wanted]) => wanted !== false)
       .map(([value]) => value);
   }
-  throw invalid(`'${name}' must hold a list or a map of values`);
+  throw invalid(`'${name}' must be a list or a map of values`);
 }
 
 function invalid(why: string): EnxameError {

@@ -169,7 +169,7 @@ function endpointOf(
   const [, scheme = '', rest = ''] = /^([a-z+]+):\/\/(.*)$/.exec(text) ?? [];
   if (!Object.hasOwn(kinds, scheme)) throw wrong(`must begin with ${Object.keys(kinds).join('://, ')}://`);
   if (scheme === 'unix' || scheme === 'unixgram') {
-    if (!rest.startsWith('/')) throw wrong('a socket has an absolute path');
+    if (!rest.startsWith('/')) throw wrong('a socket path must be absolute');
     return { kind: scheme, path: rest };
   }
   const match = /^(\[[0-9a-f:.]+\]|[^\s/:@[\]]+)(?::(\d{1,5}))?\/?$/i.exec(rest);

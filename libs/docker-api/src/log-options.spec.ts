@@ -20,7 +20,7 @@ describe('log drivers that send lines elsewhere', () => {
   }
 
   const refused: [driver: string, options: Record<string, string>, words: string][] = [
-    ['syslog', { 'syslog-address': 'unixgram://log' }, 'a socket has an absolute path'],
+    ['syslog', { 'syslog-address': 'unixgram://log' }, 'a socket path must be absolute'],
     ['syslog', { 'syslog-address': 'http://x' }, 'must begin with udp://'],
     ['syslog', { 'syslog-address': 'udp://x', 'syslog-facility': 'moon' }, 'invalid syslog facility'],
     ['syslog', { 'syslog-address': 'udp://x', 'syslog-format': 'x' }, 'Invalid syslog format'],

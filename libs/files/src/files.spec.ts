@@ -107,7 +107,7 @@ describe('files that survive a power cut', () => {
       writeFileSync(file, '');
       expect(() => open().read(file)).to.throw(`${file} is empty`);
       writeFileSync(file, '{"half": ');
-      expect(() => open().read(file)).to.throw(`${file} is no JSON`);
+      expect(() => open().read(file)).to.throw(`${file} is not valid JSON`);
       const killed = open();
       killed.write(file, '1');
       killed.write(file, '2');

@@ -141,6 +141,6 @@ function parsed(path: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new Error(`${path} is no JSON`, { cause });
+    throw new Error(`${path} is not valid JSON`, { cause });
   }
 }

@@ -61,7 +61,7 @@ static size_t read_gzip(unsigned char *to, size_t room) {
       gzip.next_out = to;
       gzip.avail_out = (uint32_t)room;
     }
-    if (!pending && !has_input()) fail_archive("it is damaged: the gzip data ends too early");
+    if (!pending && !has_input()) fail_archive("it is damaged: the gzip data is truncated");
     gzip.next_in = buffer + position;
     gzip.avail_in = (uint32_t)(filled - position);
     int result = isal_inflate(&gzip);
@@ -80,7 +80,7 @@ static size_t read_zstd(unsigned char *to, size_t room) {
   ZSTD_outBuffer output = {to, room, 0};
   while (output.pos == 0) {
     if (!pending && position == filled && !refill()) {
-      if (!between) fail_archive("it is damaged: the zstd data ends too early");
+      if (!between) fail_archive("it is damaged: the zstd data is truncated");
       return 0;
     }
     ZSTD_inBuffer input = {buffer, filled, position};

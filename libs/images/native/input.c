@@ -45,7 +45,7 @@ static void *read_ahead(void *unused) {
 
     size_t length = expand_read(ring[slot].bytes, piece_bytes);
     sha256_add(&hash, ring[slot].bytes, length);
-    if ((int64_t)length > bytes_left) fail_archive("it unpacks to more bytes than are allowed");
+    if ((int64_t)length > bytes_left) fail_archive("it exceeds the size limit when unpacked");
     bytes_left -= (int64_t)length;
 
     pthread_mutex_lock(&lock);

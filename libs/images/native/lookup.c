@@ -13,7 +13,7 @@ static bool look(int root, const char *path, struct stat *status) {
   struct open_how how = {.flags = O_PATH | O_NOFOLLOW | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS};
   int fd = (int)syscall(SYS_openat2, root, *path ? path : ".", &how, sizeof how);
   if (fd < 0 && (errno == ENOENT || errno == ENOTDIR)) return false;
-  if (fd < 0 || fstat(fd, status) < 0) fail_system("cannot look at \"%s\"", path);
+  if (fd < 0 || fstat(fd, status) < 0) fail_system("cannot stat \"%s\"", path);
   close(fd);
   return true;
 }

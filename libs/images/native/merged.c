@@ -92,10 +92,10 @@ int merged_resolve(int root, const char *path, char resolved[path_bytes_max]) {
     if (missing) continue;
     ssize_t link = read_link(root, resolved, target);
     if (link < 0 && (errno == ENOENT || errno == ENOTDIR)) missing = true;
-    else if (link < 0 && errno != EINVAL) fail_system("cannot look at \"%s\"", resolved);
+    else if (link < 0 && errno != EINVAL) fail_system("cannot stat \"%s\"", resolved);
     if (link < 0) continue;
     target[link] = 0;
-    if (++links > links_max) fail_archive("\"%s\" leads in circles", path);
+    if (++links > links_max) fail_archive("\"%s\": too many levels of symbolic links", path);
     resolved[before] = 0;
     if (*target == '/') *resolved = 0;
     prepend(rest, target);

@@ -192,7 +192,7 @@ static void write_folder_content(int folder);
 static void write_folder(int parent, const char *name, bool only_if_filled) {
   int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   struct stat status;
-  if (fd < 0 || fstat(fd, &status) < 0) fail_system("cannot open the folder \"%s\"", path);
+  if (fd < 0 || fstat(fd, &status) < 0) fail_system("cannot open the directory \"%s\"", path);
   if (only_if_filled && is_bare(fd)) {
     close(fd);
     return;
@@ -215,7 +215,7 @@ static void write_one(int folder, const char *name) {
   strcpy(path + start, name);
   if (fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
     /* A program that still runs has removed it. */
-    if (errno != ENOENT) fail_system("cannot look at \"%s\"", path);
+    if (errno != ENOENT) fail_system("cannot stat \"%s\"", path);
   } else if (layer_mode && !S_ISDIR(status.st_mode) && is_mount_place(path, &status)) {
     /* Made for a mount: not part of the image. */
   } else if (S_ISDIR(status.st_mode)) {
@@ -262,7 +262,7 @@ int pack_layer(const char *folder, char **places, int place_count) {
   mount_places = places;
   mount_place_count = place_count;
   int root = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (root < 0) fail_system("cannot open the folder \"%s\"", folder);
+  if (root < 0) fail_system("cannot open the directory \"%s\"", folder);
   layer_mode = true;
   write_folder_content(root);
   finish();
@@ -283,7 +283,7 @@ int pack_tree(char **layers, int count, const char *wanted) {
     char *slash = strrchr(resolved, '/');
     if (slash) *slash = 0;
     folder = (int)syscall(SYS_openat2, root, slash ? resolved : ".", &how, sizeof how);
-    if (folder < 0) fail_system("cannot open the folder of \"%s\"", wanted);
+    if (folder < 0) fail_system("cannot open the directory of \"%s\"", wanted);
     write_one(folder, slash ? slash + 1 : resolved);
   } else {
     fail_system("cannot open \"%s\"", wanted);

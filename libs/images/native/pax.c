@@ -54,7 +54,7 @@ void sparse_add(struct sparse_chunk **chunks, int *count, int64_t offset, int64_
 static void parse_sparse_map(struct pax *pax, const char *text, const char *end) {
   while (text < end) {
     const char *comma = memchr(text, ',', (size_t)(end - text));
-    if (!comma) fail_archive("a sparse file's map is cut");
+    if (!comma) fail_archive("a sparse file's map is truncated");
     int64_t offset = parse_decimal(text, comma, "a sparse file's map");
     const char *next = memchr(comma + 1, ',', (size_t)(end - comma - 1));
     int64_t length = parse_decimal(comma + 1, next ? next : end, "a sparse file's map");
@@ -70,7 +70,7 @@ static bool is(const char *key, const char *name) {
 static void apply(struct pax *pax, const char *key, const char *value, const char *end) {
   static const char xattr_prefix[] = "SCHILY.xattr.";
   if (is(key, "path") || is(key, "linkpath") || is(key, "GNU.sparse.name")) {
-    if (memchr(value, 0, (size_t)(end - value))) fail_archive("a name holds a zero byte");
+    if (memchr(value, 0, (size_t)(end - value))) fail_archive("a name contains a NUL byte");
     if (is(key, "path")) pax->path = value;
     else if (is(key, "linkpath")) pax->linkpath = value;
     else pax->sparse_name = value;

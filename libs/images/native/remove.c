@@ -22,7 +22,7 @@ static bool is_dots(const char *name) {
 static bool flatten(int folder, int trash) {
   int copy = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   DIR *list = copy < 0 ? NULL : fdopendir(copy);
-  if (!list) fail_system("cannot list a folder");
+  if (!list) fail_system("cannot list a directory");
   bool found = false;
   for (struct dirent *item; (item = readdir(list));) {
     if (is_dots(item->d_name)) continue;

@@ -25,8 +25,8 @@ static void await_word(void) {
   char words[4096];
   ssize_t got = read(STDIN_FILENO, words, sizeof words);
   if (got < 0 && errno == EINTR) return;
-  if (got < 0) fail_system("cannot hear how the archive grows");
-  if (got == 0) fail_archive("it did not arrive whole");
+  if (got < 0) fail_system("cannot follow the download of the archive");
+  if (got == 0) fail_archive("the download was incomplete");
   if (words[got - 1] == all_is_there) growing = false;
 }
 

@@ -44,15 +44,15 @@ static void spread_trees(int folder) {
 
 void tree_open(const char *folder) {
   int base = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (base < 0) fail_system("cannot open the folder \"%s\"", folder);
+  if (base < 0) fail_system("cannot open the directory \"%s\"", folder);
   spread_trees(base);
   if (mkdirat(base, "fs", 0755) < 0 || mkdirat(base, "trash", 0700) < 0)
-    fail_system("cannot make folders in \"%s\"", folder);
+    fail_system("cannot create directories in \"%s\"", folder);
   root = openat(base, "fs", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   trash = openat(base, "trash", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   close(base);
   if (root < 0 || trash < 0 || fchdir(root) < 0 || chroot(".") < 0)
-    fail_system("cannot enter the folder \"%s\"", folder);
+    fail_system("cannot enter the directory \"%s\"", folder);
 }
 
 static int open_in_root(const char *path, uint64_t flags) {
@@ -87,7 +87,7 @@ static void make_opaque(int parent, const char *name) {
 static int open_folder(char *path) {
   int fd = open_in_root(path, O_PATH | O_DIRECTORY);
   if (fd >= 0) return fd;
-  if ((errno != ENOENT && errno != ENOTDIR) || !*path) fail_system("cannot open the folder \"%s\"", path);
+  if ((errno != ENOENT && errno != ENOTDIR) || !*path) fail_system("cannot open the directory \"%s\"", path);
   char *slash = strrchr(path, '/');
   const char *name = slash ? slash + 1 : path;
   char none[] = "";
@@ -97,12 +97,12 @@ static int open_folder(char *path) {
   bool hidden = fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && is_whiteout(&status);
   if (hidden && unlinkat(parent, name, 0) < 0) fail_system("cannot replace \"%s\"", name);
   if (mkdirat(parent, name, 0755) < 0) {
-    if (errno == EEXIST) fail_archive("\"%s\" is used as a folder but is none", name);
-    fail_system("cannot make the folder \"%s\"", name);
+    if (errno == EEXIST) fail_archive("\"%s\" is not a directory", name);
+    fail_system("cannot create the directory \"%s\"", name);
   }
   if (hidden) make_opaque(parent, name);
   fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) fail_system("cannot open the folder \"%s\"", name);
+  if (fd < 0) fail_system("cannot open the directory \"%s\"", name);
   close(parent);
   if (slash) *slash = '/';
   return fd;
@@ -120,7 +120,7 @@ static int open_parent(char *path, const char **name) {
   last_parent_path[length] = 0;
   last_parent = open_folder(last_parent_path);
   struct stat status;
-  if (fstat(last_parent, &status) < 0) fail_system("cannot look at \"%s\"", last_parent_path);
+  if (fstat(last_parent, &status) < 0) fail_system("cannot stat \"%s\"", last_parent_path);
   last_parent_is_ours = status.st_gid == getegid();
   return last_parent;
 }
@@ -144,7 +144,7 @@ static enum { was_nothing, was_folder, was_whiteout } make_room(int parent, cons
   struct stat status;
   if (fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
     if (errno == ENOENT) return was_nothing;
-    fail_system("cannot look at \"%s\"", name);
+    fail_system("cannot stat \"%s\"", name);
   }
   bool is_folder = S_ISDIR(status.st_mode);
   if (is_folder && for_folder) return was_folder;
@@ -186,7 +186,7 @@ static void set_times(int fd, const struct timespec *mtime, const char *name) {
 /* Times of folders change as files come: they are set at the end. */
 static void remember_time(const struct entry *entry) {
   remembered_bytes += sizeof *folder_times + strlen(entry->name) + 32;
-  if (remembered_bytes > remembered_bytes_max) fail_archive("the layer has too many folders");
+  if (remembered_bytes > remembered_bytes_max) fail_archive("the layer has too many directories");
   if ((folder_time_count & (folder_time_count - 1)) == 0) {
     folder_times = realloc(folder_times, sizeof *folder_times * (folder_time_count ? folder_time_count * 2 : 1));
     if (!folder_times) fail_system("out of memory");
@@ -206,11 +206,11 @@ static void write_folder(struct entry *entry) {
     int parent = open_parent(entry->name, &name);
     int before = make_room(parent, name, true);
     if (before != was_folder && mkdirat(parent, name, 0755) < 0)
-      fail_system("cannot make the folder \"%s\"", entry->name);
+      fail_system("cannot create the directory \"%s\"", entry->name);
     if (before == was_whiteout) make_opaque(parent, name);
     fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   }
-  if (fd < 0) fail_system("cannot open the folder \"%s\"", entry->name);
+  if (fd < 0) fail_system("cannot open the directory \"%s\"", entry->name);
   set_metadata(fd, entry, false, false);
   close(fd);
   remember_time(entry);
@@ -241,7 +241,7 @@ static void write_file(struct entry *entry, int parent, const char *name) {
 static void write_symlink(struct entry *entry, int parent, const char *name) {
   struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, entry->mtime};
   if (!*entry->link) fail_archive("the link \"%s\" has no target", entry->name);
-  if (symlinkat(entry->link, parent, name) < 0) fail_system("cannot make the link \"%s\"", entry->name);
+  if (symlinkat(entry->link, parent, name) < 0) fail_system("cannot create the link \"%s\"", entry->name);
   if (fchownat(parent, name, entry->uid, entry->gid, AT_SYMLINK_NOFOLLOW) < 0)
     fail_system("cannot set the owner of \"%s\"", entry->name);
   if (utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW) < 0)
@@ -255,7 +255,8 @@ static void write_special(struct entry *entry, int parent, const char *name) {
   /* overlayfs would read device 0:0 as a whiteout; archives have `.wh.` names for those. */
   if (type == S_IFCHR && device == makedev(0, 0))
     fail_archive("\"%s\" is the device 0:0, which a layer cannot hold", entry->name);
-  if (mknodat(parent, name, type | entry->mode, device) < 0) fail_system("cannot make the device \"%s\"", entry->name);
+  if (mknodat(parent, name, type | entry->mode, device) < 0)
+    fail_system("cannot create the device \"%s\"", entry->name);
   if (fchownat(parent, name, entry->uid, entry->gid, AT_SYMLINK_NOFOLLOW) < 0)
     fail_system("cannot set the owner of \"%s\"", entry->name);
   if (utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW) < 0)
@@ -277,17 +278,17 @@ static void write_hard_link(struct entry *entry) {
   struct stat target_status, status;
   if (target_parent < 0 || fstatat(target_parent, target, &target_status, AT_SYMLINK_NOFOLLOW) < 0) {
     if (errno != ENOENT && errno != ENOTDIR && errno != ELOOP)
-      fail_system("cannot look at the target of the link \"%s\"", entry->name);
-    fail_archive("the link \"%s\" names a file that is not in the layer", entry->name);
+      fail_system("cannot stat the target of the link \"%s\"", entry->name);
+    fail_archive("the link \"%s\" points to a file that is not in the layer", entry->name);
   }
-  if (S_ISDIR(target_status.st_mode)) fail_archive("the link \"%s\" names a folder", entry->name);
-  if (is_whiteout(&target_status)) fail_archive("the link \"%s\" names a removed file", entry->name);
+  if (S_ISDIR(target_status.st_mode)) fail_archive("the link \"%s\" points to a directory", entry->name);
+  if (is_whiteout(&target_status)) fail_archive("the link \"%s\" points to a removed file", entry->name);
   /* The same file by another way: removing it to make room would lose it. */
   bool same = fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && status.st_ino == target_status.st_ino &&
               status.st_dev == target_status.st_dev;
   if (!same) {
     make_room(parent, name, false);
-    if (linkat(target_parent, target, parent, name, 0) < 0) fail_system("cannot make the link \"%s\"", entry->name);
+    if (linkat(target_parent, target, parent, name, 0) < 0) fail_system("cannot create the link \"%s\"", entry->name);
   }
   close(target_parent);
   tar_skip_content(entry);
@@ -297,7 +298,7 @@ static void write_hard_link(struct entry *entry) {
 static void write_whiteout(struct entry *entry, int parent, const char *hidden) {
   struct stat status;
   if (!*hidden || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
-    fail_archive("\"%s\" hides no name", entry->name);
+    fail_archive("whiteout \"%s\" has no file name", entry->name);
   if (fstatat(parent, hidden, &status, AT_SYMLINK_NOFOLLOW) == 0) {
     if (S_ISDIR(status.st_mode)) make_opaque(parent, hidden);
     return;
@@ -312,7 +313,7 @@ void tree_write(struct entry *entry) {
     write_folder(entry);
     return;
   }
-  if (!*entry->name) fail_archive("the root of the image is not a folder");
+  if (!*entry->name) fail_archive("the root of the image is not a directory");
   int parent = open_parent(entry->name, &name);
   if (strcmp(name, opaque) == 0) {
     make_opaque(parent, ".");

@@ -393,7 +393,7 @@ describe('image store', () => {
     writeFileSync(join(dir, 'blobs', 'unsynced', blob), 'another run of the machine');
     store = await open();
     expect([store.list(), names('blobs/sha256'), names('blobs/unsynced')]).to.deep.equal([[], [], []]);
-    expect(complaints.join()).to.contain('is not whole any more and is dropped');
+    expect(complaints.join()).to.contain('is incomplete and was removed');
   });
 
   it('stops a small layer that unpacks to fill the disk, and keeps nothing of it', async () => {
@@ -407,7 +407,7 @@ describe('image store', () => {
     const bomb = buildImage({ layers: [[{ name: 'zeros', content: Buffer.alloc(3 * 1024 * 1024) }]] });
     const words = await refusal(load(dockerArchive(bomb, ['bomb:1'])));
     expect(words.code).to.equal('invalid-argument');
-    expect(words.message).to.match(/unpacks to more bytes than are allowed/);
+    expect(words.message).to.match(/exceeds the size limit when unpacked/);
     expectNothingStored();
   });
 
@@ -489,7 +489,7 @@ describe('image store', () => {
         'a manifest that names what is not there',
         tar([{ name: 'manifest.json', content: '[{"Config":"x","Layers":[]}]' }]),
         'invalid-argument',
-        'does not hold x',
+        'does not contain x',
       ],
     ];
     for (const [what, bytes, code, words] of cases) {

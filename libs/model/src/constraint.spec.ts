@@ -68,7 +68,7 @@ describe('placement constraints', () => {
 
   it('warns of a key that no node has', () => {
     expect(constraintWarning('node.rolle == manager')).to.equal(
-      "constraint 'node.rolle == manager' holds on no node: 'node.rolle' is none of node.id, node.hostname, node.ip, " +
+      "constraint 'node.rolle == manager' can never match: 'node.rolle' is not one of node.id, node.hostname, node.ip, " +
         'node.role, node.platform.os, node.platform.arch, node.labels.* and engine.labels.*',
     );
     for (const text of ['Node.Role==manager', 'node.labels.a!=b', 'no operator'])

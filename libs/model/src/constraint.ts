@@ -43,7 +43,7 @@ export function constraintWarning(text: string): string | undefined {
   const constraint = parseConstraint(text);
   if ('error' in constraint || isKnownKey(constraint.key)) return undefined;
   return (
-    `constraint '${text}' holds on no node: '${constraint.key}' is none of ` +
+    `constraint '${text}' can never match: '${constraint.key}' is not one of ` +
     `${plainKeys.join(', ')}, node.labels.* and engine.labels.*`
   );
 }

@@ -30,7 +30,7 @@ export function withChange(item: AssignmentItem | undefined, change: ItemChange)
     for (const nodeId of change.remove) delete blocks[nodeId];
     return { ...item, blocks };
   }
-  throw new EnxameError('failed-precondition', `a change of ${change.kind} ${change.id}, which is not known`);
+  throw new EnxameError('failed-precondition', `received a change for unknown ${change.kind} ${change.id}`);
 }
 
 function isMostOf(changed: number, all: number): boolean {

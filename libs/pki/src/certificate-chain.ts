@@ -16,7 +16,7 @@ export function certificatesIn(pem: string): string[] {
 /** The certificate that signed the first one of the chain: one of the chain, or the root. `unauthorized` without. */
 export function issuerIn(chainPem: string, rootCertificatePem: string): string {
   const [leafPem, ...intermediates] = certificatesIn(chainPem);
-  if (leafPem === undefined) throw new EnxameError('unauthorized', 'node certificate: there is none');
+  if (leafPem === undefined) throw new EnxameError('unauthorized', 'node certificate: missing');
   const leaf = new X509Certificate(leafPem);
   const root = new X509Certificate(rootCertificatePem);
   if (hasSigned(root, leaf)) return rootCertificatePem;

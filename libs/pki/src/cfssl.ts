@@ -67,7 +67,7 @@ export function certificateInAnswer(text: string): string {
   try {
     answer = JSON.parse(text) as typeof answer;
   } catch (cause) {
-    throw new EnxameError('unavailable', 'it answered with what is no JSON', { cause });
+    throw new EnxameError('unavailable', 'it returned invalid JSON', { cause });
   }
   const certificate = answer?.result?.certificate;
   if (answer?.success === true && typeof certificate === 'string') {
@@ -78,7 +78,7 @@ export function certificateInAnswer(text: string): string {
   const words = errors.map((error) => String(error?.message ?? '')).filter((message) => message !== '');
   throw new EnxameError(
     'unavailable',
-    words.length > 0 ? `it refused: ${words.join('; ')}` : 'it answered without a certificate',
+    words.length > 0 ? `it refused the request: ${words.join('; ')}` : 'it returned no certificate',
   );
 }
 
@@ -95,9 +95,9 @@ export function acceptNodeCertificate(
     nowMs,
   });
   if (named.nodeId !== nodeId || named.clusterId !== clusterId || named.role !== role)
-    refuse('it names another node than was asked for');
+    refuse('it was issued for a different node');
   if (!subjectAndKeyOf(certificatePem).publicKey.equals(request.publicKey))
-    refuse('it is for another key than was asked for');
+    refuse('it was issued for a different key');
   const certificate = new X509Certificate(certificatePem);
   for (const name of [nodeId, roleUnits[role]]) {
     if (certificate.checkHost(name, { subject: 'never' }) === undefined)
@@ -116,13 +116,13 @@ export function acceptCrossSigned(certificatePem: string, roots: { by: RootCa; r
   const certificate = new X509Certificate(certificatePem);
   const by = new X509Certificate(roots.by.certificatePem);
   const [asked, got] = [subjectAndKeyOf(roots.root.certificatePem), subjectAndKeyOf(certificatePem)];
-  if (!certificate.ca) refuse('it is not one of a CA (basicConstraints)');
+  if (!certificate.ca) refuse('it is not a CA certificate (basicConstraints)');
   if (!certificate.checkIssued(by) || !certificate.verify(by.publicKey))
-    refuse('it was not signed by the present root');
+    refuse('it was not signed by the current root');
   // Roots are often of one name: by it alone this one would be its own issuer, and every chain would end there.
-  if (certificate.checkIssued(certificate)) refuse('it does not name its key (subjectKeyIdentifier)');
+  if (certificate.checkIssued(certificate)) refuse('it has no key identifier (subjectKeyIdentifier)');
   if (!asked.publicKey.equals(got.publicKey) || !asked.subject.equals(got.subject))
-    refuse('it is for another subject or key than was asked for');
+    refuse('it was issued for a different subject or key');
   return certificatePem;
 }
 

@@ -42,7 +42,7 @@ export async function certifyNode(options: {
   if (ca.keyPem === '') {
     throw new EnxameError(
       'unavailable',
-      "no external CA is set for the cluster's root, whose key managers lack",
+      'cannot sign: the managers do not have the root key, and no external CA is configured',
     );
   }
   const expiry = cluster.spec.CAConfig?.NodeCertExpiry;

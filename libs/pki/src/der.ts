@@ -36,10 +36,10 @@ export function elementsOf(bytes: Buffer): Element[] {
   for (let at = 0; at < bytes.length; ) {
     const short = bytes.readUInt8(at + 1);
     const lengthBytes = short < 0x80 ? 0 : short & 0x7f;
-    if (short === 0x80 || lengthBytes > 4) throw new Error('DER: a length that is not definite');
+    if (short === 0x80 || lengthBytes > 4) throw new Error('DER: indefinite length');
     const length = lengthBytes === 0 ? short : bytes.readUIntBE(at + 2, lengthBytes);
     const begin = at + 2 + lengthBytes;
-    if (begin + length > bytes.length) throw new Error('DER: it ends too soon');
+    if (begin + length > bytes.length) throw new Error('DER: truncated data');
     elements.push({
       tag: bytes.readUInt8(at),
       raw: bytes.subarray(at, begin + length),
@@ -52,7 +52,7 @@ export function elementsOf(bytes: Buffer): Element[] {
 
 /** What a sequence holds. Throws for anything else. */
 export function membersOf(element: Element | undefined): Element[] {
-  if (element?.tag !== tags.sequence) throw new Error('DER: a sequence was due');
+  if (element?.tag !== tags.sequence) throw new Error('DER: expected a sequence');
   return elementsOf(element.content);
 }
 
@@ -61,7 +61,7 @@ export function der(tag: number, ...contents: readonly Uint8Array[]): Buffer {
   for (const content of contents) length += content.length;
   const head = length < 0x80 ? [tag, length] : [tag, 0x82, length >> 8, length & 0xff];
   if (length > 0x7f && length < 0x100) head.splice(1, 3, 0x81, length);
-  if (length > 0xffff) throw new Error(`DER: ${length} bytes are more than a certificate has`);
+  if (length > 0xffff) throw new Error(`DER: ${length} bytes is too long for a certificate`);
   return Buffer.concat([Buffer.from(head), ...contents]);
 }
 
@@ -91,7 +91,7 @@ export function derBits(bytes: Uint8Array): Buffer {
 
 export function bitsOf(element: Element | undefined): Buffer {
   if (element?.tag !== tags.bitString || element.content[0] !== 0)
-    throw new Error('DER: whole bytes were due');
+    throw new Error('DER: expected whole bytes');
   return element.content.subarray(1);
 }
 
@@ -107,7 +107,7 @@ function fieldsOf(certificatePem: string): Element[] {
 /** Subject and SubjectPublicKeyInfo of the first certificate in the text. */
 export function subjectAndKeyOf(certificatePem: string): { subject: Buffer; publicKey: Buffer } {
   const [subject, publicKey] = fieldsOf(certificatePem);
-  if (subject === undefined || publicKey === undefined) throw new Error('a certificate without a key');
+  if (subject === undefined || publicKey === undefined) throw new Error('the certificate has no key');
   return { subject: subject.raw, publicKey: publicKey.raw };
 }
 

@@ -49,7 +49,7 @@ export class ExternalSigner {
       const { status, text } = await this.#post(url, root, JSON.stringify(request), waitMs);
       // CFSSL says what it refuses in the same form, with another status.
       if (status !== 200 && !text.startsWith('{'))
-        throw new EnxameError('unavailable', `it answered ${status}`);
+        throw new EnxameError('unavailable', `it returned status ${status}`);
       return accept(certificateInAnswer(text));
     });
   }
@@ -103,7 +103,7 @@ export class ExternalSigner {
 function wordsOf(error: unknown): string {
   const { code = '', reason = '' } = error as { code?: string; reason?: string };
   if (/ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(code))
-    return `it refuses the certificate of this manager, which is of the cluster's present root (${reason})`;
+    return `it rejects this manager's certificate, which is signed by the cluster's current root (${reason})`;
   // Node tells of a name with several addresses by its code alone.
   return describeError(error) || code;
 }
@@ -119,7 +119,7 @@ async function textOf(answer: AsyncIterable<Buffer>): Promise<string> {
   for await (const chunk of answer) {
     length += chunk.length;
     if (length > answerBytesMax)
-      throw new EnxameError('unavailable', `it answered with over ${answerBytesMax} bytes`);
+      throw new EnxameError('unavailable', `its response is larger than ${answerBytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

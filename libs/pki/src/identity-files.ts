@@ -58,7 +58,10 @@ export function readStoredIdentity(stateDir: string): StoredIdentity | undefined
 export function readNodeIdentity(stateDir: string): NodeIdentity | undefined {
   const stored = readStoredIdentity(stateDir);
   if (stored?.kind !== 'sealed') return stored?.identity;
-  throw new EnxameError('failed-precondition', `${join(stateDir, identityFile)}: its key is sealed`);
+  throw new EnxameError(
+    'failed-precondition',
+    `${join(stateDir, identityFile)}: the key is locked (autolock)`,
+  );
 }
 
 /**
@@ -102,7 +105,7 @@ function identityFrom(pems: Pems, where: string): NodeIdentity {
   }
   throw new EnxameError(
     'data-damaged',
-    `${where}: not a node identity: the key does not fit the certificate`,
+    `${where}: not a node identity: the key does not match the certificate`,
   );
 }
 
@@ -117,7 +120,9 @@ function unsealed(keyPem: string, unlockKey: string, where: string): string {
     const key = createPrivateKey({ key: keyPem, passphrase: parseUnlockKey(unlockKey) });
     return key.export({ type: 'pkcs8', format: 'pem' }) as string;
   } catch (cause) {
-    throw new EnxameError('unauthorized', `${where}: the key is sealed with another unlock key`, { cause });
+    throw new EnxameError('unauthorized', `${where}: the key is locked with a different unlock key`, {
+      cause,
+    });
   }
 }
 

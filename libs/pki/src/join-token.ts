@@ -61,7 +61,7 @@ export function verifyRootCertificate(token: JoinToken, rootCertificatePem: stri
   if (caHashOf(rootCertificatePem) !== token.caHash) {
     throw new EnxameError(
       'unauthorized',
-      'remote CA does not match fingerprint in the join token: it is of another cluster',
+      'remote CA does not match fingerprint in the join token: the token is for another cluster',
     );
   }
 }

@@ -168,7 +168,8 @@ export function verifyNodeCertificate(options: {
   if (options.nowMs < notBeforeMs) refuse(`it is not valid before ${certificate.validFrom}, ${clock}`);
   if (options.nowMs > notAfterMs) refuse(`it expired at ${certificate.validTo}, ${clock}`);
   const identity = identityFromSubject(parseSubject(certificate.subject));
-  if (!identity) throw new EnxameError('unauthorized', 'node certificate: its subject names no node');
+  if (!identity)
+    throw new EnxameError('unauthorized', 'node certificate: its subject does not identify a node');
   return { identity, notBeforeMs, notAfterMs };
 }
 

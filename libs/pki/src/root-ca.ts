@@ -68,7 +68,7 @@ export async function checkRootCa(given: {
     throw new EnxameError('invalid-argument', `invalid CAConfig.${field}: ${rule}`, { cause });
   };
   const pems = certificatesIn(given.certificatePem);
-  if (pems.length !== 1) refuse('SigningCACert', `must hold one PEM certificate, it holds ${pems.length}`);
+  if (pems.length !== 1) refuse('SigningCACert', `must contain one PEM certificate, found ${pems.length}`);
   const x509 = await loadX509();
   let certificate: InstanceType<typeof x509.X509Certificate>;
   let openssl: X509Certificate;
@@ -80,10 +80,10 @@ export async function checkRootCa(given: {
   }
   const constraints = certificate.getExtension(x509.BasicConstraintsExtension);
   const usages = certificate.getExtension(x509.KeyUsagesExtension)?.usages;
-  if (constraints?.ca !== true) refuse('SigningCACert', 'it is not a certificate of a CA (basicConstraints)');
+  if (constraints?.ca !== true) refuse('SigningCACert', 'it is not a CA certificate (basicConstraints)');
   // The next rotation puts a certificate of another CA below it.
   if (constraints?.pathLength === 0)
-    refuse('SigningCACert', 'it allows no other CA below it (pathlen 0), so it could never be replaced');
+    refuse('SigningCACert', 'it allows no intermediate CA (pathlen 0), so it could never be rotated');
   if (usages !== undefined && (usages & x509.KeyUsageFlags.keyCertSign) === 0)
     refuse('SigningCACert', 'it may not sign certificates (keyUsage)');
   if (!openssl.checkIssued(openssl) || !openssl.verify(openssl.publicKey))
@@ -99,7 +99,7 @@ export async function checkRootCa(given: {
   if (given.keyPem === '') return { certificatePem, keyPem: '' };
   try {
     const key = createPrivateKey(given.keyPem);
-    if (!openssl.checkPrivateKey(key)) refuse('SigningCAKey', 'it does not fit the certificate');
+    if (!openssl.checkPrivateKey(key)) refuse('SigningCAKey', 'it does not match the certificate');
     await signingKeyFromPem(given.keyPem);
     const keyPem = key.export({ type: 'pkcs8', format: 'pem' }) as string;
     return { certificatePem, keyPem };

@@ -221,15 +221,17 @@ describe('pki: a root that replaces another', function () {
     const p256 = { type: 'ec', curve: 'P-256' } as const;
 
     it('where there is no certificate, or more than one, or a damaged one', async () => {
-      expect(await wordsFor('hello', old.keyPem)).to.contain('SigningCACert: must hold one PEM certificate');
-      expect(await wordsFor(old.certificatePem + next.certificatePem, old.keyPem)).to.contain('it holds 2');
+      expect(await wordsFor('hello', old.keyPem)).to.contain(
+        'SigningCACert: must contain one PEM certificate',
+      );
+      expect(await wordsFor(old.certificatePem + next.certificatePem, old.keyPem)).to.contain('found 2');
       const cut = old.certificatePem.replace(/\n.{40}/, '\n');
       expect(await wordsFor(cut, old.keyPem)).to.equal('invalid CAConfig.SigningCACert: it cannot be read');
     });
 
     it('where it is no CA, allows none below it, may not sign, or is not self-signed', async () => {
       const { certificatePem, keyPem } = await nodeOf(old);
-      expect(await wordsFor(certificatePem, keyPem)).to.contain('not a certificate of a CA');
+      expect(await wordsFor(certificatePem, keyPem)).to.contain('not a CA certificate');
       const dead = await ownRoot(p256, {
         extensions: (x) => [new x.BasicConstraintsExtension(true, 0, true)],
       });
@@ -259,7 +261,7 @@ describe('pki: a root that replaces another', function () {
       ];
       expect(words).to.deep.equal([
         'invalid CAConfig.SigningCAKey: it cannot be read as an unencrypted PEM key',
-        'invalid CAConfig.SigningCAKey: it does not fit the certificate',
+        'invalid CAConfig.SigningCAKey: it does not match the certificate',
         'invalid CAConfig.SigningCAKey: must be ECDSA (P-256, P-384, P-521) or RSA of 2048 bits or more',
       ]);
     });

@@ -67,7 +67,7 @@ export function readStorageKeysFile(file: string): StorageKeys | undefined {
   const stored = parseStored(text, file);
   const { keys, earlierUnlockKeys = [], sealed, sealedUnlockKeys } = stored;
   if (keys !== undefined) return { kind: 'open', keys: keys.map(decode), earlierUnlockKeys };
-  if (sealed === undefined) throw new EnxameError('data-damaged', `${file}: it holds no keys`);
+  if (sealed === undefined) throw new EnxameError('data-damaged', `${file}: it contains no keys`);
   return {
     kind: 'locked',
     open: (unlockKey) => ({
@@ -141,5 +141,5 @@ function parseStored(text: string, file: string): Stored {
   } catch {
     // Said below.
   }
-  throw new EnxameError('data-damaged', `${file}: not a file of storage keys of format ${format}`);
+  throw new EnxameError('data-damaged', `${file}: not a storage key file of format ${format}`);
 }

@@ -83,6 +83,6 @@ describe('gRPC calls on a connection that is there already', () => {
     const broken = calls.stream(SSHService.forwardAgent, {})[Symbol.asyncIterator]().next();
     socket.destroy();
     expect(await broken.catch((error: unknown) => error)).to.include({ code: 'unavailable' });
-    expect(() => calls.stream(SSHService.forwardAgent, {})).to.throw('the client is gone');
+    expect(() => calls.stream(SSHService.forwardAgent, {})).to.throw('the client disconnected');
   });
 });

@@ -63,7 +63,7 @@ export class ConnectionCalls {
     signal?: AbortSignal,
   ): MessageStream<Request, Response> {
     if (this.#session.closed || this.#session.destroyed) {
-      throw new EnxameError('unavailable', 'the client is gone');
+      throw new EnxameError('unavailable', 'the client disconnected');
     }
     const stream = this.#session.request(
       {
@@ -137,7 +137,7 @@ async function* messagesOf(stream: ClientHttp2Stream, outcome: Outcome): AsyncGe
         if (rest.length < frameHeadBytes) break;
         const length = rest.readUInt32BE(1);
         if (rest[0] !== 0 || length > messageBytesMax) {
-          throw new EnxameError('invalid-argument', `a gRPC message that cannot be read: ${length} bytes`);
+          throw new EnxameError('invalid-argument', `invalid gRPC message of ${length} bytes`);
         }
         if (rest.length < frameHeadBytes + length) break;
         const message = rest.subarray(frameHeadBytes, frameHeadBytes + length);
@@ -156,7 +156,7 @@ async function* messagesOf(stream: ClientHttp2Stream, outcome: Outcome): AsyncGe
 function failureOf({ status: headers, error }: Outcome): EnxameError | undefined {
   if (headers === undefined) {
     const words = error === undefined ? '' : `: ${error.message}`;
-    return new EnxameError('unavailable', `the client is gone${words}`, { cause: error });
+    return new EnxameError('unavailable', `the client disconnected${words}`, { cause: error });
   }
   const code = Number(headers['grpc-status']);
   if (code === status.OK) return undefined;

@@ -18,8 +18,8 @@ const reasons: Readonly<Record<string, string>> = {
 
 /** `rule`: node:tls's word for what is wrong with the certificate. */
 export function refusalOf(rule: string): EnxameError {
-  const reason = reasons[rule] ?? "it is not of this cluster's root";
-  return new EnxameError('unauthorized', `the certificate does not count here: ${reason} (${rule})`);
+  const reason = reasons[rule] ?? "it is not signed by this cluster's root CA";
+  return new EnxameError('unauthorized', `certificate rejected: ${reason} (${rule})`);
 }
 
 export class Refusals {

@@ -109,9 +109,9 @@ describe('rpc', () => {
       [
         { kind: 'mutual', ...foreign, rootCertificatePem, serverName },
         'unauthorized',
-        /not of this cluster's root/,
+        /not signed by this cluster's root/,
       ],
-      [{ kind: 'mutual', ...old, serverName }, 'unauthorized', /does not count here: it has expired/],
+      [{ kind: 'mutual', ...old, serverName }, 'unauthorized', /certificate rejected: it has expired/],
       [{ kind: 'server-only', rootCertificatePem: foreignCa.certificatePem, serverName }, 'unavailable', /./],
       [{ kind: 'server-only', rootCertificatePem, serverName: 'swarm-worker' }, 'unavailable', /./],
     ];

@@ -164,7 +164,7 @@ class ShimRuntime implements ContainerRuntime {
     if (this.#containers.size >= containersMax) {
       throw new EnxameError(
         'resource-exhausted',
-        `this node has ${containersMax} containers, as many as it takes`,
+        `this node has reached its limit of ${containersMax} containers`,
       );
     }
     if (this.#containers.has(config.id)) throw nameInUse(config.name, config.id);
@@ -182,7 +182,7 @@ class ShimRuntime implements ContainerRuntime {
       this.#names.release(config.name);
       await this.#disk
         .remove(config.id)
-        .catch((inner: unknown) => this.#log(inner, `undo container ${config.id}`));
+        .catch((inner: unknown) => this.#log(inner, `clean up container ${config.id}`));
       if (!isDiskFull(error)) throw error;
       throw new EnxameError('resource-exhausted', 'no space left for another container', { cause: error });
     }
@@ -395,7 +395,7 @@ class ShimRuntime implements ContainerRuntime {
       try {
         listener(event);
       } catch (error) {
-        this.#log(error, `tell about ${event.type} of container ${event.id}`);
+        this.#log(error, `publish the ${event.type} event of container ${event.id}`);
       }
     }
   }
@@ -418,6 +418,6 @@ function checkConfig(config: ContainerConfig): void {
     throw new EnxameError('invalid-argument', 'container id: must be 64 lower-case hex digits');
   }
   if (config.rootLayers.length === 0) {
-    throw new EnxameError('invalid-argument', 'rootLayers: an image has one layer at least');
+    throw new EnxameError('invalid-argument', 'rootLayers: an image needs at least one layer');
   }
 }

@@ -46,7 +46,7 @@ describe('node', () => {
 
   const bad: [Partial<NodeConfig> | string, string][] = [
     ['{', 'config.json:1:2: not JSON: close brace expected'],
-    ['null', 'must hold an object'],
+    ['null', 'must contain a JSON object'],
     [{ address: 'nowhere' }, 'address must be an IP address'],
     [{ apiSocket: `/${'x'.repeat(107)}` }, 'apiSocket must be an absolute path of at most 107 bytes'],
     [{ enginePort: 2377 }, 'enginePort must be a port number of its own'],

@@ -14,12 +14,14 @@ export function parseBackup(bytes: Buffer, from: string): BackupContent {
   const refuse = (reason: string): UserError => new UserError(`${from}: ${reason}`);
   const headEnd = bytes.indexOf(10) + 1;
   const head = parsed(bytes.subarray(0, headEnd).toString('utf8')) as Partial<BackupHead> | undefined;
-  if (head?.enxameBackup === undefined) throw refuse('this is not a backup of a cluster');
+  if (head?.enxameBackup === undefined) throw refuse('not an Enxame cluster backup');
   if (head.enxameBackup !== backupFormat)
-    throw refuse(`a backup of format ${head.enxameBackup} cannot be read`);
+    throw refuse(
+      `unsupported backup format ${head.enxameBackup}; restore it with the version of Enxame that wrote it`,
+    );
   const lastLine = bytes.lastIndexOf(10, bytes.length - 2) + 1;
   const sum = endOf(bytes.subarray(lastLine).toString('utf8'));
-  if (sum === undefined) throw refuse('the backup broke off: its end is missing');
+  if (sum === undefined) throw refuse('the backup is truncated');
   if (createHash('sha256').update(bytes.subarray(0, lastLine)).digest('hex') !== sum) {
     throw refuse('the backup is damaged: it does not match its checksum');
   }

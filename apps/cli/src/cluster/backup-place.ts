@@ -44,7 +44,7 @@ function newestOf(names: readonly string[], folder: string): string | undefined 
   const backups = names.filter((name) => name.endsWith('.backup')).sort();
   const series = new Set(backups.map((name) => name.slice(0, name.lastIndexOf('-'))));
   if (series.size < 2) return backups.at(-1);
-  throw new UserError(`${folder} holds backups of ${series.size} clusters: name the file`);
+  throw new UserError(`${folder} contains backups of ${series.size} clusters: specify the file to use`);
 }
 
 function folderPlace(folder: string): BackupPlace {
@@ -59,7 +59,7 @@ function folderPlace(folder: string): BackupPlace {
         );
         for (const old of ours.sort().slice(0, -keep)) rmSync(join(folder, old));
       } catch (cause) {
-        throw new UserError(`cannot keep the backup in ${folder}: ${describeError(cause)}`, { cause });
+        throw new UserError(`cannot store the backup in ${folder}: ${describeError(cause)}`, { cause });
       }
     },
   };
@@ -92,7 +92,7 @@ function remotePlace(to: string): BackupPlace {
 export function parseRemote(address: string): { host: string[]; path: string } {
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url?.protocol !== 'ssh:' || url.hostname === '' || url.pathname.length < 2) {
-    throw new UserError(`${address}: a place for backups is a folder or ssh://USER@HOST/PATH`);
+    throw new UserError(`invalid backup destination ${address}: must be a directory or ssh://USER@HOST/PATH`);
   }
   const path = decodeURIComponent(url.pathname).replace(/\/+$/, '');
   return { host: hostOf(url), path: path.replace(/^\/~(\/|$)/, './') };

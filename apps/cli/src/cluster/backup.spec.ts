@@ -104,7 +104,7 @@ describe('enxame backup', () => {
     const whole = body;
     body = body.subarray(0, -30);
     expect(await refusal(backup({ keep: 7, managerSocket, output }))).to.match(
-      /UserError: .*(broke off|is damaged)/,
+      /UserError: .*(is truncated|was interrupted|is damaged)/,
     );
     expect(await refusal(keepBackup({ to: join(folder, 'kept'), keep: 1, managerSocket }))).to.match(
       /UserError/,
@@ -123,11 +123,11 @@ describe('enxame backup', () => {
     writeFileSync(file, backupOf({ cluster: { ...cluster, rootCa } }));
     expect((await drill(file)).split('\n')).to.deep.equal([
       `The backup is good: cluster ${cluster.id} as of 2026-01-01T00:00:00.000Z.`,
-      'It holds 0 nodes, 0 services, 0 tasks, 0 networks, 0 secrets, 0 configs.',
+      'It contains 0 nodes, 0 services, 0 tasks, 0 networks, 0 secrets, 0 configs.',
     ]);
     writeFileSync(file, backupOf({ cluster: { ...cluster, rootCa: { ...rootCa, keyPem: other.keyPem } } }));
-    expect(await refusal(drill(file))).to.match(/no good: the key of the cluster's CA does not fit/);
+    expect(await refusal(drill(file))).to.match(/cannot be restored: the cluster's CA key does not match/);
     writeFileSync(file, backupOf({}));
-    expect(await refusal(drill(file))).to.match(/no good: it holds no cluster/);
+    expect(await refusal(drill(file))).to.match(/cannot be restored: it contains no cluster/);
   });
 });

@@ -10,7 +10,7 @@ import { placeAt } from './backup-place.js';
 import { fetchBackup, tellBackup } from './fetch-backup.js';
 import { nodeOfState } from './node-of-state.js';
 
-const secrecy = "Keep it secret: the key of the cluster's CA is in it.";
+const secrecy = "Keep it secret: it contains the cluster's CA key.";
 
 export interface BackupOptions extends Omit<KeptBackupCommand, 'to'> {
   to?: string;
@@ -61,7 +61,7 @@ export interface KeptBackupCommand {
 /** Adds a backup to a place that keeps the newest ones. Resolves with a message for the user. */
 export async function keepBackup(command: KeptBackupCommand): Promise<string> {
   const { to, keep, daily } = command;
-  if (keep < 1) throw new UserError('--keep: must be 1 at least');
+  if (keep < 1) throw new UserError('--keep must be at least 1');
   const place = placeAt(to);
   const managerSocket = command.managerSocket ?? nodeOfState({}).managerSocket;
   const bytes = await fetchBackup(managerSocket);
@@ -78,6 +78,6 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
     lastBytes: bytes.length,
     ...(daily === undefined ? {} : { daily }),
   });
-  const repeated = daily === true ? ' The leading manager makes another one every day.' : '';
+  const repeated = daily === true ? ' The leader will repeat this backup every day.' : '';
   return `${place.address}/${name}: ${bytes.length} bytes.${repeated} ${secrecy}`;
 }

@@ -41,7 +41,7 @@ export async function drill(place: string): Promise<string> {
       await raft.readIndex();
       const store = createClusterStore({ raft, machine, clock: { nowMs: Date.now } });
       const { cluster } = store.view();
-      if (cluster === undefined) throw new UserError('it holds no cluster');
+      if (cluster === undefined) throw new UserError('it contains no cluster');
       requireKey(cluster.rootCa);
       await store.propose([
         { op: 'patch', table: 'clusters', id: cluster.id, fields: { spec: cluster.spec } },
@@ -50,7 +50,7 @@ export async function drill(place: string): Promise<string> {
       await raft.stop();
     }
   } catch (cause) {
-    throw new UserError(`${place}: this backup is no good: ${describeError(cause)}`, { cause });
+    throw new UserError(`${place}: this backup cannot be restored: ${describeError(cause)}`, { cause });
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -59,7 +59,7 @@ export async function drill(place: string): Promise<string> {
   const names = [...view.services.all()].map(({ spec }) => spec.Name).join(', ');
   return [
     `The backup is good: cluster ${clusterId} as of ${new Date(head.atMs).toISOString()}.`,
-    `It holds ${counts}.`,
+    `It contains ${counts}.`,
     ...(names === '' ? [] : [`Services: ${names}.`]),
   ].join('\n');
 }
@@ -67,5 +67,5 @@ export async function drill(place: string): Promise<string> {
 /** A cluster restored with a wrong root key could let no node join. The key is empty where only an external CA has it. */
 function requireKey({ keyPem, certificatePem }: Cluster['rootCa']): void {
   if (keyPem === '' || new X509Certificate(certificatePem).checkPrivateKey(createPrivateKey(keyPem))) return;
-  throw new UserError("the key of the cluster's CA does not fit its certificate");
+  throw new UserError("the cluster's CA key does not match its certificate");
 }

@@ -15,7 +15,7 @@ export async function fetchBackup(managerSocket: string): Promise<Buffer> {
   try {
     bytes = await buffer(answer.body);
   } catch (cause) {
-    throw new UserError('the backup broke off; make it again', { cause });
+    throw new UserError('the backup was interrupted; run the command again', { cause });
   }
   parseBackup(bytes, managerSocket);
   return bytes;
@@ -36,7 +36,7 @@ async function call(
     return await apiClient({ host: `unix://${socketPath}` }, answerWaitMs).open(method, path, { body });
   } catch (error) {
     if (error instanceof ApiError)
-      throw new UserError(`the manager answered ${error.status}: ${error.message}`);
+      throw new UserError(`the manager returned status ${error.status}: ${error.message}`);
     throw new UserError(
       `cannot reach a manager at ${socketPath}: ${describeError((error as Error).cause ?? error)}`,
     );

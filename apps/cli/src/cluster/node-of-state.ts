@@ -19,8 +19,8 @@ export function nodeOfState({ stateDir, config: file }: NodeChoice): NodeConfig 
   const { config } = machineNode({ file });
   if (stateDir === undefined || resolve(stateDir) === resolve(config.stateDir)) return config;
   throw new UserError(
-    `${stateDir} is no state folder of a node: it holds no config.json, and the node that ${file ?? 'this machine'} ` +
-      `configures has ${config.stateDir}`,
+    `${stateDir} is not a node's state directory: it has no config.json, and the node configured by ${file ?? 'this machine'} ` +
+      `uses ${config.stateDir}`,
   );
 }
 
@@ -28,7 +28,7 @@ export function readJson<Content>(file: string): Content {
   try {
     return JSON.parse(readFileOf(file).toString('utf8')) as Content;
   } catch (error) {
-    if (error instanceof SyntaxError) throw new UserError(`${file}: this is not JSON`);
+    if (error instanceof SyntaxError) throw new UserError(`${file}: invalid JSON`);
     throw error;
   }
 }

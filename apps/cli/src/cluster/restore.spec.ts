@@ -32,7 +32,7 @@ describe('enxame cluster restore', () => {
       (error: Error) => `${error.constructor.name}: ${error.message}`,
     );
   /** All checks before it were passed. */
-  const passes = (found: string): boolean => found.endsWith('the backup holds no cluster');
+  const passes = (found: string): boolean => found.endsWith('the backup contains no cluster');
 
   it('refuses a file that is not there, or is a folder', async () => {
     expect(await words(join(folder, 'none'))).to.match(/^UserError: cannot read .*none: ENOENT/);
@@ -41,18 +41,18 @@ describe('enxame cluster restore', () => {
 
   it('refuses a folder that is of no node, or whose configuration is damaged', async () => {
     write('config.json', '{');
-    expect(await words()).to.match(/^UserError: .*config\.json: this is not JSON/);
+    expect(await words()).to.match(/^UserError: .*config\.json: invalid JSON/);
     rmSync(join(stateDir, 'config.json'));
-    expect(await words()).to.match(/^UserError: .* is no state folder of a node/);
+    expect(await words()).to.match(/^UserError: .* is not a node's state directory/);
   });
 
   it('refuses the folder of a node in a cluster, not of one that has left it', async () => {
     write('swarm.json', { membership: { kind: 'join' } });
-    expect(await words()).to.match(/belongs to a node of a cluster \(swarm\.json\)/);
+    expect(await words()).to.match(/already belongs to a cluster \(swarm\.json\)/);
     write('swarm.json', { membership: { kind: 'none' } });
     expect(await words()).to.satisfy(passes);
     mkdirSync(join(stateDir, 'raft'));
-    expect(await words()).to.match(/belongs to a node of a cluster \(swarm\.json, raft\)/);
+    expect(await words()).to.match(/already belongs to a cluster \(swarm\.json, raft\)/);
     write(unfinishedRestoreFile, '');
     expect(await words()).to.satisfy(passes);
     expect(existsSync(join(stateDir, 'raft'))).to.equal(true);
@@ -61,7 +61,7 @@ describe('enxame cluster restore', () => {
   it('refuses the folder of a node that is running', async () => {
     const server = createServer((_request, response) => response.end());
     await new Promise<void>((resolve) => server.listen(join(folder, 'node.sock'), resolve));
-    expect(await words()).to.match(/the node of .* is running: stop it/);
+    expect(await words()).to.match(/the node in .* is running: stop it/);
     await new Promise((resolve) => server.close(resolve));
     expect(await words()).to.satisfy(passes);
   });
@@ -73,9 +73,9 @@ describe('enxame cluster restore', () => {
     writeFileSync(file, backupOf({ cluster: { ...cluster, rootCa, unlockKey } }));
     const said = (await restore(file, { stateDir })).split('\n');
     expect(said).to.deep.equal([
-      `Cluster ${cluster.id} as of 2026-01-01T00:00:00.000Z is restored into ${stateDir}.`,
-      'Start the node: it is the only manager. Other managers of before leave and join again.',
-      'It starts locked: docker swarm unlock, with the unlock key of that time.',
+      `Restored cluster ${cluster.id} as of 2026-01-01T00:00:00.000Z into ${stateDir}.`,
+      'Start the node: it is now the only manager. Former managers must leave and rejoin.',
+      'It starts locked: run docker swarm unlock with the key that was valid when the backup was made.',
     ]);
     expect([readStorageKeys(stateDir)?.kind, readStoredIdentity(stateDir)?.kind]).to.deep.equal([
       'locked',

@@ -58,11 +58,11 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   const { stateDir } = config;
   const present = requireRoom(stateDir);
   if (await isRunning(config)) {
-    throw new UserError(`the node of ${stateDir} is running: stop it before the restore, and start it after`);
+    throw new UserError(`the node in ${stateDir} is running: stop it, restore, then start it again`);
   }
   const raftId = randomBytes(8).toString('hex');
   const before = decodeSnapshot([stored]);
-  if (before.cluster === undefined) throw new UserError(`${file}: the backup holds no cluster`);
+  if (before.cluster === undefined) throw new UserError(`${file}: the backup contains no cluster`);
   const address = joinHostPort(config.address, config.clusterPort);
   const cluster = {
     ...before.cluster,
@@ -107,14 +107,16 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   rmSync(join(stateDir, unfinishedRestoreFile));
   nodeDisk.syncDirectory(stateDir);
   const words = [
-    `Cluster ${cluster.id} as of ${new Date(head.atMs).toISOString()} is restored into ${stateDir}.`,
+    `Restored cluster ${cluster.id} as of ${new Date(head.atMs).toISOString()} into ${stateDir}.`,
     answered === undefined
-      ? 'Start the node: it is the only manager. Other managers of before leave and join again.'
-      : `The manager at ${answered} answers: the cluster of the backup lives, and this copy stays apart from it. It starts ` +
-        'no task and calls no node. To let it take the place of the living cluster, restore again with --take-over.',
+      ? 'Start the node: it is now the only manager. Former managers must leave and rejoin.'
+      : `The original cluster is still running (the manager at ${answered} responded), so this copy stays isolated. It starts ` +
+        'no tasks and contacts no nodes. To replace the running cluster, restore again with --take-over.',
   ];
   if (cluster.unlockKey)
-    words.push('It starts locked: docker swarm unlock, with the unlock key of that time.');
+    words.push(
+      'It starts locked: run docker swarm unlock with the key that was valid when the backup was made.',
+    );
   return words.join('\n');
 }
 
@@ -155,7 +157,7 @@ function requireRoom(stateDir: string): string[] {
   const isCopy = [unfinishedRestoreFile, restoredFile].some((name) => existsSync(join(stateDir, name)));
   if (isOfMember && !isCopy) {
     throw new UserError(
-      `${stateDir} belongs to a node of a cluster (${present.join(', ')}): restore goes into an empty state folder`,
+      `${stateDir} already belongs to a cluster (${present.join(', ')}): leave the cluster first, or restore into an empty state directory`,
     );
   }
   return present;

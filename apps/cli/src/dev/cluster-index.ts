@@ -57,9 +57,9 @@ export function claimClusterIndex(name: string): number {
     }
   }
   throw new Error(
-    `all ${devClusterIndexMax + 1} places for local clusters are taken (${listClusterRecords()
+    `the limit of ${devClusterIndexMax + 1} local clusters is reached (${listClusterRecords()
       .map((record) => record.name)
-      .join(', ')}); end one with: enxame dev down --purge --name NAME`,
+      .join(', ')}); remove one with: enxame dev down --purge --name NAME`,
   );
 }
 

@@ -6,7 +6,7 @@ export function runCommand(command: string, args: readonly string[], input?: str
   if (result.error) throw new Error(`${command}: ${result.error.message}`);
   if (result.status !== 0) {
     throw new Error(
-      `${command} ${args.join(' ')}: ${result.stderr.trim() || `ended with ${result.status ?? result.signal}`}`,
+      `${command} ${args.join(' ')}: ${result.stderr.trim() || `exited with ${result.status ?? result.signal}`}`,
     );
   }
   return result.stdout;

@@ -13,7 +13,7 @@ const supervisorStopTimeoutMs = 90_000;
 export async function down(options: { name: string; purge: boolean }): Promise<void> {
   if (process.getuid?.() !== 0) {
     const command = options.name === 'dev' ? 'npm stop' : `npx enxame dev down --name ${options.name}`;
-    throw new UserError(`ending a cluster needs root. Use: sudo ${command}`);
+    throw new UserError(`stopping a cluster needs root. Use: sudo ${command}`);
   }
   if (!clusterNamePattern.test(options.name)) {
     throw new UserError(`--name "${options.name}": must match ${clusterNamePattern.source}`);
@@ -28,7 +28,7 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
   if (!lock) {
     const pid = Number(readFileSync(`${runRoot}/${options.name}/supervisor.pid`, 'utf8'));
     process.kill(pid, 'SIGTERM');
-    lock = await waitFor(`end of the supervisor (process ${pid})`, supervisorStopTimeoutMs, () =>
+    lock = await waitFor(`the supervisor (process ${pid}) to exit`, supervisorStopTimeoutMs, () =>
       lockCluster(options.name),
     );
   } else if (existsSync(layout.runDir)) {
@@ -42,6 +42,6 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
   }
   await new Promise<void>((resolve) => lock.close(() => resolve()));
   console.log(
-    `cluster "${options.name}" is down${options.purge ? ' and forgotten' : `; its state stays in ${layout.stateDir}`}`,
+    `cluster "${options.name}" is down${options.purge ? ' and forgotten' : `; its data is kept in ${layout.stateDir}`}`,
   );
 }

@@ -66,5 +66,5 @@ export async function waitFor<T>(
     }
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
-  throw new Error(`${what} did not happen within ${timeoutMs / 1000} s (${last})`);
+  throw new Error(`timed out after ${timeoutMs / 1000} s waiting for ${what} (${last})`);
 }

@@ -53,7 +53,7 @@ export class NodeProcess {
       const wasSteady = performance.now() - startedAt > steadyAfterMs;
       if (wasSteady) this.#restartDelayMs = restartDelayMinMs;
       this.#say(
-        `${this.node.name}: daemon ended (${signal ?? `code ${code}`}), starting it again; log: ${this.node.logFile}`,
+        `${this.node.name}: daemon exited (${signal ?? `code ${code}`}), restarting it; log: ${this.node.logFile}`,
       );
       this.#restartTimer = setTimeout(() => this.start(), wasSteady ? 0 : this.#restartDelayMs);
       this.#restartDelayMs = Math.min(this.#restartDelayMs * 2, restartDelayMaxMs);

@@ -119,7 +119,7 @@ export class Supervisor {
   async #allReady(manager: DevNode): Promise<void> {
     const wanted = this.layout.nodes.map((node) => node.name);
     await waitFor(
-      `joining of ${wanted.join(', ')} (logs: ${this.layout.stateDir}/*/daemon.log)`,
+      `${wanted.join(', ')} to join (logs: ${this.layout.stateDir}/*/daemon.log)`,
       joinTimeoutMs,
       async () => {
         const nodes = (await this.#read<NodeAnswer[]>(manager, '/nodes')) ?? [];
@@ -142,7 +142,7 @@ export class Supervisor {
       await Promise.all(managers.map((manager) => manager.stop()));
       await sweep(this.layout);
       this.#lock.close();
-      this.#say(`cluster "${this.layout.name}" has ended; its state stays in ${this.layout.stateDir}`);
+      this.#say(`cluster "${this.layout.name}" has stopped; its data is kept in ${this.layout.stateDir}`);
     })();
     return this.#stopped;
   }

@@ -40,11 +40,13 @@ export function checkUpOptions(options: UpOptions): void {
     throw new UserError(`--name "${options.name}": must match ${clusterNamePattern.source}`);
   }
   if (takenFolders.includes(options.name) && readClusterRecord(options.name) === undefined) {
-    throw new UserError(`--name "${options.name}": ${stateRoot}/${options.name} is the machine's own node's`);
+    throw new UserError(
+      `--name "${options.name}" is reserved: this machine's node uses ${stateRoot}/${options.name}`,
+    );
   }
   if (options.managers < 1 || options.managers > managersMax || options.managers % 2 === 0) {
     throw new UserError(
-      `--managers ${options.managers}: must be 1, 3, 5 or ${managersMax}; an even number survives no more losses than the odd one below it`,
+      `--managers ${options.managers}: must be 1, 3, 5 or ${managersMax}; an even number tolerates no more failures than one manager fewer`,
     );
   }
   if (options.workers < 0 || options.managers + options.workers > devNodesMax) {
@@ -99,7 +101,7 @@ function prepareRecord(options: UpOptions): ClusterRecord {
   const sameSize = before?.managers === options.managers && before.workers === options.workers;
   if (before && (!sameSize || (before.bare ?? false) !== (options.bare ?? false))) {
     throw new UserError(
-      `cluster "${options.name}" was made with ${before.managers} managers and ${before.workers} workers${before.bare ? ', bare' : ''}; start it with the same, or forget it first: npx enxame dev down --purge --name ${options.name}`,
+      `cluster "${options.name}" was created with ${before.managers} managers and ${before.workers} workers${before.bare ? ', bare' : ''}; use the same options, or delete it first: npx enxame dev down --purge --name ${options.name}`,
     );
   }
   const record: ClusterRecord = {
@@ -138,7 +140,7 @@ async function upDetached(options: UpOptions): Promise<void> {
     ended = code;
   });
   let shown = 0;
-  await waitFor(`start of cluster "${options.name}" (log: ${logFile})`, detachedStartTimeoutMs, async () => {
+  await waitFor(`cluster "${options.name}" to start (log: ${logFile})`, detachedStartTimeoutMs, async () => {
     const size = statSync(logFile).size;
     if (size > shown) {
       process.stdout.write(readFileSync(logFile, 'utf8').slice(shown));

@@ -25,10 +25,10 @@ export interface MigrateOptions {
   yes: boolean;
 }
 
-const wayBack = 'The way back: enxame migrate --back';
+const wayBack = 'To undo the migration: enxame migrate --back';
 
 export async function migrate(options: MigrateOptions): Promise<void> {
-  if (process.getuid?.() !== 0) throw new UserError('volumes and secrets are for root alone: use sudo');
+  if (process.getuid?.() !== 0) throw new UserError('migrating volumes and secrets needs root: use sudo');
   await beTheOnlyOne();
   const to = await engineAt(localSocket(), 'Enxame');
   const from = await engineAt(options.from.replace(/^unix:\/\//, ''), 'dockerd');
@@ -36,9 +36,9 @@ export async function migrate(options: MigrateOptions): Promise<void> {
   const file = new JournalFile(target.stateDir);
   const journal = file.read();
   if (options.back) return goBack({ from, to, file, journal, target, yes: options.yes });
-  if (journal.phase === 'done') return console.log(`All has moved already. ${wayBack}`);
+  if (journal.phase === 'done') return console.log(`Everything has already been migrated. ${wayBack}`);
   if (journal.phase === 'returning')
-    throw new UserError('the way back has not come to its end: enxame migrate --back goes on');
+    throw new UserError('an earlier rollback was interrupted: run enxame migrate --back to finish it');
   const old = await readOldEngine(from, journal);
   const secrets = await secretValues(old, options, secretsThere(target, journal));
   const plan = planMigration({
@@ -50,7 +50,7 @@ export async function migrate(options: MigrateOptions): Promise<void> {
     knownSecrets: new Set([...secrets.keys(), ...secretsThere(target, journal)]),
   });
   tellPlan(plan, { old, secrets, from, to });
-  if (plan.problems.length > 0) throw new UserError(`nothing was done\n  ${plan.problems.join('\n  ')}`);
+  if (plan.problems.length > 0) throw new UserError(`nothing was changed\n  ${plan.problems.join('\n  ')}`);
   await askWhetherToGoOn(options);
   const tell = (words: string): void => console.log(words);
   const preparation = { from, to, old, plan, secrets, folder: file.folder, tell };
@@ -62,8 +62,8 @@ export async function migrate(options: MigrateOptions): Promise<void> {
     const isStopped = hasStopped(file.read());
     const state = isStopped
       ? `dockerd's containers are stopped. ${wayBack}`
-      : "dockerd's containers run as before.";
-    throw new UserError(`${reason}\n${state}\nThe same command goes on from here.`, { cause: error });
+      : "dockerd's containers are still running.";
+    throw new UserError(`${reason}\n${state}\nRun the same command again to continue.`, { cause: error });
   }
   if (late.length > 0) throw new UserError(late.join('\n'));
 }
@@ -103,7 +103,7 @@ function tellPlan(
 ): void {
   const sources = plan.secrets.flatMap(({ Spec }) => {
     const source = secrets.get(Spec.Name)?.from;
-    return source === undefined ? [] : [`${Spec.Name}: its value is taken from ${source}.`];
+    return source === undefined ? [] : [`${Spec.Name}: using the value from ${source}.`];
   });
   const lines = [
     `From dockerd ${old.version} at ${from.socket}`,
@@ -150,7 +150,7 @@ async function carryOut(
   reach('done');
   for (const name of readdirSync(file.folder).filter((one) => /\.copied(\.\w+)?$/.test(one)))
     rmSync(join(file.folder, name));
-  console.log(`\nEnxame runs it now. From the first stop to the last start it took ${pause}.`);
+  console.log(`\nMigration complete. Downtime, from the first stop to the last start: ${pause}.`);
   console.log(`${await dockerHint(to.socket)}\n${wayBack}`);
   return late;
 }
@@ -168,10 +168,10 @@ async function goBack({ from, to, file, journal, target, yes }: Return): Promise
   const { stopped } = journal;
   const names = [...stopped.services, ...stopped.containers].map(({ name }) => name);
   if (names.length === 0)
-    throw new UserError('dockerd has stopped nothing for Enxame: there is no way back to go');
+    throw new UserError('nothing to undo: no containers have been migrated from dockerd');
   console.log(
-    `These end in Enxame, and dockerd runs them again: ${names.join(', ')}.\n` +
-      "What they have written since they moved stays in Enxame's volumes; dockerd's are as they were.\n",
+    `These will stop in Enxame and run on dockerd again: ${names.join(', ')}.\n` +
+      "Data written since the migration stays in Enxame's volumes and is not copied back to dockerd.\n",
   );
   await askWhetherToGoOn({ yes });
   file.write({ ...journal, phase: 'returning' });
@@ -186,7 +186,7 @@ async function goBack({ from, to, file, journal, target, yes }: Return): Promise
   await end(to, { services, containers });
   const late = await begin(from, stopped);
   file.write({ ...journal, phase: 'none', stopped: nothing });
-  console.log('dockerd runs them again.');
+  console.log('They are running on dockerd again.');
   if (late.length > 0) throw new UserError(late.join('\n'));
 }
 

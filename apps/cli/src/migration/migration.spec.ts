@@ -148,7 +148,7 @@ describe('migration', () => {
     ]);
     expect(made.staying).to.deep.equal(['trial']);
     const said = differences(made, old, '/run/enxame/docker.sock').join('\n');
-    expect(said).to.contain('trial: stays with dockerd').and.to.contain('unused: no service that moves');
+    expect(said).to.contain('trial: stays on dockerd').and.to.contain('unused: this secret is skipped');
     expect(said).to.contain('2387/tcp');
     expect(pauseWords(made)).to.contain('up to 30 more');
   });
@@ -163,22 +163,22 @@ describe('migration', () => {
     [
       'a worker of a Swarm',
       { old: { ...old, swarm: { ...old.swarm!, isManager: false } } },
-      /^dockerd is a worker/,
+      /^dockerd is a Swarm worker/,
     ],
     [
       'a cluster of several nodes',
       { new: { ...fresh, clusterState: 'active', isManager: true, nodes: 2 } },
       /cluster has 2 nodes/,
     ],
-    ['a dockerd that maps users', { old: { ...old, mapsUsers: true } }, /^dockerd maps users/],
-    ['a secret that nobody knows', { knownSecrets: new Set() }, /password .*--secret password=FILE$/],
+    ['a dockerd that maps users', { old: { ...old, mapsUsers: true } }, /^dockerd remaps user IDs/],
+    ['a secret that nobody knows', { knownSecrets: new Set() }, /password: .*--secret password=FILE$/],
     ['a name that is not there', { except: ['shop'] }, /^--except shop/],
     [
       'a volume of the same name',
       { new: { ...fresh, taken: { ...none, volumes: ['data'] } } },
-      /^Enxame has another volume data/,
+      /^Enxame already has a different volume named data/,
     ],
-    ['a disk that is too small', { new: { ...fresh, freeBytes: 6e9 } }, /take 7\.0 GB, .* 6\.0 GB free/],
+    ['a disk that is too small', { new: { ...fresh, freeBytes: 6e9 } }, /need 7\.0 GB, .* 6\.0 GB free/],
     [
       'a volume of a plugin',
       {

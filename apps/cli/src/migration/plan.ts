@@ -176,41 +176,45 @@ function problemsOf(plan: MigrationPlan, request: MigrationRequest): string[] {
   const { old, new: target, made } = request;
   const problems: string[] = [];
   if (old.swarm !== undefined && !old.swarm.isManager)
-    problems.push('dockerd is a worker of a Swarm, whose managers alone know its services');
+    problems.push('dockerd is a Swarm worker, and only managers can list services');
   if ((old.swarm?.nodes ?? 1) > 1)
     problems.push(
-      `the Swarm has ${old.swarm!.nodes} nodes, and only a Swarm of one machine moves; for several, "enxame up" makes a cluster that takes their stack files`,
+      `the Swarm has ${old.swarm!.nodes} nodes, but only a single-node Swarm can be migrated; create a cluster with "enxame up" and deploy your stack files there`,
     );
   if (old.mapsUsers)
-    problems.push('dockerd maps users (userns-remap or rootless): its volumes have other owners');
+    problems.push(
+      'dockerd remaps user IDs (userns-remap or rootless), so the files in its volumes would have the wrong owners',
+    );
   if (plan.services.length > 0 && target.clusterState === 'active' && !target.isManager)
-    problems.push('Enxame is a worker of a cluster here: run this on a manager, or let it leave first');
+    problems.push('this Enxame node is a worker: run this on a manager, or leave the cluster first');
   if (plan.services.length > 0 && target.nodes > 1)
     problems.push(
-      `Enxame's cluster has ${target.nodes} nodes, and the volumes would be on this one alone: move before others join`,
+      `the Enxame cluster has ${target.nodes} nodes, but the volumes would exist only on this one: migrate before adding nodes`,
     );
   const names = [...old.services.map(({ Spec }) => Spec.Name), ...old.containers.map(nameOf)];
   for (const name of request.except.filter((one) => !names.includes(one)))
     problems.push(`--except ${name}: dockerd has no such service or container`);
   for (const { Spec } of plan.secrets.filter((secret) => !request.knownSecrets.has(secret.Spec.Name)))
     problems.push(
-      `the secret ${Spec.Name} is in no running container, and a Swarm does not give it out: add --secret ${Spec.Name}=FILE`,
+      `cannot read secret ${Spec.Name}: no running container has it, and Swarm does not reveal secrets; add --secret ${Spec.Name}=FILE`,
     );
   const driven = new Map(old.volumes.map(({ Name, Driver }) => [Name, Driver]));
   for (const { Spec } of plan.services)
     for (const { Source = '' } of Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
       if ((driven.get(Source) ?? 'local') !== 'local')
         problems.push(
-          `${Spec.Name} has a volume of the plugin ${driven.get(Source)}, which Enxame has not: add --except ${Spec.Name}`,
+          `${Spec.Name} uses the volume plugin ${driven.get(Source)}, which is not installed in Enxame: add --except ${Spec.Name}`,
         );
   const planned: Record<Kind, string[]> = namesIn(plan);
   for (const kind of ['volumes', 'configs', 'secrets', 'services', 'containers'] as const)
     for (const name of planned[kind])
       if (target.taken[kind].includes(name) && !made[kind].includes(name))
-        problems.push(`Enxame has another ${kind.slice(0, -1)} ${name}: remove or rename one of them`);
+        problems.push(
+          `Enxame already has a different ${kind.slice(0, -1)} named ${name}: remove or rename one of them`,
+        );
   if (plan.bytes > target.freeBytes)
     problems.push(
-      `images and volumes take ${gigabytes(plan.bytes)}, and Enxame's disk has ${gigabytes(target.freeBytes)} free`,
+      `images and volumes need ${gigabytes(plan.bytes)}, but Enxame's disk has only ${gigabytes(target.freeBytes)} free`,
     );
   return problems;
 }

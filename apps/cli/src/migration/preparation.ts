@@ -28,7 +28,7 @@ export async function prepare(preparation: Preparation, taken: Record<Kind, stri
   const { to, plan, secrets, tell } = preparation;
   if (plan.cluster !== undefined) {
     await beginCluster(to, plan.cluster);
-    tell('Enxame began a cluster');
+    tell('Created an Enxame cluster');
   }
   await labelNode(preparation);
   const isMissing = (kind: Kind, name: string): boolean => !taken[kind].includes(name);
@@ -64,7 +64,7 @@ async function explainingRefusal(name: string, make: () => Promise<unknown>): Pr
     await make();
   } catch (error) {
     if (!(error instanceof UserError)) throw error;
-    throw new UserError(`${name} cannot come along: ${error.message}\nWithout it: --except ${name}`, {
+    throw new UserError(`cannot migrate ${name}: ${error.message}\nTo skip it: --except ${name}`, {
       cause: error,
     });
   }

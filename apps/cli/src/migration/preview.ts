@@ -19,23 +19,26 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
     if (names.length > 0) said.push(words([...new Set(names)].join(', ')));
   };
   const { services, containers, cluster } = plan;
-  say(plan.staying, (names) => `${names}: stays with dockerd, and is not found by name from Enxame.`);
+  say(
+    plan.staying,
+    (names) => `${names}: stays on dockerd, and Enxame's containers cannot resolve its name.`,
+  );
   const kept = new Set(plan.secrets.map(({ ID }) => ID));
   say(
     old.secrets.filter(({ ID }) => !kept.has(ID)).map(({ Spec }) => Spec.Name),
-    (names) => `${names}: no service that moves has this secret, so it stays.`,
+    (names) => `${names}: this secret is skipped, because no migrated service uses it.`,
   );
   say(
     old.volumes.filter(({ Driver }) => Driver !== 'local').map(({ Name }) => Name),
-    (names) => `${names}: a volume of a plugin, which stays.`,
+    (names) => `${names}: this volume is skipped, because it belongs to a plugin.`,
   );
   say(
     old.networks.filter(({ Driver, Ingress }) => Driver === 'overlay' && !Ingress).map(({ Name }) => Name),
-    (names) => `${names}: the containers get addresses of other subnets.`,
+    (names) => `${names}: containers get addresses from different subnets.`,
   );
   say(
     old.networks.filter(({ Options }) => Options?.['encrypted'] !== undefined).map(({ Name }) => Name),
-    (names) => `${names}: not encrypted between machines, once there are several.`,
+    (names) => `${names}: traffic will not be encrypted between machines if you add more.`,
   );
   say(
     old.networks
@@ -45,7 +48,7 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
   );
   say(
     plan.imageNames.map(({ name }) => name),
-    (names) => `${names}: the name of an image that had a digest alone.`,
+    (names) => `${names}: new tag for an image that only had a digest.`,
   );
   const usesSocket = /"\/(?:var\/)?run\/docker\.sock[":]/;
   say(
@@ -53,16 +56,16 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
       ...services.filter((one) => usesSocket.test(JSON.stringify(one))).map(({ Spec }) => Spec.Name),
       ...containers.filter((one) => usesSocket.test(JSON.stringify(one.body))).map(({ name }) => name),
     ],
-    (names) => `${names}: uses /run/docker.sock, where dockerd answers for as long as it is installed.`,
+    (names) => `${names}: uses /run/docker.sock, which belongs to dockerd for as long as it is installed.`,
   );
   if (containers.length > 0)
-    said.push('Files that containers wrote outside of volumes stay behind: `docker diff NAME` shows them.');
-  said.push('Logs of before stay with dockerd.');
+    said.push('Files that containers wrote outside volumes are not migrated: `docker diff NAME` lists them.');
+  said.push('Existing logs stay with dockerd.');
   if (cluster !== undefined)
     said.push(
-      `Other machines join at ${cluster.port}/tcp, and send containers' packets to ${cluster.dataPathPort}/udp: the Swarm has the usual ports.`,
+      `The cluster uses ${cluster.port}/tcp for joining and ${cluster.dataPathPort}/udp for overlay traffic, because the Swarm has the default ports.`,
     );
-  said.push(`\`docker\` goes on asking dockerd; Enxame answers to DOCKER_HOST=unix://${socket}.`);
+  said.push(`\`docker\` still talks to dockerd. For Enxame, set DOCKER_HOST=unix://${socket}.`);
   return said;
 }
 
@@ -70,14 +73,14 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
 export function pauseWords({ graceSeconds, volumes, services, containers }: MigrationPlan): string {
   if (services.length + containers.length === 0) return 'Nothing is stopped.';
   const copies = volumes.some(({ isCopied }) => isCopied)
-    ? ', and as long as it takes to copy what has changed in volumes since the first copy'
+    ? ', plus the time to copy volume data that changed since the first copy'
     : '';
   return (
-    `While everything is prepared, dockerd's containers run. Then nothing answers for a few seconds; up to ` +
-    `${Math.ceil(graceSeconds)} more where a program does not heed its stop signal${copies}.`
+    "dockerd's containers keep running during preparation. Then expect a few seconds of downtime; up to " +
+    `${Math.ceil(graceSeconds)} more if a program ignores its stop signal${copies}.`
   );
 }
 
 export function sizeWords({ bytes }: MigrationPlan): string {
-  return `Images and volumes are copied, which takes up to ${size(bytes)}. dockerd keeps all that it has.`;
+  return `Copying images and volumes needs up to ${size(bytes)}. Nothing is deleted from dockerd.`;
 }

@@ -38,15 +38,15 @@ export async function engineAt(socket: string, product: 'dockerd' | 'Enxame'): P
     if (error instanceof UserError) throw error;
     const why = error instanceof Error ? error.message : String(error);
     const mend =
-      product === 'dockerd' ? 'start it, or name its socket: --from FILE' : 'systemctl start enxame';
-    throw new UserError(`${product} does not answer at ${socket} (${why}): ${mend}`, { cause: error });
+      product === 'dockerd' ? 'start it, or pass its socket with --from FILE' : 'systemctl start enxame';
+    throw new UserError(`cannot reach ${product} at ${socket} (${why}): ${mend}`, { cause: error });
   }
   const isEnxame = version.Components?.some(({ Name }) => Name === productName.toLowerCase()) === true;
   if (isEnxame === (product === 'Enxame')) return engine;
   throw new UserError(
     product === 'dockerd'
-      ? `at ${socket} Enxame itself answers: start dockerd with another socket, and name that: --from FILE`
-      : `at ${socket} another engine answers than Enxame: unset DOCKER_HOST`,
+      ? `${socket} belongs to Enxame, not dockerd: start dockerd on another socket and pass it with --from FILE`
+      : `${socket} belongs to another engine, not Enxame: unset DOCKER_HOST`,
   );
 }
 

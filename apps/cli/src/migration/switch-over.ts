@@ -43,14 +43,14 @@ export async function end(engine: Engine, { services, containers }: Workload): P
   );
   const served = new Set(services.map(({ name }) => name));
   const single = new Set(containers.map(({ name }) => `/${name}`));
-  await waitFor(`the end of ${engine.name}'s containers`, endWaitMs, async () => {
+  await waitFor(`the containers of ${engine.name} to stop`, endWaitMs, async () => {
     const running = await engine.tryGet<ShownContainer[]>('/containers/json');
     const left = running?.filter(
       ({ Names, Labels }) =>
         served.has(Labels?.['com.docker.swarm.service.name'] ?? '') || Names.some((name) => single.has(name)),
     );
     if (left?.length === 0) return true;
-    throw new Error(left === undefined ? 'no answer' : `${left.length} still run`);
+    throw new Error(left === undefined ? 'no answer' : `${left.length} still running`);
   });
 }
 
@@ -68,14 +68,14 @@ export async function begin(engine: Engine, { services, containers }: Workload):
   }
   const names = new Set(services.map(({ name }) => name));
   let late: string[] = [];
-  await waitFor('the start of all services', startWaitMs, async () => {
+  await waitFor('all services to start', startWaitMs, async () => {
     const shown = names.size === 0 ? [] : await engine.tryGet<ShownService[]>('/services?status=true');
     if (shown === undefined) return undefined;
     late = shown
       .filter(({ Spec, ServiceStatus: status }) => {
         return names.has(Spec.Name) && (status?.RunningTasks ?? 0) < (status?.DesiredTasks ?? 0);
       })
-      .map(({ Spec }) => `${Spec.Name} does not run yet: docker service ps --no-trunc ${Spec.Name}`);
+      .map(({ Spec }) => `${Spec.Name} is not running yet: docker service ps --no-trunc ${Spec.Name}`);
     return late.length === 0 ? true : undefined;
   }).catch((error: unknown) => {
     if (late.length === 0) late = [error instanceof Error ? error.message : String(error)];

@@ -27,7 +27,8 @@ const filesGoneTriesMax = 3;
 
 export function inspect(folder: string, options: InspectCommand): void {
   const dir = existsSync(join(folder, 'raft')) ? join(folder, 'raft') : folder;
-  if (!existsSync(join(dir, 'wal'))) throw new UserError(`${folder} is no raft data folder: it holds no wal`);
+  if (!existsSync(join(dir, 'wal')))
+    throw new UserError(`${folder} is not a Raft data directory: it has no write-ahead log (wal)`);
   const keys = keysFor(dir, options.key);
   const range = rangeOf(options.entries);
   const raft = whileFilesStay(() => inspectRaft(nodeDisk, { dir, keys }));
@@ -59,7 +60,7 @@ function keysFor(dir: string, given: string | undefined): readonly StorageKey[] 
   const file = given ?? join(dirname(dir), 'storage-keys.json');
   if (given === undefined && !existsSync(file)) return [];
   const found = readStorageKeysFile(file);
-  if (found === undefined) throw new UserError(`there is no key file ${file}`);
+  if (found === undefined) throw new UserError(`key file ${file} does not exist`);
   if (found.kind === 'open') return found.keys;
   const unlockKey = process.env['ENXAME_UNLOCK_KEY'];
   if (unlockKey === undefined) {

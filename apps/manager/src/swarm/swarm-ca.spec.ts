@@ -134,7 +134,7 @@ describe('the root of a cluster through the API', () => {
       /SigningCAKey: if a signing CA key/,
     ],
     [
-      'a certificate without a key',
+      'the certificate has no key',
       () => ({ SigningCACert: own.certificatePem }),
       400,
       /there must be an external CA/,

@@ -102,7 +102,7 @@ export class ArchiveFiles {
       if (target === undefined) break;
       at = target;
     }
-    throw invalid(`it does not hold ${name}`);
+    throw invalid(`it does not contain ${name}`);
   }
 
   async read(name: string, bytesMax: number): Promise<Buffer> {

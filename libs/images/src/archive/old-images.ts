@@ -33,7 +33,8 @@ export async function readOldImages(files: ArchiveFiles): Promise<OldImage[]> {
   for (const folder of foldersOf(files)) parents.set(folder, parentOf(await readLayer(files, folder)));
   const below = new Set(parents.values());
   const tops = [...parents.keys()].filter((folder) => names.has(folder) || !below.has(folder));
-  for (const named of names.keys()) if (!parents.has(named)) throw invalid(`it does not hold ${named}/json`);
+  for (const named of names.keys())
+    if (!parents.has(named)) throw invalid(`it does not contain ${named}/json`);
   return Promise.all(tops.map((top) => readOldImage(files, top, names.get(top) ?? [])));
 }
 
@@ -52,7 +53,7 @@ async function readNames(files: ArchiveFiles): Promise<Map<string, Reference[]>>
   const repositories = fieldsOf(await files.read('repositories', manifestBytesMax), 'repositories');
   for (const [repository, tags] of Object.entries(repositories)) {
     for (const [tag, folder] of Object.entries((tags ?? {}) as Fields)) {
-      if (typeof folder !== 'string') throw invalid('repositories must lead from names to layers');
+      if (typeof folder !== 'string') throw invalid('repositories must map names to layers');
       const reference = withDefaultTag(parseReference(`${repository}:${tag}`));
       names.set(folder, [...(names.get(folder) ?? []), reference]);
     }
@@ -103,6 +104,6 @@ function parentOf({ parent }: Fields): string | undefined {
 function fieldsOf(bytes: Buffer, name: string): Fields {
   const value = parseJson(bytes, name);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw invalid(`${name} is no object`);
+    throw invalid(`${name} is not an object`);
   return value as Fields;
 }

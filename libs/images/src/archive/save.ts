@@ -159,7 +159,7 @@ class Archive {
       yield chunk;
     }
     if (length !== sizeBytes) {
-      throw new EnxameError('data-damaged', `the stored blob ${content.path(digest)} was cut`);
+      throw new EnxameError('data-damaged', `the stored blob ${content.path(digest)} is truncated`);
     }
     yield tarPadding(sizeBytes);
   }

@@ -27,7 +27,7 @@ describe('the text of a Dockerfile', () => {
   it('names line and cure for what is none', () => {
     const latin = Buffer.from('FROM scratch\nLABEL who=José\n', 'latin1');
     expect(() => readBuildText(latin, 'a.Dockerfile')).to.throw(
-      'a.Dockerfile has bytes in line 2 that are no UTF-8 text: save the file as UTF-8',
+      'a.Dockerfile is not valid UTF-8 in line 2: save the file as UTF-8',
     );
     expect(() => readBuildText(Buffer.from('FROM a\nRUN \0\n'), 'Dockerfile')).to.throw(/line 2/);
   });

@@ -21,7 +21,7 @@ export function readBuildText(bytes: Buffer, name: string): string {
   if (wrong >= 0 && !isFaithful(bytes, encoding)) {
     throw new EnxameError(
       'invalid-argument',
-      `${name} has bytes in line ${wrong + 1} that are no UTF-8 text: save the file as UTF-8`,
+      `${name} is not valid UTF-8 in line ${wrong + 1}: save the file as UTF-8`,
     );
   }
   return lines.join('\n');

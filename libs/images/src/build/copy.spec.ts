@@ -201,7 +201,7 @@ describe('COPY', () => {
     const missing = await read([{ name: 'x', type: '1', link: '../../etc/passwd' }]).catch(
       (error: Error) => error.message,
     );
-    expect(missing).to.include('names no file in it');
+    expect(missing).to.include('points to a file that is not in the archive');
   });
 
   it('lets a later entry win, whatever the earlier was', async () => {

@@ -115,7 +115,7 @@ function* membersOf(item: CopyItem, target: CopyTarget, options: CopyOptions): G
   const goesInto = item.isFolder || options.intoFolder || isFolderThere(target);
   const top = item.isFolder ? target.path : goesInto ? joined(item.name) : target.path;
   if (top === '' && !item.isFolder) {
-    throw new EnxameError('invalid-argument', `cannot copy a file to the root folder's own name`);
+    throw new EnxameError('invalid-argument', 'cannot replace the root directory with a file');
   }
   const folders = foldersAbove(top);
   if (item.isFolder && top !== '') folders.push(top);

@@ -38,7 +38,7 @@ function text(fields: Fields, name: string, path = name): string | undefined {
   const value = fields[name];
   if (isAbsent(value)) return undefined;
   if (typeof value !== 'string') throw invalid(path, 'must be a string');
-  if (value.includes('\0')) throw invalid(path, 'must not hold a zero byte');
+  if (value.includes('\0')) throw invalid(path, 'must not contain a NUL byte');
   return value;
 }
 
@@ -48,7 +48,7 @@ function texts(fields: Fields, name: string, path: string): string[] | undefined
   if (!Array.isArray(value)) throw invalid(path, 'must be a list of strings');
   return value.map((item: unknown) => {
     if (typeof item !== 'string') throw invalid(path, 'must be a list of strings');
-    if (item.includes('\0')) throw invalid(path, 'must not hold a zero byte');
+    if (item.includes('\0')) throw invalid(path, 'must not contain a NUL byte');
     return item;
   });
 }
@@ -74,7 +74,7 @@ function labels(fields: Fields): Record<string, string> | undefined {
   if (isAbsent(value)) return undefined;
   if (!isRecord(value)) throw invalid('config.Labels', 'must be an object');
   for (const item of Object.values(value)) {
-    if (typeof item !== 'string') throw invalid('config.Labels', 'must hold strings only');
+    if (typeof item !== 'string') throw invalid('config.Labels', 'must contain only strings');
   }
   return value as Record<string, string>;
 }
@@ -125,7 +125,8 @@ function diffIdsOf(document: Fields): Digest[] {
   if (isAbsent(ids)) return [];
   if (!Array.isArray(ids)) throw invalid('rootfs.diff_ids', 'must be a list');
   return ids.map((id: unknown) => {
-    if (typeof id !== 'string' || !isDigest(id)) throw invalid('rootfs.diff_ids', 'must hold sha256 digests');
+    if (typeof id !== 'string' || !isDigest(id))
+      throw invalid('rootfs.diff_ids', 'must contain sha256 digests');
     return id;
   });
 }

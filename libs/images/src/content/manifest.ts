@@ -118,7 +118,7 @@ export function parseManifest(bytes: Buffer, servedAs?: string): Manifest | Inde
     : [mediaTypes.ociManifest, mediaTypes.dockerManifest];
   const said = document['mediaType'];
   if (said !== undefined && !known.includes(stringOr(said, ''))) {
-    throw invalid(`mediaType ${JSON.stringify(said)} does not fit its content`);
+    throw invalid(`mediaType ${JSON.stringify(said)} does not match its content`);
   }
   const served = servedAs?.split(';')[0]?.trim();
   const mediaType =

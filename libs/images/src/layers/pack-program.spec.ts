@@ -210,7 +210,7 @@ describe('a folder as a layer', function () {
     expect(missing).to.deep.equal({ path: 'etc/no/where', existing: [folderOf] });
     expect(root).to.deep.equal({ path: '', existing: [] });
     for (const [path, message] of [
-      ['loop', /leads in circles/],
+      ['loop', /too many levels of symbolic links/],
       ['etc/gone', /does not exist/],
     ] as const) {
       const words = await namesIn(readTree(program, merged, path)).catch((error: Error) => error.message);

@@ -256,7 +256,7 @@ describe('enxame-unpack', () => {
       [
         'a hard link to a file of the host',
         tar([{ name: 'h', type: '1', link: '/etc/passwd' }]),
-        'names a file that is not in the layer',
+        'points to a file that is not in the layer',
       ],
       [
         'a hard link through a link to the host',
@@ -264,19 +264,19 @@ describe('enxame-unpack', () => {
           { name: 'l', type: '2', link: '/etc' },
           { name: 'h', type: '1', link: 'l/passwd' },
         ]),
-        'names a file that is not in the layer',
+        'points to a file that is not in the layer',
       ],
       ['a hard link that climbs', tar([{ name: 'h', type: '1', link: '../../outside' }]), 'leaves the image'],
       ['a link to itself', tar([{ name: 'h', type: '1', link: './h' }]), 'link to itself'],
       ['a forged whiteout device', tar([{ name: 'c', type: '3', device: [0, 0] }]), 'device 0:0'],
-      ['a whiteout of nothing', tar([{ name: '.wh...' }]), 'hides no name'],
+      ['a whiteout of nothing', tar([{ name: '.wh...' }]), 'has no file name'],
       [
         'a file as a folder',
         tar([
           { name: 'f', content: 'x' },
           { name: 'f/g', content: 'x' },
         ]),
-        'used as a folder',
+        'is not a directory',
       ],
       ['a file in place of the root', tar([{ name: '.', content: 'x' }]), 'root of the image'],
       ['an unknown type', tar([{ name: 'x', type: 'Z' }]), "type 'Z'"],
@@ -362,7 +362,7 @@ describe('enxame-unpack', () => {
     const descriptor = openSync(file, 'r');
     const growth = Readable.from([Buffer.from('+')]) as AsyncIterable<Buffer>;
     const work = writeLayer(program, target, { descriptor, growth }, { what: 'it', bytesMax: 2 ** 40 });
-    expect(await refusal(work)).to.equal('cannot unpack it: it did not arrive whole');
+    expect(await refusal(work)).to.equal('cannot unpack it: the download was incomplete');
     closeSync(descriptor);
   });
 

@@ -97,7 +97,7 @@ async function feed(
 }
 
 function failure(what: string, { exitCode, signal, message }: Run): EnxameError {
-  const words = message === '' ? `ended with ${signal ?? `code ${exitCode}`}` : message;
+  const words = message === '' ? `exited with ${signal ?? `code ${exitCode}`}` : message;
   const code =
     exitCode === exitBadArchive
       ? 'invalid-argument'
@@ -194,7 +194,7 @@ export async function lookUp(
 ): Promise<{ path: string; existing: FoundName[] }[]> {
   const chunks: Buffer[] = [];
   const argv = ['lookup', ...layers, '--', ...paths];
-  for await (const chunk of outputOf(program, argv, 'cannot look into the image')) chunks.push(chunk);
+  for await (const chunk of outputOf(program, argv, "cannot read the image's files")) chunks.push(chunk);
   const found: { path: string; existing: FoundName[] }[] = [];
   let existing: FoundName[] = [];
   for (const record of Buffer.concat(chunks).toString('utf8').split('\0').slice(0, -1)) {

@@ -78,7 +78,7 @@ describe('the way out', () => {
       await serve();
       const way = open();
       expect(await ask(way, `https://${host}/`)).to.equal(
-        `Get "https://${host}/": tls: failed to verify certificate: x509: certificate signed by unknown authority (put that into the system's store or, for a registry, into /etc/docker/certs.d/HOST/ca.crt)`,
+        `Get "https://${host}/": tls: failed to verify certificate: x509: certificate signed by unknown authority (add the CA to the system's trust store or, for a registry, to /etc/docker/certs.d/HOST/ca.crt)`,
       );
       writeFileSync(join(folder.path, 'system', 'company.crt'), authority.pem);
       expect(await ask(way, `https://${host}/`)).to.equal('200 nobody');
@@ -159,9 +159,9 @@ describe('the way out', () => {
     });
 
     const failures: [what: string, credentials: string, url: string, words: string][] = [
-      ['no password', '', 'https://registry.test/', 'PROXY asks for a user and a password'],
-      ['no password, for http', '', 'http://registry.test/', 'PROXY asks for a user and a password'],
-      ['a wrong password', 'ana:x@', 'https://registry.test/', 'PROXY refuses its user or password'],
+      ['no password', '', 'https://registry.test/', 'PROXY requires a user name and password'],
+      ['no password, for http', '', 'http://registry.test/', 'PROXY requires a user name and password'],
+      ['a wrong password', 'ana:x@', 'https://registry.test/', 'PROXY rejected the user name or password'],
       [
         'a name it does not know',
         'ana:p%40ss@',

@@ -63,7 +63,7 @@ describe('proxies', () => {
 
   it('refuses a proxy that is none, by the name of its setting', () => {
     expect(() => new ProxyRules({ httpProxy: '', httpsProxy: 'ftp://x y', noProxy: '' })).to.throw(
-      'HTTPS_PROXY is no URL of a proxy',
+      'HTTPS_PROXY is not a valid proxy URL',
     );
   });
 

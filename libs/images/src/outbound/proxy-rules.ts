@@ -70,7 +70,7 @@ export class ProxyRules {
   constructor({ httpProxy, httpsProxy, noProxy }: Required<ProxySettings>) {
     const read = (name: string, text: string): URL | undefined => {
       const url = text === '' ? undefined : parseProxy(text);
-      if (text !== '' && url === undefined) throw new Error(`${name} is no URL of a proxy`);
+      if (text !== '' && url === undefined) throw new Error(`${name} is not a valid proxy URL`);
       return url;
     };
     this.#proxies = { 'http:': read('HTTP_PROXY', httpProxy), 'https:': read('HTTPS_PROXY', httpsProxy) };

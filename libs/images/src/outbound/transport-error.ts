@@ -13,7 +13,7 @@ class NoAnswer extends Error {
 /** The code of a proxy's refusal, among those of the system and of OpenSSL. */
 const proxyRefusal = 'PROXY_REFUSAL';
 const unknownAuthority =
-  "certificate signed by unknown authority (put that into the system's store or, for a registry, into /etc/docker/certs.d/HOST/ca.crt)";
+  "certificate signed by unknown authority (add the CA to the system's trust store or, for a registry, to /etc/docker/certs.d/HOST/ca.crt)";
 const outdated = 'certificate has expired or is not yet valid';
 
 const certificateReasons: Readonly<Record<string, string>> = {
@@ -105,6 +105,7 @@ function refusalOf(proxy: URL, words: string): string | undefined {
   if (status === undefined) return undefined;
   const name = withoutCredentials(proxy.href).replace(/\/$/, '');
   if (status !== '407') return `the proxy ${name} refuses the connection with status ${status}`;
-  const why = proxy.username === '' ? 'asks for a user and a password' : 'refuses its user or password';
+  const why =
+    proxy.username === '' ? 'requires a user name and password' : 'rejected the user name or password';
   return `Proxy Authentication Required: the proxy ${name} ${why}`;
 }

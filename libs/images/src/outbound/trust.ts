@@ -78,7 +78,7 @@ export class Trust {
       if (extension === 'key' && !names.includes(`${stem}.cert`)) throw missing(`${stem}.cert`, name);
       if (extension !== 'cert') continue;
       if (!names.includes(`${stem}.key`)) {
-        throw missing(`${stem}.key`, name, '. Certificates of authorities must end in .crt');
+        throw missing(`${stem}.key`, name, '. CA certificates must use the extension .crt');
       }
       found.client.push({ cert: read(name), key: read(`${stem}.key`) });
     }

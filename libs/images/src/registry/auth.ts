@@ -58,7 +58,10 @@ export function keptSecure(url: URL, registry: URL): URL {
 function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
   const realm = challenge.parameters['realm'] ?? '';
   if (!URL.canParse(realm, endpoint.baseUrl)) {
-    throw new EnxameError('unavailable', `the registry's token realm is no URL: ${JSON.stringify(realm)}`);
+    throw new EnxameError(
+      'unavailable',
+      `the registry's token realm is not a valid URL: ${JSON.stringify(realm)}`,
+    );
   }
   const url = keptSecure(new URL(realm, endpoint.baseUrl), new URL(endpoint.baseUrl));
   // A password must not go in the clear because a registry says so.
@@ -103,7 +106,7 @@ async function fetchToken(options: AuthorizeOptions): Promise<{ token: string; i
         : undefined;
     ({ answer } = await exchange({ ...common, method: 'GET', url: realm.href, authorization }));
   }
-  const body = (await readBounded(answer.body, tokenBytesMax, 'the token answer')).toString('utf8');
+  const body = (await readBounded(answer.body, tokenBytesMax, 'the token response')).toString('utf8');
   if (answer.statusCode !== 200) {
     throw answerError({ status: answer.statusCode, body, repository, ownWords: true });
   }

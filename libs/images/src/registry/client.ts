@@ -188,7 +188,7 @@ export class RegistryClient {
       answer.body.destroy();
       throw new EnxameError(
         'unavailable',
-        `Get "${url}": the answer begins at byte ${start}, not at ${from}`,
+        `Get "${url}": the response starts at byte ${start}, not at ${from}`,
       );
     }
     return { body: this.#wrapped(url, answer.body), from: start };

@@ -32,7 +32,7 @@ export function registryWords(body: string): { code: string; words: string } | u
 /** The registry itself says when to come again. */
 export class RetryLater extends Error {
   constructor(readonly afterMs: number) {
-    super(`it asks to be left alone for ${Math.ceil(afterMs / 1000)} s`);
+    super(`retry after ${Math.ceil(afterMs / 1000)} s`);
   }
 }
 

@@ -50,14 +50,14 @@ export async function fetchBlob(
     if (failure === undefined) return;
     if (failure instanceof EnxameError && failure.code === 'not-found') continue;
     sharing.leaveOut(peer);
-    context.log(`cannot take layer ${layer.digest} from ${peer.endpoint.baseUrl}`, failure);
+    context.log(`cannot fetch layer ${layer.digest} from ${peer.endpoint.baseUrl}`, failure);
   }
   for (const url of isForeign(layer) ? webUrls(layer) : []) {
     const own = client.withSignal(use.signal);
     const options = fromClient(context, client, layer, use);
     const failure = await attempt({ ...options, open: (from) => own.openUrl(url, from) }, use);
     if (failure === undefined) return;
-    context.log(`cannot take layer ${layer.digest} from ${url.split('?')[0]}`, failure);
+    context.log(`cannot fetch layer ${layer.digest} from ${url.split('?')[0]}`, failure);
   }
   await downloadBlob(fromClient(context, client, layer, use));
 }

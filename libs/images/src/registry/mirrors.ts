@@ -18,7 +18,7 @@ export async function fromMirrorsFirst<T>(
       // A full disk or a caller who gave up will not be better at the next one.
       if (signal?.aborted === true || isFullDisk(error)) throw error;
       if (error instanceof EnxameError && error.code === 'not-found') continue;
-      context.log(`cannot take ${familiarString(reference)} from ${endpoint.baseUrl}`, error);
+      context.log(`cannot fetch ${familiarString(reference)} from ${endpoint.baseUrl}`, error);
     }
   }
   return ask(await registryEndpoint(context, reference, signal));

@@ -254,7 +254,7 @@ describe('docker push', () => {
     const words = await opened.store
       .remoteTags(`${registry.host}/none`, {})
       .catch((error: Error) => error.message);
-    expect(words).to.match(/has no tags, or is not there/);
+    expect(words).to.match(/has no tags or does not exist/);
   });
 
   it('searches a registry without a search among its repositories', async () => {

@@ -57,7 +57,7 @@ export async function searchRegistry(
   if (!isKnown) {
     throw new EnxameError(
       'not-found',
-      `the registry ${domain} has neither a search nor a list of repositories`,
+      `the registry ${domain} supports neither search nor listing repositories`,
     );
   }
   return names
@@ -81,7 +81,7 @@ export async function tagsOfRepository(
       }
     }
     if (tags.length > 0) return tags;
-    throw new EnxameError('not-found', `repository ${familiarName(reference)} has no tags, or is not there`);
+    throw new EnxameError('not-found', `repository ${familiarName(reference)} has no tags or does not exist`);
   };
   return fromMirrorsFirst(context, reference, ask, signal);
 }
@@ -125,7 +125,7 @@ async function readJson(client: RegistryClient, url: string): Promise<Page | und
       return undefined;
     }
     await client.expect(answer, [200]);
-    const bytes = await readBounded(answer.body, answerBytesMax, 'the search answer').catch(
+    const bytes = await readBounded(answer.body, answerBytesMax, 'the search response').catch(
       (error: unknown) => {
         throw error instanceof EnxameError ? error : transportError('GET', url, error);
       },
@@ -138,7 +138,7 @@ async function readJson(client: RegistryClient, url: string): Promise<Page | und
     } catch {
       // Said below: the place is there, but speaks something else.
     }
-    throw new EnxameError('unavailable', `Get "${url}": the registry's answer is not JSON`);
+    throw new EnxameError('unavailable', `Get "${url}": the registry's response is not JSON`);
   });
 }
 

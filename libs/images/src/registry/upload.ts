@@ -92,7 +92,10 @@ function placeOf(client: RegistryClient, answer: Answer): URL {
   if (location !== '' && URL.canParse(location, baseUrl)) {
     return keptSecure(new URL(location, baseUrl), new URL(baseUrl));
   }
-  throw new EnxameError('unavailable', `the registry's upload has no place: ${JSON.stringify(location)}`);
+  throw new EnxameError(
+    'unavailable',
+    `the registry returned no valid upload location: ${JSON.stringify(location)}`,
+  );
 }
 
 async function transfer({ client, digest, read, onProgress }: UploadOptions, place: URL): Promise<void> {

@@ -87,7 +87,7 @@ export class Catalog {
         const bytes = await this.#content.read(record.id as string as Digest, configBytesMax);
         this.#entries.set(record.id, { record, config: parseImageConfig(bytes) });
       } catch (error) {
-        this.#log(`image ${record.id} is not whole any more and is dropped`, error);
+        this.#log(`image ${record.id} is incomplete and was removed`, error);
         await this.#records.removeImage(record.id);
       }
     }
@@ -104,7 +104,7 @@ export class Catalog {
       for (const index of indexes) await this.#content.read(index.digest, manifestBytesMax);
       for (const layer of layers) {
         if (this.#content.sizeOf(layer.digest) === layer.size) continue;
-        throw new EnxameError('data-damaged', `the blob ${layer.digest} is missing or cut`);
+        throw new EnxameError('data-damaged', `the blob ${layer.digest} is missing or truncated`);
       }
     }
   }

@@ -84,7 +84,8 @@ export class DiskImageWork implements ImageWork {
     try {
       await storage.layers.add(teed(), what, (diffId) => {
         lease.hold(diffId);
-        if (diffId !== writer.digest) throw new Error(`${what}: it was not read as it was written`);
+        if (diffId !== writer.digest)
+          throw new Error(`${what}: the data read back differs from what was written`);
       });
     } catch (error) {
       await writer.abort();

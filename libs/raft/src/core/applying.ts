@@ -55,7 +55,7 @@ export function onApplied(state: CoreState, index: number): void {
 function applyMembership(state: CoreState, entry: Entry): void {
   const next = nextMembership(state.membership, decodeMembershipEntry(entry.data));
   // A leader proposes only what fits, and every member has the same membership here.
-  if (!next.ok) throw new Error(`raft: the change of membership at ${entry.index} cannot be: ${next.reason}`);
+  if (!next.ok) throw new Error(`raft: invalid membership change at index ${entry.index}: ${next.reason}`);
   takeMembership(state, { index: entry.index, membership: next.membership, afterPersist: 0 });
   onMembershipAsLeader(state);
 }

@@ -11,9 +11,9 @@ const isCount = (value: number): boolean => Number.isInteger(value) && value >= 
 
 const requirements: [rule: string, holds: (config: CoreConfig) => boolean][] = [
   ['id must not be empty', ({ id }) => id !== ''],
-  ['heartbeatTicks must be a whole number from 1 on', ({ heartbeatTicks }) => isCount(heartbeatTicks)],
+  ['heartbeatTicks must be a positive integer', ({ heartbeatTicks }) => isCount(heartbeatTicks)],
   [
-    'electionTicks must be a whole number and larger than heartbeatTicks',
+    'electionTicks must be an integer greater than heartbeatTicks',
     ({ electionTicks, heartbeatTicks }) => isCount(electionTicks) && electionTicks > heartbeatTicks,
   ],
   ...(
@@ -27,7 +27,7 @@ const requirements: [rule: string, holds: (config: CoreConfig) => boolean][] = [
       'heldBytesMax',
     ] as const
   ).map((name): [string, (config: CoreConfig) => boolean] => [
-    `${name} must be a whole number from 1 on`,
+    `${name} must be a positive integer`,
     (config) => isCount(config[name]),
   ]),
   [

@@ -26,9 +26,9 @@ describe('raft: log', () => {
 
   it('refuses entries that leave a gap or reach behind its beginning', () => {
     const log = new CoreLog(undefined, entriesFrom(1, [1, 1, 1]));
-    expect(() => log.append(entriesFrom(5, [1]))).to.throw('entry 5 does not fit a log of 1..3');
+    expect(() => log.append(entriesFrom(5, [1]))).to.throw('entry 5 is outside the range 1..3');
     log.compact(2);
-    expect(() => log.append(entriesFrom(2, [2]))).to.throw('entry 2 does not fit a log of 3..3');
+    expect(() => log.append(entriesFrom(2, [2]))).to.throw('entry 2 is outside the range 3..3');
   });
 
   it('replaces from the first new entry on and says what stayed', () => {

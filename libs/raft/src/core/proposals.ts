@@ -19,7 +19,7 @@ export function propose(state: CoreState, proposals: readonly { ref: number; dat
   for (const { ref, data } of proposals) {
     // A proposal above the limit is accepted when nothing else is uncommitted: else a large one never could be.
     if (bytes > 0 && bytes + data.length > state.config.uncommittedBytesMax) {
-      state.refuse(ref, 'uncommitted-full', `${bytes} bytes are not committed and written yet`);
+      state.refuse(ref, 'uncommitted-full', `${bytes} bytes are still waiting to be committed and written`);
       continue;
     }
     bytes += data.length;
@@ -40,7 +40,7 @@ export function proposeMembership(state: CoreState, ref: number, entry: Membersh
   if (!state.rules.mayChangeMembership({ isPending, hasCommittedInTerm })) {
     const detail = isPending
       ? 'another change is not applied yet'
-      : 'this leader has committed nothing of its term yet';
+      : 'this leader has not yet committed an entry in its term';
     return state.refuse(ref, 'membership-pending', detail);
   }
   const next = nextMembership(state.membership, entry);

@@ -248,7 +248,7 @@ describe('raft: uncommitted bytes', () => {
         ref: 3,
         reason: 'uncommitted-full',
         leader: 'm1',
-        detail: '8 bytes are not committed and written yet',
+        detail: '8 bytes are still waiting to be committed and written',
         afterPersist: 0,
       },
     ]);

@@ -9,10 +9,10 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
   const { leadership } = state;
   if (leadership === undefined) return state.refuse(ref, 'not-leader');
   if (to === state.config.id) {
-    return state.refuse(ref, 'transfer-target-invalid', `${to} is the leader already`);
+    return state.refuse(ref, 'transfer-target-invalid', `${to} is already the leader`);
   }
   if (!state.membership.voters.includes(to)) {
-    return state.refuse(ref, 'transfer-target-invalid', `${to} is no voter`);
+    return state.refuse(ref, 'transfer-target-invalid', `${to} is not a voter`);
   }
   if (leadership.transfer !== undefined) abortTransfer(state, leadership);
   leadership.transfer = { ref, to, ticks: 0 };

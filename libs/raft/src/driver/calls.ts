@@ -52,9 +52,7 @@ export class Calls {
 
   changeMembership(changes: readonly MembershipChange[]): Promise<void> {
     if (changes.length === 0) {
-      return Promise.reject(
-        new EnxameError('invalid-argument', 'raft: changes must hold at least one change'),
-      );
+      return Promise.reject(new EnxameError('invalid-argument', 'raft: at least one change is required'));
     }
     return this.#untilDone({ kind: 'change-membership', changes });
   }
@@ -116,7 +114,7 @@ export class Calls {
     // Removed members are told to leave for good, so an id cannot be added again. The request may be a late repeat.
     const back = changes.find(({ kind, id }) => kind !== 'remove' && this.#dependencies.isRemoved(id));
     if (back !== undefined) {
-      const rule = `raft: member ${back.id} was removed; an id is never used again`;
+      const rule = `raft: member ${back.id} was removed, and member IDs cannot be reused`;
       return Promise.resolve(new EnxameError('failed-precondition', rule));
     }
     return new Promise((settle) => {
@@ -170,7 +168,7 @@ export class Calls {
     const { reason, detail } = command;
     const isForGood = reason === 'membership-invalid' || reason === 'transfer-target-invalid';
     const words =
-      detail ?? (reason === 'transfer-target-invalid' ? 'it is no voter that could lead' : reason);
+      detail ?? (reason === 'transfer-target-invalid' ? 'the target is not an eligible voter' : reason);
     settle(isForGood ? new EnxameError('failed-precondition', `raft: ${words}`) : 'again');
   }
 
@@ -274,18 +272,19 @@ function isHandedOver(
 
 function errorOf(outcome: 'again' | 'unknown' | EnxameError): { code: ErrorCode; message: string } {
   if (outcome === 'again') return { code: 'not-manager', message: 'raft: not the leader' };
-  if (outcome === 'unknown') return { code: 'unavailable', message: 'raft: the leader changed meanwhile' };
+  if (outcome === 'unknown')
+    return { code: 'unavailable', message: 'raft: the leader changed during the request' };
   return { code: outcome.code, message: outcome.message };
 }
 
 /** The refusal is about a later state: the change may have been made, and undone, in between. */
 function overtaken(call: PeerCall, refusal: EnxameError): EnxameError {
   if (refusal.code !== 'failed-precondition') return refusal;
-  const words = `raft: nobody knows whether ${inWords(call)} was made; asked for again, it was refused`;
+  const words = `raft: the outcome of ${inWords(call)} is unknown, and the retry was refused`;
   return new EnxameError('unavailable', words, { cause: refusal });
 }
 
 function inWords(call: PeerCall): string {
-  if (call.kind === 'transfer-leadership') return 'the transfer of leadership';
-  return `the change of membership (${call.changes.map(({ kind, id }) => `${kind} ${id}`).join(', ')})`;
+  if (call.kind === 'transfer-leadership') return 'the leadership transfer';
+  return `the membership change (${call.changes.map(({ kind, id }) => `${kind} ${id}`).join(', ')})`;
 }

@@ -21,7 +21,7 @@ export interface FoundingState extends FileOwner {
 
 /** Durable when it returns; a node that starts on the folder then leads with that state. */
 export function foundGroup(disk: Disk, { dir, id, index, term, chunks, ...owner }: FoundingState): void {
-  if (disk.list(join(dir, 'wal')).length > 0) throw new Error(`${dir} holds a log already`);
+  if (disk.list(join(dir, 'wal')).length > 0) throw new Error(`${dir} already contains a Raft log`);
   const snapshots = join(dir, 'snapshots');
   disk.makeDirectory(snapshots);
   const meta = { index, term, membership: votersOnly([id]) };

@@ -235,7 +235,7 @@ describe('raft: nodes of a group', function () {
       await leader.node.changeMembership([{ kind: 'remove', id }]);
       const error = await refusalOf(leader.node.changeMembership([{ kind: 'add-voter', id }]));
       expect(error.code).to.equal('failed-precondition');
-      expect(error.message).to.equal(`raft: member ${id} was removed; an id is never used again`);
+      expect(error.message).to.equal(`raft: member ${id} was removed, and member IDs cannot be reused`);
     });
 
     it('refuses what makes no sense, with the rule', async () => {
@@ -412,7 +412,7 @@ describe('raft: nodes of a group', function () {
       for (let i = 0; i < 60; i++) await propose(leader, `line ${i}`);
       group.network.heal();
       expect((await pending).message).to.equal(
-        'raft: the proposal was applied, its result went by in a snapshot',
+        'raft: the proposal was applied, but its result was lost when a snapshot was installed',
       );
       expect((await pending).code).to.equal('conflict');
     });

@@ -174,8 +174,8 @@ export class Proposer {
           new EnxameError(
             'unavailable',
             this.#leader === undefined
-              ? 'raft: the cluster has no leader now'
-              : 'raft: the proposal was not confirmed in time, its outcome is not known',
+              ? 'raft: the cluster currently has no leader'
+              : 'raft: the proposal timed out and may or may not have been applied',
           ),
         );
       } else if (pending.retryAtTick <= this.#tickCount) late.push(sequence);
@@ -210,8 +210,14 @@ export class Proposer {
       if (outcome === undefined || outcome === 'open') continue;
       this.#take(sequence)?.reject(
         outcome === 'applied'
-          ? new EnxameError('conflict', 'raft: the proposal was applied, its result went by in a snapshot')
-          : new EnxameError('unavailable', 'raft: the outcome of the proposal went by in a snapshot'),
+          ? new EnxameError(
+              'conflict',
+              'raft: the proposal was applied, but its result was lost when a snapshot was installed',
+            )
+          : new EnxameError(
+              'unavailable',
+              'raft: the outcome of the proposal is unknown because a snapshot was installed',
+            ),
       );
     }
   }
@@ -226,7 +232,10 @@ export class Proposer {
     if (pending === undefined) return;
     if (reason === 'uncommitted-full' && pending.attempts === 1) {
       this.#take(ref)?.reject(
-        new EnxameError('resource-exhausted', 'raft: too much is waiting to be committed, try again'),
+        new EnxameError(
+          'resource-exhausted',
+          'raft: too many proposals are waiting to be committed, try again',
+        ),
       );
       return;
     }

@@ -11,7 +11,7 @@ export function recover(dir: string, snapshot: SnapshotMeta | undefined, content
   if ((content.snapshot?.index ?? 0) > base) {
     throw new EnxameError(
       'data-damaged',
-      `raft data folder ${dir}: the log follows a snapshot at ${content.snapshot?.index}, which is missing`,
+      `raft data directory ${dir}: the log follows a snapshot at ${content.snapshot?.index}, which is missing`,
     );
   }
   const { outline, entries } = content;
@@ -22,14 +22,14 @@ export function recover(dir: string, snapshot: SnapshotMeta | undefined, content
   if (!isEmpty && log.first > base + 1) {
     throw new EnxameError(
       'data-damaged',
-      `raft data folder ${dir}: entries ${base + 1} to ${log.first - 1} are missing`,
+      `raft data directory ${dir}: entries ${base + 1} to ${log.first - 1} are missing`,
     );
   }
   const last = isEmpty ? base : log.last;
   if (hardState.commit > last) {
     throw new EnxameError(
       'data-damaged',
-      `raft data folder ${dir}: entries through ${hardState.commit} were committed, the log ends at ${last}`,
+      `raft data directory ${dir}: entries through ${hardState.commit} were committed, the log ends at ${last}`,
     );
   }
   return {

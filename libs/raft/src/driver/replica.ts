@@ -165,7 +165,7 @@ export class Replica {
       return;
     }
     const proposal = unwrapProposal(entry.data);
-    if (proposal === undefined) throw new Error('it is no proposal of this version');
+    if (proposal === undefined) throw new Error('unsupported proposal format');
     const { header, data } = proposal;
     const verdict = this.#sessions.take(header, index);
     let result: unknown;
@@ -200,7 +200,7 @@ export class Replica {
   #stored(wanted: SnapshotMeta): StoredSnapshot {
     const snapshot = this.#dependencies.newestSnapshot();
     if (snapshot === undefined || snapshot.meta.index < wanted.index) {
-      throw new Error(`the snapshot at ${wanted.index} is not on the disk`);
+      throw new Error(`the snapshot at ${wanted.index} is missing from disk`);
     }
     return snapshot;
   }

@@ -137,7 +137,7 @@ export class Snapshots implements SnapshotIntake {
     if (index <= this.#dependencies.commitIndex()) {
       // The core's own answer tells the leader where to go on.
       this.#dependencies.step({ kind: 'message', from, message });
-      throw new EnxameError('conflict', `raft: this member is past the snapshot at ${index} already`);
+      throw new EnxameError('conflict', `raft: this member is already past the snapshot at ${index}`);
     }
     const held = this.#incoming;
     if (held?.id === id) {
@@ -169,7 +169,7 @@ export class Snapshots implements SnapshotIntake {
 
   #held(from: MemberId): Incoming {
     if (this.#incoming?.from === from) return this.#incoming;
-    throw new EnxameError('conflict', 'raft: another snapshot took the place of this one');
+    throw new EnxameError('conflict', 'raft: a newer snapshot replaced this one');
   }
 
   /** Before the storage closes. A stream to another member is left: it may stand still for long. */

@@ -176,7 +176,9 @@ describe('raft transport over gRPC', function () {
     it("a worker's certificate", async () => {
       const host = await peer('a');
       const worker = await peer('b', { credentials: await cluster.credentials('b', 'worker') });
-      expect(await wordsFor(worker, host)).to.contain("the certificate is a worker's, only managers may");
+      expect(await wordsFor(worker, host)).to.contain(
+        'the certificate has the role worker, but only managers may',
+      );
     });
 
     it("another manager's certificate for a member that is not on its node", async () => {
@@ -184,7 +186,7 @@ describe('raft transport over gRPC', function () {
       const host = await peer('a', { credentials: await cluster.credentials('node-a'), holders });
       const foreign = await cluster.credentials('node-c');
       const dialing = await peer('b', { credentials: foreign });
-      const words = 'the certificate of node node-c is not the one of member b, which is on node node-b';
+      const words = 'node node-c claims to be member b, which belongs to node node-b';
       expect(await wordsFor(dialing, host)).to.contain(words);
       // The other way round: whoever is dialed shows who it is, too.
       const answering = await peer('b', { credentials: foreign });
@@ -291,7 +293,7 @@ describe('raft transport over gRPC', function () {
         'raft: this is member a, not c',
         "raft: the peer has this member's own id a",
         'raft: the peer belongs to another cluster, other',
-        'raft: a message before the hello',
+        'raft: received a message before the hello',
       ]);
     });
 
@@ -403,14 +405,14 @@ describe('raft transport over gRPC', function () {
       const refused = await worker.transport
         .sendSnapshot('b', memorySnapshot(chunks))
         .catch((reason: Error) => reason.message);
-      expect(refused).to.contain("the certificate is a worker's");
+      expect(refused).to.contain('the certificate has the role worker');
       const stuck = await peer('d', { limits: { snapshotStallMs: 200 } });
       intake.chunk = () => new Promise(() => undefined);
       stuck.transport.setPeers(new Map([['b', b.address]]));
       const stalled = await stuck.transport
         .sendSnapshot('b', memorySnapshot(chunks, 'two'))
         .catch((reason: Error) => reason.message);
-      expect(stalled).to.contain('stood still for 200 ms');
+      expect(stalled).to.contain('stalled for 200 ms');
     });
 
     it('leave the receiver when the sender vanishes in the middle', async () => {

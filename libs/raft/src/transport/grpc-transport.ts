@@ -258,7 +258,7 @@ class Transport implements GrpcTransport {
     const credentials = this.#credentials;
     const options = this.#options;
     if (credentials === undefined || this.#receiver === undefined || this.#isClosed) {
-      throw new EnxameError('unavailable', 'raft: this member takes part in no cluster yet');
+      throw new EnxameError('unavailable', 'raft: this member is not in a cluster yet');
     }
     return checkCertificate(callerOf(call), credentials.clusterId, options.identify);
   }
@@ -274,7 +274,7 @@ class Transport implements GrpcTransport {
     if (!this.#connections.has(from)) {
       const unknown = [...this.#connections.values()].filter((connection) => !connection.isKnown).length;
       if (unknown >= this.#limits.unknownPeersMax) {
-        throw new EnxameError('resource-exhausted', `raft: ${unknown} unknown members are connected already`);
+        throw new EnxameError('resource-exhausted', `raft: ${unknown} unknown members are already connected`);
       }
     }
     const validFrom = call.getAuthContext().sslPeerCertificate?.valid_from ?? '';

@@ -25,7 +25,7 @@ export function checkCertificate(
   if (subject === undefined) throw new EnxameError('unauthorized', 'raft: a manager certificate is required');
   const identity = identify(subject);
   if (identity === undefined) {
-    throw new EnxameError('forbidden', 'raft: the certificate names no node of a cluster');
+    throw new EnxameError('forbidden', 'raft: the certificate does not identify a cluster node');
   }
   if (identity.clusterId !== clusterId) {
     throw new EnxameError('forbidden', `raft: the certificate is for another cluster, ${identity.clusterId}`);
@@ -33,7 +33,7 @@ export function checkCertificate(
   if (identity.role !== 'manager') {
     throw new EnxameError(
       'forbidden',
-      `raft: the certificate is a ${identity.role}'s, only managers may take part`,
+      `raft: the certificate has the role ${identity.role}, but only managers may connect`,
     );
   }
   return identity;
@@ -51,7 +51,7 @@ export function checkHolder(
   if (holder === undefined || holder === nodeId) return;
   throw new EnxameError(
     'forbidden',
-    `raft: the certificate of node ${nodeId} is not the one of member ${member}, which is on node ${holder}`,
+    `raft: node ${nodeId} claims to be member ${member}, which belongs to node ${holder}`,
   );
 }
 
@@ -69,10 +69,10 @@ export function checkHello(
   if (hello.clusterId !== expected.clusterId) {
     throw protocolError(`the peer belongs to another cluster, ${hello.clusterId}`);
   }
-  if (hello.from === '') throw protocolError('the peer does not say who it is');
+  if (hello.from === '') throw protocolError('the peer sent no member ID');
   if (hello.from === expected.self) throw protocolError(`the peer has this member's own id ${hello.from}`);
   if (expected.from !== undefined && hello.from !== expected.from) {
-    throw protocolError(`here is member ${hello.from}, not ${expected.from}`);
+    throw protocolError(`reached member ${hello.from}, not ${expected.from}`);
   }
   if (expected.to !== undefined && hello.to !== expected.to) {
     throw protocolError(`this is member ${expected.to}, not ${hello.to}`);

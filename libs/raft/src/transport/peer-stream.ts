@@ -68,9 +68,9 @@ export class PeerStream {
       this.#flush();
     });
     stream.on('error', (error: Error) => this.#finish(fromServiceError(error)));
-    stream.on('cancelled', () => this.#finish(gone('the connection is gone')));
+    stream.on('cancelled', () => this.#finish(gone('the connection was closed')));
     stream.on('end', () => {
-      this.#finish(gone('the other side ended the stream'));
+      this.#finish(gone('the peer closed the stream'));
       stream.end();
     });
   }
@@ -116,7 +116,7 @@ export class PeerStream {
   end(error?: EnxameError): void {
     if (this.#hasEnded) return;
     const call = this.#call;
-    this.#finish(error ?? gone('the stream is not needed any more'));
+    this.#finish(error ?? gone('the stream is no longer needed'));
     if (call.opener === 'self') call.stream.cancel();
     else if (error === undefined) call.stream.end();
     else call.stream.emit('error', toServiceError(error));
@@ -162,20 +162,20 @@ export class PeerStream {
       this.end(
         error instanceof EnxameError
           ? error
-          : new EnxameError('internal', 'raft: a message could not be taken', { cause: error }),
+          : new EnxameError('internal', 'raft: cannot process a message', { cause: error }),
       );
     }
   }
 
   #takeBody(body: NonNullable<raft.Envelope['body']>): void {
     if (body.$case === 'hello') {
-      if (this.#hasHello) throw protocolError('a second hello');
+      if (this.#hasHello) throw protocolError('duplicate hello');
       this.#hasHello = true;
       clearTimeout(this.#helloTimer);
       this.#handlers.hello(body.hello);
       return;
     }
-    if (!this.#hasHello) throw protocolError('a message before the hello');
+    if (!this.#hasHello) throw protocolError('received a message before the hello');
     if (body.$case === 'messages') this.#deliver(body.messages);
     else this.#takePiece(body.piece);
   }
@@ -184,7 +184,7 @@ export class PeerStream {
     this.#pieces.push(bytes);
     this.#pieceBytes += bytes.length;
     if (this.#pieceBytes > this.#limits.messageBytesMax) {
-      throw protocolError(`a message of more than ${this.#limits.messageBytesMax} bytes`);
+      throw protocolError(`message larger than ${this.#limits.messageBytesMax} bytes`);
     }
     if (!last) return;
     const whole = Buffer.concat(this.#pieces, this.#pieceBytes);

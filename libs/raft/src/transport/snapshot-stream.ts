@@ -37,7 +37,7 @@ export async function writeSnapshotStream(
     const next = await Promise.race([progress.next(), broken]);
     stall.reset();
     const body = next.done === true ? undefined : (next.value as raft.SnapshotProgress).body;
-    if (body === undefined) throw protocolError('the receiver ended the snapshot');
+    if (body === undefined) throw protocolError('the receiver aborted the snapshot');
     return body;
   };
   const write = async (body: NonNullable<raft.SnapshotPart['body']>): Promise<void> => {
@@ -64,7 +64,7 @@ export async function writeSnapshotStream(
     throw stall.hasFired
       ? new EnxameError(
           'deadline-exceeded',
-          `raft: the snapshot stood still for ${limits.snapshotStallMs} ms`,
+          `raft: the snapshot transfer stalled for ${limits.snapshotStallMs} ms`,
         )
       : fromServiceError(error);
   } finally {
@@ -95,7 +95,7 @@ export async function readSnapshotStream(
 ): Promise<void> {
   const { intake, limits } = options;
   const stall = new StallTimer(limits.snapshotStallMs, () =>
-    stream.destroy(new EnxameError('deadline-exceeded', 'raft: the snapshot stood still')),
+    stream.destroy(new EnxameError('deadline-exceeded', 'raft: the snapshot transfer stalled')),
   );
   const answer = (body: NonNullable<raft.SnapshotProgress['body']>): void => void stream.write({ body });
   let from: MemberId | undefined;
@@ -106,17 +106,17 @@ export async function readSnapshotStream(
     // The stream must live on when the reading ends here: the sender is to be told the reason on it.
     const parts: AsyncIterable<raft.SnapshotPart> = stream.iterator({ destroyOnReturn: false });
     for await (const { body } of parts) {
-      if (body === undefined) throw protocolError('an empty part of a snapshot');
+      if (body === undefined) throw protocolError('empty snapshot part');
       // Time that this member's disk needs does not count as a stall of the sender.
       stall.pause();
       if (body.$case === 'header') {
-        if (from !== undefined) throw protocolError('a second header of a snapshot');
+        if (from !== undefined) throw protocolError('duplicate snapshot header');
         from = options.admit(body.header.hello);
         const { id, message } = body.header;
         wanted = await intake.begin(from, { id, message: parseMessage(message) });
         answer({ $case: 'wanted', wanted });
       } else if (from === undefined) {
-        throw protocolError('a snapshot without a header');
+        throw protocolError('missing snapshot header');
       } else if (body.$case === 'end') {
         await intake.end(from);
         answer({ $case: 'taken', taken: {} });
@@ -124,12 +124,12 @@ export async function readSnapshotStream(
       } else {
         const { number, piece } = body.chunk;
         if (number !== wanted || piece === undefined) {
-          throw protocolError(`chunk ${number} of a snapshot, not ${wanted}`);
+          throw protocolError(`received snapshot chunk ${number}, expected ${wanted}`);
         }
         pieces.push(piece.bytes);
         pieceBytes += piece.bytes.length;
         if (pieceBytes > limits.chunkBytesMax) {
-          throw protocolError(`a chunk of more than ${limits.chunkBytesMax} bytes`);
+          throw protocolError(`snapshot chunk larger than ${limits.chunkBytesMax} bytes`);
         }
         if (piece.last) {
           wanted = await intake.chunk(from, number, Buffer.concat(pieces, pieceBytes));
@@ -139,7 +139,7 @@ export async function readSnapshotStream(
       }
       stall.reset();
     }
-    throw protocolError('the snapshot ended too soon');
+    throw protocolError('the snapshot is truncated');
   } finally {
     stall.stop();
   }
@@ -149,7 +149,7 @@ function parseMessage(bytes: Buffer): OutgoingSnapshot['message'] {
   const message: unknown = JSON.parse(bytes.toString('utf8'));
   const isOne =
     typeof message === 'object' && message !== null && 'kind' in message && message.kind === 'snapshot';
-  if (!isOne) throw protocolError('a header that names no snapshot');
+  if (!isOne) throw protocolError('invalid snapshot header');
   return message as OutgoingSnapshot['message'];
 }
 

@@ -80,12 +80,12 @@ describe('raft transport: messages as bytes', () => {
       Buffer.concat([head('{"kind":"append-request","prevIndex":1}', 1), Buffer.alloc(11, 9)]),
     ].map((encoded) => refusalOf(() => decodeMessages(encoded)).message);
     expect(refusals).to.deep.equal([
-      'raft message: a message of unknown kind surrender',
-      'raft message: a head without a kind',
-      'raft message: a head without a kind',
-      'raft message: a head that is not JSON',
+      'raft message: unknown message kind surrender',
+      'raft message: the header has no kind',
+      'raft message: the header has no kind',
+      'raft message: the header is not valid JSON',
       'raft message: 3 parts in a message of kind heartbeat',
-      'raft message: an entry of unknown kind',
+      'raft message: unknown entry kind',
     ]);
   });
 });

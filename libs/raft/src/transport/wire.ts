@@ -98,7 +98,7 @@ export function decodeMessages(bytes: Buffer): PeerMessage[] {
 function decodeMessage(reader: Reader): PeerMessage {
   const headBytes = reader.u32();
   const partCount = reader.u32();
-  if (headBytes > headBytesMax) throw malformed(`a head of ${headBytes} bytes`);
+  if (headBytes > headBytesMax) throw malformed(`invalid header size of ${headBytes} bytes`);
   const head = parseHead(reader.take(headBytes));
   if (head.kind === 'append-request') {
     const entries: Entry[] = [];
@@ -116,7 +116,7 @@ function decodeMessage(reader: Reader): PeerMessage {
 
 function decodeEntry(reader: Reader, index: number): Entry {
   const kind = entryKindOf.get(reader.u8());
-  if (kind === undefined) throw malformed('an entry of unknown kind');
+  if (kind === undefined) throw malformed('unknown entry kind');
   const term = reader.u48();
   return { kind, term, index, data: reader.take(reader.u32()) };
 }
@@ -126,12 +126,12 @@ function parseHead(bytes: Buffer): { kind: string; prevIndex?: unknown } {
   try {
     head = JSON.parse(bytes.toString('utf8'));
   } catch (cause) {
-    throw malformed('a head that is not JSON', cause);
+    throw malformed('the header is not valid JSON', cause);
   }
   if (typeof head !== 'object' || head === null || !('kind' in head) || typeof head.kind !== 'string') {
-    throw malformed('a head without a kind');
+    throw malformed('the header has no kind');
   }
-  if (!messageKinds.has(head.kind)) throw malformed(`a message of unknown kind ${head.kind}`);
+  if (!messageKinds.has(head.kind)) throw malformed(`unknown message kind ${head.kind}`);
   return head as { kind: string };
 }
 
@@ -170,7 +170,7 @@ class Reader {
 
   #advance(length: number): number {
     const from = this.#at;
-    if (from + length > this.#bytes.length) throw malformed('it ends too soon');
+    if (from + length > this.#bytes.length) throw malformed('it is truncated');
     this.#at += length;
     return from;
   }

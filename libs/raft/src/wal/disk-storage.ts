@@ -156,7 +156,7 @@ export class DiskStorage {
 
   #read({ handle, number }: Extract<StorageRequest, { kind: 'snapshot-read' }>): Buffer | undefined {
     const reader = this.#readers.get(handle);
-    if (reader === undefined) throw new Error(`no snapshot is being read under number ${handle}`);
+    if (reader === undefined) throw new Error(`no snapshot is open for reading with handle ${handle}`);
     if (number < reader.chunkCount) reader.rewind();
     while (reader.chunkCount < number) {
       if (reader.next() === undefined) {
@@ -171,7 +171,7 @@ export class DiskStorage {
 
   #writer(handle: number): SnapshotFileWriter {
     const writer = this.#writers.get(handle);
-    if (writer === undefined) throw new Error(`no snapshot is being written under number ${handle}`);
+    if (writer === undefined) throw new Error(`no snapshot is open for writing with handle ${handle}`);
     return writer;
   }
 

@@ -50,7 +50,7 @@ export function readHeader(file: FileWindow, path: string, owner: FileOwner): Re
   const read = readFrame(file, 0, 0);
   if (read.kind !== 'frame') {
     if (isEarlierFormat(file)) throw ofOtherFormat(path, 1);
-    throw damaged(path, 0, 'the header is not whole');
+    throw damaged(path, 0, 'the header is incomplete');
   }
   const fields = parseJson(path, 0, read.stored) as ReadHeader['fields'];
   if (fields.format !== fileFormat) throw ofOtherFormat(path, fields.format);
@@ -61,7 +61,7 @@ export function readHeader(file: FileWindow, path: string, owner: FileOwner): Re
   ) {
     throw new EnxameError(
       'conflict',
-      `${path} belongs to cluster ${fields.clusterId}, this node is of cluster ${owner.clusterId}`,
+      `${path} belongs to cluster ${fields.clusterId}, but this node is in cluster ${owner.clusterId}`,
     );
   }
   const cipher = fileCipher({
@@ -77,7 +77,7 @@ export function openPayload(cipher: FileCipher, stored: Buffer, path: string, of
   try {
     return cipher.open(stored, offset);
   } catch (cause) {
-    throw damaged(path, offset, 'the frame was not encrypted for this place with this key', cause);
+    throw damaged(path, offset, 'cannot decrypt the frame: wrong key or position', cause);
   }
 }
 
@@ -88,7 +88,7 @@ export function parseJson(path: string, offset: number, payload: Buffer): Record
   } catch {
     // Said below.
   }
-  throw damaged(path, offset, 'the frame holds no valid record');
+  throw damaged(path, offset, 'the frame contains no valid record');
 }
 
 export function damaged(path: string, offset: number, reason: string, cause?: unknown): EnxameError {
@@ -99,7 +99,7 @@ export function damaged(path: string, offset: number, reason: string, cause?: un
 function ofOtherFormat(path: string, format: unknown): EnxameError {
   return new EnxameError(
     'failed-precondition',
-    `${path} is of format ${String(format)}, written by another version of Enxame; this one reads format ` +
-      `${fileFormat}. Start the version that wrote it, or remove the node's state folder to begin anew`,
+    `${path} has format ${String(format)}, written by another version of Enxame; this version reads format ` +
+      `${fileFormat}. Run the version that wrote it, or delete the node's state directory to start over`,
   );
 }

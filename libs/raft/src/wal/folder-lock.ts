@@ -30,8 +30,8 @@ function listen(server: Server, name: string, dir: string): Promise<void> {
     server.once('error', (cause: NodeJS.ErrnoException) => {
       reject(
         cause.code === 'EADDRINUSE'
-          ? new EnxameError('conflict', `the raft data folder ${dir} is in use by another process`)
-          : new EnxameError('internal', `lock of the raft data folder ${dir}`, { cause }),
+          ? new EnxameError('conflict', `the raft data directory ${dir} is in use by another process`)
+          : new EnxameError('internal', `lock of the raft data directory ${dir}`, { cause }),
       );
     });
     server.listen(name, resolve);

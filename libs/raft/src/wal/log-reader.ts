@@ -97,7 +97,7 @@ function readSegment(
     throw damaged(path, 0, 'the segment does not continue the one before it');
   }
   if (keyId === undefined && previous?.keyId !== undefined) {
-    throw damaged(path, 0, 'a segment without encryption follows one that is encrypted');
+    throw damaged(path, 0, 'an unencrypted segment follows an encrypted one');
   }
   const segment: Segment = { sequence, path, keyId, clusterId: fields.clusterId, cipher, lastIndex: 0 };
   log.segments.push(segment);
@@ -121,7 +121,7 @@ function readSegment(
       visit(batch, payload, { segment, offset, chain });
     } catch (cause) {
       if (!(cause instanceof RangeError || cause instanceof SyntaxError)) throw cause;
-      throw damaged(path, offset, `the frame holds no valid records (${cause.message})`, cause);
+      throw damaged(path, offset, `the frame contains no valid records (${cause.message})`, cause);
     }
     chain = read.chain;
     offset = read.end;

@@ -197,6 +197,6 @@ export function serveMailbox(
 
 function received(port: MessagePort): StorageRequest {
   const next = receiveMessageOnPort(port);
-  if (next === undefined) throw new Error('a request was counted that is not there');
+  if (next === undefined) throw new Error('the mailbox counted a request but is empty');
   return next.message as StorageRequest;
 }

@@ -192,7 +192,7 @@ export class QueuedStorage implements RaftStorage {
     kind: K,
   ): Promise<Extract<StorageReply, { kind: K }>> {
     const reply = await this.#request(request);
-    if (reply.kind !== kind) throw new Error(`the raft storage answered ${reply.kind} where ${kind} was due`);
+    if (reply.kind !== kind) throw new Error(`the raft storage returned ${reply.kind}, expected ${kind}`);
     return reply as Extract<StorageReply, { kind: K }>;
   }
 

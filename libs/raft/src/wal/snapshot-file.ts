@@ -67,7 +67,7 @@ export class SnapshotFileWriter {
   finish(expectedId: string | undefined): void {
     const id = this.#sum.idFor(this.#meta);
     if (expectedId !== undefined && id !== expectedId) {
-      throw new EnxameError('data-damaged', `snapshot ${expectedId} was sent, ${id} came`);
+      throw new EnxameError('data-damaged', `expected snapshot ${expectedId}, received ${id}`);
     }
     this.#addFrame(this.#sum.encode());
     this.#flush();
@@ -155,7 +155,7 @@ export class SnapshotFileReader {
     const at = this.#position;
     const read = readFrame(this.#file, at, this.#chain);
     if (read.kind === 'damaged') throw damaged(this.#path, at, read.reason);
-    if (read.kind !== 'frame') throw damaged(this.#path, at, 'the file ends too soon');
+    if (read.kind !== 'frame') throw damaged(this.#path, at, 'the file is truncated');
     const payload = openPayload(this.#cipher, read.stored, this.#path, at);
     if (read.end === this.#file.size) {
       if (ContentSum.decode(payload)?.equals(this.#sum) === true) return undefined;
@@ -172,7 +172,7 @@ export class SnapshotFileReader {
     const isEncrypted = this.keyId !== undefined;
     const endBytes = encodedSumBytes + (isEncrypted ? cipherExtraBytes : 0);
     const at = this.#file.size - frameHeaderBytes - endBytes - frameEndBytes;
-    if (at < this.#first.position) throw damaged(this.#path, this.#file.size, 'the file ends too soon');
+    if (at < this.#first.position) throw damaged(this.#path, this.#file.size, 'the file is truncated');
     const stored = this.#file.bytes(at + frameHeaderBytes, endBytes);
     const sum = ContentSum.decode(openPayload(this.#cipher, stored, this.#path, at));
     if (sum === undefined) throw damaged(this.#path, at, 'the end of the snapshot is missing');

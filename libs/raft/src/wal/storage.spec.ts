@@ -143,7 +143,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       await writer.write(0, Buffer.from('something'));
       const error = await refusalOf(writer.finish());
       expect(error.code).to.equal('data-damaged');
-      expect(error.message).to.match(/snapshot 20-3-1-9-abc was sent, 20-3-1-9-[0-9a-f]+ came/);
+      expect(error.message).to.match(/expected snapshot 20-3-1-9-abc, received 20-3-1-9-[0-9a-f]+/);
       expect(storage.newestSnapshot()?.meta).to.deep.equal(meta(10));
       expect(files()).to.deep.equal(['0000000000000010-3.snapshot']);
     });

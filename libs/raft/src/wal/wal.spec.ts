@@ -311,11 +311,11 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
 
     it('refuses a foreign file, and one of another format in clear words', () => {
       writeFileSync(file(), 'this is a letter, not a log');
-      expect(damage().message).to.contain('at offset 0: the header is not whole');
+      expect(damage().message).to.contain('at offset 0: the header is incomplete');
       writeFileSync(file(), Buffer.from('456e7857440000003df2c15d', 'hex'));
       const { message } = refusalOf(() => read(), 'failed-precondition');
       expect(message).to.contain(
-        'is of format 1, written by another version of Enxame; this one reads format 2',
+        'has format 1, written by another version of Enxame; this version reads format 2',
       );
     });
   });
@@ -358,7 +358,7 @@ describe('raft: write-ahead log and its keys', () => {
   it('refuses a wrong key, and a log that goes back to none', () => {
     run({ keys: [key('a')] }, [entry(1)]);
     const wrong = { id: 'a', key: Buffer.alloc(32, 'other') };
-    expect(refusalOf(() => run({ keys: [wrong] })).message).to.contain('not encrypted for this place');
+    expect(refusalOf(() => run({ keys: [wrong] })).message).to.contain('wrong key or position');
     const elsewhere = dir;
     dir = mkdtempSync(join(tmpdir(), 'enxame-wal-'));
     run({ keys: [] }, [entry(1, 1, 'x'.repeat(500))], 400);
@@ -373,7 +373,7 @@ describe('raft: write-ahead log and its keys', () => {
   it('refuses the log of another cluster', () => {
     run({ keys: [key('a')], clusterId: 'blue' }, [entry(1)]);
     const { message } = refusalOf(() => run({ keys: [key('a')], clusterId: 'red' }), 'conflict');
-    expect(message).to.contain('belongs to cluster blue, this node is of cluster red');
+    expect(message).to.contain('belongs to cluster blue, but this node is in cluster red');
     expect(run({ keys: [key('a')], clusterId: 'blue' })).to.deep.equal(['entry 1']);
   });
 

@@ -43,7 +43,8 @@ int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err) {
   for (uint32_t i = 0; i < plan->count; i++) {
     const struct operation *operation = &plan->operations[i];
     if (operation->kind != OP_CGROUP_JOIN || operation->cgroup_join.version != V2) continue;
-    if (*fd >= 0) return fail(err, EINVAL, "join cgroup %s: there is only one of v2", operation->cgroup_join.path);
+    if (*fd >= 0)
+      return fail(err, EINVAL, "join cgroup %s: only one v2 cgroup is allowed", operation->cgroup_join.path);
     *fd = open(operation->cgroup_join.path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (*fd < 0) return fail(err, errno, "open cgroup %s", operation->cgroup_join.path);
   }

@@ -90,5 +90,5 @@ pid_t channel_await_hooked(int channel, struct error *error) {
   struct packet packet = {0};
   int fd = -1;
   if (receive(channel, &packet, &fd, error) == CHANNEL_HOOKED) return packet.pid;
-  return fail(error, EPIPE, "the keeper is gone");
+  return fail(error, EPIPE, "the shim has exited");
 }

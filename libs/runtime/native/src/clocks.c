@@ -13,7 +13,7 @@ int set_clocks_of_children(const struct plan *plan, int *own, struct error *err)
   if (!clocks) return 0;
   *own = open("/proc/self/ns/time", O_RDONLY | O_CLOEXEC);
   if (*own < 0) return fail(err, errno, "open the time namespace");
-  if (unshare(CLONE_NEWTIME) < 0) return fail(err, errno, "make a time namespace");
+  if (unshare(CLONE_NEWTIME) < 0) return fail(err, errno, "create a time namespace");
   const char *offsets = clocks->time_namespace.offsets;
   /* Offsets can be set only while no process is in the time namespace. */
   if (!*offsets || write_small_file(AT_FDCWD, "/proc/self/timens_offsets", offsets) == 0) return 0;

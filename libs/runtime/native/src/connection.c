@@ -138,9 +138,9 @@ static void answer_exec(struct shim *shim, struct connection *connection, struct
   int slot = 0;
   while (slot < JOBS_MAX && shim->jobs[slot]) slot++;
   if (connection->job || connection->attached) return refuse(connection, EBUSY, "exec: this connection is in use");
-  if (slot == JOBS_MAX) return refuse(connection, EAGAIN, "exec: too many at once");
+  if (slot == JOBS_MAX) return refuse(connection, EAGAIN, "exec: too many concurrent execs");
   if (shim->main.exited || shim->main.process.channel >= 0)
-    return refuse(connection, ESRCH, "exec: the container does not run");
+    return refuse(connection, ESRCH, "exec: the container is not running");
   struct job *job = calloc(1, sizeof *job);
   if (!job) return refuse(connection, ENOMEM, "exec");
   if (start_job(shim, job, payload, &error) < 0) {
@@ -158,7 +158,7 @@ static void answer_resolver(struct shim *shim, struct connection *connection, st
   struct process *process = &shim->main.process;
   struct error error = {0};
   struct plan plan = {0};
-  if (shim->main.exited) return refuse(connection, ESRCH, "names: the container does not run");
+  if (shim->main.exited) return refuse(connection, ESRCH, "DNS: the container is not running");
   bool done = decode_operations(&plan, payload, &error) == 0 &&
               prepare_resolver(&plan, process->pidfd, &process->resolver, &error) == 0;
   free_plan(&plan);

@@ -68,13 +68,13 @@ static int copy_entry(int from, int to, const char *name, int depth, struct erro
 }
 
 static int copy_entries(int from, int to, int depth, struct error *err) {
-  if (depth > DEPTH_MAX) return fail(err, ELOOP, "copy a folder");
+  if (depth > DEPTH_MAX) return fail(err, ELOOP, "copy a directory");
   int listed = openat(from, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   DIR *folder = listed < 0 ? NULL : fdopendir(listed);
   if (!folder) {
     int code = errno;
     close_descriptor(&listed);
-    return fail(err, code, "list a folder");
+    return fail(err, code, "list a directory");
   }
   int result = 0;
   for (struct dirent *entry = readdir(folder); result == 0 && entry; entry = readdir(folder)) {
@@ -87,5 +87,5 @@ static int copy_entries(int from, int to, int depth, struct error *err) {
 
 int copy_folder(int from, int to, struct error *err) {
   autoclose int target = openat(to, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  return target < 0 ? fail(err, errno, "copy a folder") : copy_entries(from, target, 0, err);
+  return target < 0 ? fail(err, errno, "copy a directory") : copy_entries(from, target, 0, err);
 }

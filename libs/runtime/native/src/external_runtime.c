@@ -64,7 +64,7 @@ static int fail_with_log(const struct external_runtime *external, const char *co
   bool missing = strcasestr(words, "executable file") || strcasestr(words, "no such file or directory");
   /* The docker CLI finds its exit code by these words, as runc writes them. */
   const char *usual = refused ? "permission denied" : missing ? "no such file or directory" : "";
-  fail(err, 0, "%s %s: %s%s%s", external->program, command, count ? words : "it failed without a word",
+  fail(err, 0, "%s %s: %s%s%s", external->program, command, count ? words : "it failed without an error message",
        strstr(words, usual) ? "" : ": ", strstr(words, usual) ? "" : usual);
   if (refused) err->exit_code = EXIT_CANNOT_RUN;
   else if (missing) err->exit_code = EXIT_NOT_FOUND;
@@ -114,7 +114,7 @@ static int listen_for_console(const struct external_runtime *external, struct er
   unlink(external->console_path);
   autoclose int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) < 0 || listen(fd, 1) < 0) {
-    return fail(err, errno, "make the console socket");
+    return fail(err, errno, "create the console socket");
   }
   return keep_descriptor(&fd);
 }
@@ -213,7 +213,7 @@ static int mount_root(const struct plan *plan, struct error *err) {
   autoclose int ids = -1;
   autoclose int root = -1;
   if (open_disk_ids(plan, &ids, err) < 0) return -1;
-  if (unshare(CLONE_NEWNS) < 0) return fail(err, errno, "make a mount namespace");
+  if (unshare(CLONE_NEWNS) < 0) return fail(err, errno, "create a mount namespace");
   if (set_root_propagation(true, err) < 0) return -1;
   umount2("/sys/fs/cgroup/unified", MNT_DETACH);
   autoclose int slash = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -237,12 +237,12 @@ static int configure_interfaces(const struct plan *plan, struct process *process
   if (make_interfaces(plan, process->pid, err) < 0) return -1;
   if (prepare_resolver(plan, process->pidfd, &process->resolver, err) < 0) return -1;
   int report[2];
-  if (pipe2(report, O_CLOEXEC) < 0) return fail(err, errno, "make a pipe");
+  if (pipe2(report, O_CLOEXEC) < 0) return fail(err, errno, "create a pipe");
   autoclose int ours = report[0];
   pid_t pid = fork();
   if (pid == 0) {
     struct error error = {0};
-    bool good = setns(process->pidfd, CLONE_NEWNET) == 0 || fail(&error, errno, "enter the network") == 0;
+    bool good = setns(process->pidfd, CLONE_NEWNET) == 0 || fail(&error, errno, "enter the network namespace") == 0;
     for (uint32_t i = 0; good && i < plan->count; i++) {
       if (plan->operations[i].kind == OP_INTERFACE) good = configure_container_end(&plan->operations[i], &error) == 0;
     }

@@ -78,9 +78,9 @@ static int await_end(const struct operation *hook, const char *stage, pid_t pid,
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) continue;
   if (ended <= 0) return fail(err, 0, "%s hook %s: killed after %lld s", stage, hook->hook.path, (long long)seconds);
   if (WIFSIGNALED(status))
-    return fail(err, 0, "%s hook %s: ended by signal %d", stage, hook->hook.path, WTERMSIG(status));
+    return fail(err, 0, "%s hook %s: killed by signal %d", stage, hook->hook.path, WTERMSIG(status));
   if (WEXITSTATUS(status))
-    return fail(err, 0, "%s hook %s: ended with %d", stage, hook->hook.path, WEXITSTATUS(status));
+    return fail(err, 0, "%s hook %s: exited with code %d", stage, hook->hook.path, WEXITSTATUS(status));
   return 0;
 }
 

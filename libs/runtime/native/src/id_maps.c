@@ -26,7 +26,7 @@ int make_id_maps(const char *uids, const char *gids, struct error *err) {
   struct clone_args arguments = {
       .flags = CLONE_NEWUSER | CLONE_PIDFD, .pidfd = (uint64_t)(uintptr_t)&pidfd, .exit_signal = SIGCHLD};
   pid_t pid = sys_clone3(&arguments);
-  if (pid < 0) return fail(err, errno, "make a user namespace");
+  if (pid < 0) return fail(err, errno, "create a user namespace");
   if (pid == 0) {
     for (;;) pause();
   }

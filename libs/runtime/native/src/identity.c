@@ -40,12 +40,12 @@ int give_stdio(const struct plan *plan, struct error *err) {
   if (!user) return 0;
   for (int fd = 0; fd <= 2; fd++) {
     struct stat status;
-    if (fstat(fd, &status) < 0) return fail(err, errno, "look at descriptor %d", fd);
+    if (fstat(fd, &status) < 0) return fail(err, errno, "stat descriptor %d", fd);
     bool ours = S_ISFIFO(status.st_mode) || (S_ISCHR(status.st_mode) && isatty(fd));
     /* A terminal keeps its group (tty), which is what lets write(1) and friends work. */
     gid_t gid = S_ISFIFO(status.st_mode) ? (gid_t)user->user.gid : (gid_t)-1;
     if (ours && fchown(fd, (uid_t)user->user.uid, gid) < 0)
-      return fail(err, errno, "give descriptor %d to the user", fd);
+      return fail(err, errno, "change the owner of descriptor %d", fd);
   }
   return 0;
 }

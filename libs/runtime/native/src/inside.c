@@ -51,7 +51,7 @@ struct setup {
 static int await_parent(struct setup *setup, enum channel_message message, struct error *err) {
   int fd = -1;
   int received = channel_receive(setup->inside->channel, &fd, err);
-  return received == (int)message ? 0 : fail(err, EPIPE, "the keeper is gone");
+  return received == (int)message ? 0 : fail(err, EPIPE, "the shim has exited");
 }
 
 static int need_interfaces(struct setup *setup, struct error *err) {
@@ -67,7 +67,7 @@ static int need_cgroups(struct setup *setup, struct error *err) {
   if (need_interfaces(setup, err) < 0 || await_parent(setup, CHANNEL_JOINED, err) < 0) return -1;
   const struct operation *namespaces = find_operation(setup->plan, OP_NAMESPACES);
   bool wanted = setup->inside->container < 0 && namespaces && namespaces->namespaces.cgroup;
-  return !wanted || unshare(CLONE_NEWCGROUP) == 0 ? 0 : fail(err, errno, "make a cgroup namespace");
+  return !wanted || unshare(CLONE_NEWCGROUP) == 0 ? 0 : fail(err, errno, "create a cgroup namespace");
 }
 
 static int open_procfs(struct setup *setup, struct error *err) {
@@ -125,7 +125,7 @@ static int need_terminal(struct setup *setup, struct error *err) {
   const struct operation *stdio = setup->stdio;
   if (make_terminal(devpts, stdio->stdio.rows, stdio->stdio.columns, &master, &setup->terminal, err) < 0) return -1;
   if (channel_send(setup->inside->channel, CHANNEL_TERMINAL, master) < 0)
-    return fail(err, errno, "hand the terminal over");
+    return fail(err, errno, "send the terminal to the shim");
   return 0;
 }
 
@@ -138,7 +138,9 @@ static int bind_console(struct setup *setup, struct error *err) {
 static int hand_over_devpts(struct setup *setup, struct error *err) {
   autoclose int devpts = find_devpts(setup->root);
   if (devpts < 0) return 0;
-  return channel_send(setup->inside->channel, CHANNEL_DEVPTS, devpts) == 0 ? 0 : fail(err, errno, "hand devpts over");
+  return channel_send(setup->inside->channel, CHANNEL_DEVPTS, devpts) == 0
+             ? 0
+             : fail(err, errno, "send devpts to the shim");
 }
 
 /* The namespaces and mounts are all there, and the node's root is still `/`: so the parent's hooks run, then those of here. */
@@ -148,7 +150,7 @@ static int run_create_hooks(struct setup *setup, struct error *err) {
                 has_hooks(plan, HOOK_CREATE_CONTAINER) || has_hooks(plan, HOOK_START_CONTAINER);
   if (!wanted) return 0;
   if (need_cgroups(setup, err) < 0) return -1;
-  if (channel_send(setup->inside->channel, CHANNEL_MOUNTED, -1) < 0) return fail(err, errno, "report to the keeper");
+  if (channel_send(setup->inside->channel, CHANNEL_MOUNTED, -1) < 0) return fail(err, errno, "report to the shim");
   setup->pid = channel_await_hooked(setup->inside->channel, err);
   if (setup->pid < 0) return -1;
   return run_hooks(plan, HOOK_CREATE_CONTAINER, "created", setup->pid, err);
@@ -171,7 +173,7 @@ static int take_shared_binds(struct setup *setup, struct error *err) {
     if (operation->bind.propagation == PROPAGATION_PRIVATE && !*operation->bind.mount_namespace) continue;
     if (!setup->shared) {
       setup->shared = malloc(plan->count * sizeof *setup->shared);
-      if (!setup->shared) return fail(err, ENOMEM, "take shared binds");
+      if (!setup->shared) return fail(err, ENOMEM, "receive shared bind mounts");
       for (uint32_t j = 0; j < plan->count; j++) setup->shared[j] = -1;
     }
     setup->shared[i] = clone_bind_source(operation, err);
@@ -184,7 +186,7 @@ static int make_bind(struct setup *setup, const struct operation *operation, str
   ptrdiff_t index = operation - setup->plan->operations;
   const struct mapped_binds *mapped = setup->inside->mapped_binds;
   if (is_mapped_bind(operation) && !(mapped && mapped->mounts))
-    return fail(err, EINVAL, "bind %s: nobody has mapped it", operation->bind.source);
+    return fail(err, EINVAL, "bind %s: no ID mapping was prepared", operation->bind.source);
   int taken = is_mapped_bind(operation) ? mapped->mounts[index] : setup->shared ? setup->shared[index] : -1;
   return mount_bind(setup->root, operation, taken, err);
 }
@@ -222,7 +224,7 @@ static int build_root(struct setup *setup, const struct operation *operation, st
   }
   if (operation->kind == OP_OVERLAY_ROOT) return take_root(setup, mount_overlay_root(operation, -1, err));
   if (operation->kind == OP_BIND_ROOT) return take_root(setup, mount_bind_root(operation, err));
-  if (root < 0) return fail(err, EINVAL, "operation %d comes before the root", (int)operation->kind);
+  if (root < 0) return fail(err, EINVAL, "operation %d needs the root to be set up first", (int)operation->kind);
   switch (operation->kind) {
     case OP_MOUNT:
       if (!strncmp(operation->mount.type, "cgroup", 6)) return mount_cgroup(setup, operation, err);
@@ -308,9 +310,10 @@ static int execute(struct setup *setup, const struct operation *operation, struc
 static int be_assisted(struct setup *setup, struct error *err) {
   int root = -1;
   if (need_cgroups(setup, err) < 0) return -1;
-  if (channel_send(setup->inside->channel, CHANNEL_ASSIST, -1) < 0) return fail(err, errno, "ask the keeper");
+  if (channel_send(setup->inside->channel, CHANNEL_ASSIST, -1) < 0)
+    return fail(err, errno, "send a request to the shim");
   if (channel_receive(setup->inside->channel, &root, err) != CHANNEL_ASSISTED)
-    return fail(err, EPIPE, "the keeper is gone");
+    return fail(err, EPIPE, "the shim has exited");
   if (root >= 0) close_descriptor(&setup->root);
   if (root >= 0) setup->root = root;
   return 0;
@@ -392,7 +395,7 @@ static int take_stdio(struct setup *setup, struct error *err) {
 static int start_session(struct setup *setup, struct error *err) {
   setsid();
   bool terminal = setup->stdio && setup->stdio->stdio.tty;
-  if (terminal && ioctl(0, TIOCSCTTY, 1) < 0) return fail(err, errno, "take the terminal");
+  if (terminal && ioctl(0, TIOCSCTTY, 1) < 0) return fail(err, errno, "set the controlling terminal");
   if (!find_operation(setup->plan, OP_NO_KEYRING)) syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL, 0, 0, 0);
   return 0;
 }
@@ -401,16 +404,16 @@ static int start_session(struct setup *setup, struct error *err) {
 static int die_with_parent(struct setup *setup, struct error *err) {
   if (setup->inside->detachment) return 0;
   struct pollfd channel = {.fd = setup->inside->channel};
-  if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0) return fail(err, errno, "bind to the keeper");
-  if (poll(&channel, 1, 0) > 0 && channel.revents & POLLHUP) return fail(err, EPIPE, "the keeper is gone");
+  if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0) return fail(err, errno, "set the parent-death signal");
+  if (poll(&channel, 1, 0) > 0 && channel.revents & POLLHUP) return fail(err, EPIPE, "the shim has exited");
   return 0;
 }
 
 static int wait_for_start(const struct plan *plan, int channel, struct error *err) {
   if (!plan->held) return 0;
   int fd = -1;
-  if (channel_send(channel, CHANNEL_HELD, -1) < 0) return fail(err, errno, "report to the keeper");
-  if (channel_receive(channel, &fd, err) != CHANNEL_START) return fail(err, EPIPE, "the keeper is gone");
+  if (channel_send(channel, CHANNEL_HELD, -1) < 0) return fail(err, errno, "report to the shim");
+  if (channel_receive(channel, &fd, err) != CHANNEL_START) return fail(err, EPIPE, "the shim has exited");
   return 0;
 }
 
@@ -434,7 +437,7 @@ static int wait_at_socket(struct setup *setup, int listener, struct error *err) 
   if (setup->inside->channel < 0) return fail(err, errno, "wait for the start");
   close(listener);
   if (channel_receive(setup->inside->channel, &fd, err) != CHANNEL_START)
-    return fail(err, EPIPE, "the starter is gone");
+    return fail(err, EPIPE, "the starting process has exited");
   return run_hooks(setup->plan, HOOK_START_CONTAINER, "created", setup->pid, err);
 }
 

@@ -65,7 +65,8 @@ typedef void child_program(struct reader *payload, uint32_t request, int result)
 static void fork_child(struct launcher *launcher, struct client *client, uint32_t request, struct reader *payload,
                        child_program *run) {
   int pair[2];
-  if (launcher->launch_count == LAUNCHES_MAX) return refuse(client, request, EAGAIN, "launch: too many at once");
+  if (launcher->launch_count == LAUNCHES_MAX)
+    return refuse(client, request, EAGAIN, "launch: too many concurrent launches");
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0) return refuse(client, request, errno, "launch");
   pid_t pid = fork();
   if (pid == 0) {
@@ -222,7 +223,7 @@ static void finish_launch(struct launcher *launcher, size_t index) {
   ssize_t length = recv(launch->result, answer, sizeof answer, 0);
   if (launch->client && length > 0 && !buffer_append(&launch->client->out, answer, (size_t)length))
     launch->client->dead = true;
-  if (launch->client && length <= 0) refuse(launch->client, launch->request, 0, "it died before it answered");
+  if (launch->client && length <= 0) refuse(launch->client, launch->request, 0, "it exited without responding");
   close(launch->result);
   *launch = launcher->launches[--launcher->launch_count];
 }
@@ -284,7 +285,7 @@ static int lock_socket(const char *path, struct error *err) {
   snprintf(lock_path, sizeof lock_path, "%s.lock", path);
   autoclose int fd = open(lock_path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return fail(err, errno, "open %s", lock_path);
-  if (flock(fd, LOCK_EX | LOCK_NB) < 0) return fail(err, errno, "a launcher runs already on %s", path);
+  if (flock(fd, LOCK_EX | LOCK_NB) < 0) return fail(err, errno, "a launcher is already running on %s", path);
   return keep_descriptor(&fd);
 }
 
@@ -294,7 +295,7 @@ static int listen_on(const char *path, struct error *err) {
   strcpy(address.sun_path, path);
   if (lock_socket(path, err) < 0) return -1;
   autoclose int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return fail(err, errno, "make the launcher socket");
+  if (fd < 0) return fail(err, errno, "create the launcher socket");
   unlink(path);
   umask(0177);
   int bound = bind(fd, (struct sockaddr *)&address, sizeof address);

@@ -16,7 +16,7 @@ int take_mapped_bind(const struct operation *operation, struct error *err) {
   autoclose int ids = make_id_maps(operation->bind.uids, operation->bind.gids, err);
   if (ids < 0) return -1;
   if (show_with_ids(mount, ids, operation->bind.ids_recursive != 0) == 0) return keep_descriptor(&mount);
-  return fail(err, errno, "bind %s with other ids", operation->bind.source);
+  return fail(err, errno, "bind %s with an ID mapping", operation->bind.source);
 }
 
 int take_mapped_binds(const struct plan *plan, struct mapped_binds *binds, struct error *err) {

@@ -123,7 +123,7 @@ int clone_bind_source(const struct operation *operation, struct error *err) {
   if (setns(own, CLONE_NEWNS) == 0) return mount;
   int code = errno;
   close_descriptor(&mount);
-  return fail(err, code, "come back from %s", operation->bind.mount_namespace);
+  return fail(err, code, "return from %s", operation->bind.mount_namespace);
 }
 
 int show_with_ids(int mount, int user_namespace, bool recursive) {

@@ -120,7 +120,7 @@ static int parse_address(const char *text, struct address *address, struct error
 static int check_name(const char *name, struct error *err) {
   size_t length = strlen(name);
   if (length > 0 && length < IFNAMSIZ && !strchr(name, '/')) return 0;
-  return fail(err, EINVAL, "interface: name \"%.40s\", 1 to 15 characters are possible", name);
+  return fail(err, EINVAL, "invalid interface name \"%.40s\": must have 1 to 15 characters", name);
 }
 
 static unsigned link_index(const char *name, struct error *err) {
@@ -211,7 +211,7 @@ static int make_child(const struct operation *operation, pid_t pid, struct error
   end_nest(&request, data);
   end_nest(&request, info);
   if (talk(&request) == 0) return 0;
-  return fail(err, errno, "make a %s interface on %s", driver, operation->interface.parent);
+  return fail(err, errno, "create a %s interface on %s", driver, operation->interface.parent);
 }
 
 static int make_veth(const struct operation *operation, pid_t pid, struct error *err) {
@@ -221,7 +221,7 @@ static int make_veth(const struct operation *operation, pid_t pid, struct error 
     delete_link(operation->interface.host_name);
     if (request_veth(operation, pid) == 0) return 0;
   }
-  return fail(err, errno, "make veth pair %s", operation->interface.host_name);
+  return fail(err, errno, "create veth pair %s", operation->interface.host_name);
 }
 
 static int add_address(unsigned index, const struct address *address, uint32_t flags, const char *name,
@@ -240,7 +240,7 @@ static int add_address(unsigned index, const struct address *address, uint32_t f
   }
   add(&request, IFA_LOCAL, address->bytes, address->length);
   add(&request, IFA_ADDRESS, address->bytes, address->length);
-  return talk_until_free(&request) == 0 ? 0 : fail(err, errno, "give interface %s its address", name);
+  return talk_until_free(&request) == 0 ? 0 : fail(err, errno, "set the address of interface %s", name);
 }
 
 struct route {
@@ -270,7 +270,7 @@ static int add_route(const struct route *route, const char *name, struct error *
     add(&request, RTA_GATEWAY, route->gateway->bytes, route->gateway->length);
     body->rtm_flags = RTNH_F_ONLINK;
   }
-  return talk(&request) == 0 ? 0 : fail(err, errno, "add a route by interface %s", name);
+  return talk(&request) == 0 ? 0 : fail(err, errno, "add a route via interface %s", name);
 }
 
 static int add_addresses(const struct strings *addresses, unsigned index, uint32_t flags, const char *name,
@@ -311,7 +311,7 @@ static int join_bridge(unsigned index, const struct operation *operation, struct
   body->ifi_index = (int)index;
   add_u32(&request, IFLA_MASTER, master);
   if (talk(&request) == 0 && set_port_option(index, option) == 0) return 0;
-  return fail(err, errno, "make a port of bridge %s", bridge);
+  return fail(err, errno, "add a port to bridge %s", bridge);
 }
 
 /* Configures the host end: addresses if any, and the routes to the container, unless a bridge has them. */

@@ -169,7 +169,7 @@ int decode_plan(struct plan *plan, struct reader *reader, struct error *err) {
   plan->socket_path = read_string(reader);
   plan->exit_path = read_string(reader);
   plan->held = read_u64(reader) != 0;
-  if (reader->bad) return fail(err, 0, "decode plan: the head is damaged");
+  if (reader->bad) return fail(err, 0, "decode plan: the header is damaged");
   return decode_operations(plan, reader, err);
 }
 

@@ -48,7 +48,7 @@ static void become_inside(struct ends *ends, int channel, const struct shared_pl
           .channel = channel, .stdio = {ends->child[0], ends->child[1], ends->child[2]}, .container = -1};
       run_inside(&plan, &inside);
     }
-    fail(&error, errno, "make a mount namespace");
+    fail(&error, errno, "create a mount namespace");
   }
   channel_send_error(channel, &error);
   _exit(EXIT_BEFORE_EXEC);

@@ -47,10 +47,10 @@ int64_t now_ms(void) {
 /* The parent's end never blocks; the program's end is an ordinary pipe. */
 static int make_pipe(int *parent, int *child, bool to_child, struct error *err) {
   int fds[2];
-  if (pipe2(fds, O_CLOEXEC) < 0) return fail(err, errno, "make a pipe");
+  if (pipe2(fds, O_CLOEXEC) < 0) return fail(err, errno, "create a pipe");
   *parent = to_child ? fds[1] : fds[0];
   *child = to_child ? fds[0] : fds[1];
-  if (fcntl(*parent, F_SETFL, O_NONBLOCK) < 0) return fail(err, errno, "make a pipe");
+  if (fcntl(*parent, F_SETFL, O_NONBLOCK) < 0) return fail(err, errno, "create a pipe");
   return 0;
 }
 
@@ -63,7 +63,8 @@ int make_pipes(struct ends *ends, bool open_stdin, struct error *err) {
 int take_terminal(struct ends *ends, int master, struct error *err) {
   ends->parent[1] = master;
   ends->parent[0] = fcntl(master, F_DUPFD_CLOEXEC, 3);
-  if (ends->parent[0] < 0 || fcntl(master, F_SETFL, O_NONBLOCK) < 0) return fail(err, errno, "take the terminal");
+  if (ends->parent[0] < 0 || fcntl(master, F_SETFL, O_NONBLOCK) < 0)
+    return fail(err, errno, "set the controlling terminal");
   return 0;
 }
 
@@ -220,7 +221,7 @@ static int clone_process(const struct plan *plan, const struct container *contai
                          const struct detachment *detachment, struct process *process, struct ends *ends,
                          struct error *err) {
   int channel[2];
-  if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) < 0) return fail(err, errno, "make a channel");
+  if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) < 0) return fail(err, errno, "create a channel");
   process->channel = channel[0];
   autoclose int theirs = channel[1];
   /* A command line has its user to lose patience, and hooks take the time they take. */

@@ -43,7 +43,7 @@ static int flatten(int folder, int trash, unsigned *moved, struct error *err) {
   DIR *list = copy < 0 ? NULL : fdopendir(copy);
   if (!list) {
     close_descriptor(&copy);
-    return fail(err, errno, "list a folder");
+    return fail(err, errno, "list a directory");
   }
   int found = 0;
   for (struct dirent *item; found >= 0 && (item = readdir(list));) {

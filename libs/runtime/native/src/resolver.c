@@ -239,7 +239,7 @@ static int make_socket(int type, const struct sockaddr_in *place, struct error *
   autoclose int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   /* The address is there once the container has brought its loopback up. */
   if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes) < 0)
-    return fail(err, errno, "make a socket for names");
+    return fail(err, errno, "create the DNS socket");
   if (bind(fd, (const struct sockaddr *)place, sizeof *place) < 0 || (type == SOCK_STREAM && listen(fd, BACKLOG) < 0)) {
     return fail(err, errno, "listen on 127.0.0.11 port %d", ntohs(place->sin_port));
   }

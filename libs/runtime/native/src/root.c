@@ -76,7 +76,7 @@ static int add_written(struct overlay *overlay, const struct operation *operatio
   char *end = parent ? strrchr(parent, '/') : NULL;
   const char *work_name = strrchr(work, '/');
   if (!end || !work_name || work_name - work != end - parent || strncmp(parent, work, (size_t)(end - parent)) != 0) {
-    return fail(err, EINVAL, "overlay root: %s and %s are not in one folder", upper, work);
+    return fail(err, EINVAL, "overlay root: %s and %s are not in the same directory", upper, work);
   }
   *end = 0;
   autoclose int folder = open_with_ids(parent, ids, mount_point, err);
@@ -95,7 +95,7 @@ static int add_written(struct overlay *overlay, const struct operation *operatio
 int mount_overlay_root(const struct operation *operation, int ids, struct error *err) {
   const struct strings *lower = &operation->overlay.lower;
   if (lower->count == 0 || lower->count > LAYERS_MAX) {
-    return fail(err, 0, "overlay root: %u layers, 1 to %d are possible", lower->count, LAYERS_MAX);
+    return fail(err, 0, "overlay root: %u layers, must be 1 to %d", lower->count, LAYERS_MAX);
   }
   autoclose int mount_point = open_folder(operation->overlay.mount_point, err);
   if (mount_point < 0) return -1;

@@ -28,7 +28,7 @@ int become_sealed(char **argv, struct error *err) {
   int seals = fcntl(self, F_GET_SEALS);
   if (seals >= 0 && (seals & SEALS) == SEALS) return 0;
   autoclose int copy = open_memory_file();
-  if (copy < 0) return fail(err, errno, "make a memory file");
+  if (copy < 0) return fail(err, errno, "create a memory file");
   for (off_t left = status.st_size; left > 0;) {
     ssize_t sent = sendfile(copy, self, NULL, (size_t)left);
     if (sent <= 0) return fail(err, sent < 0 ? errno : EIO, "copy this program");

@@ -28,9 +28,9 @@ static int listen_on(const char *path, struct error *err) {
   struct sockaddr_un address;
   if (set_address(&address, path, err) < 0) return -1;
   autoclose int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return fail(err, errno, "make the shim socket");
+  if (fd < 0) return fail(err, errno, "create the shim socket");
   if (connect(fd, (struct sockaddr *)&address, sizeof address) == 0 || errno == EAGAIN) {
-    return fail(err, EEXIST, "the container runs already");
+    return fail(err, EEXIST, "the container is already running");
   }
   close_descriptor(&fd);
   unlink(path);

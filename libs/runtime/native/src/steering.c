@@ -19,7 +19,7 @@ static int make_socket_map(int datagrams, int listener, struct error *err) {
                         .value_size = sizeof(uint32_t),
                         .max_entries = SOCKETS};
   autoclose int fd = bpf(BPF_MAP_CREATE, &map);
-  if (fd < 0) return fail(err, errno, "make a socket map");
+  if (fd < 0) return fail(err, errno, "create a socket map");
   uint32_t sockets[SOCKETS] = {[SOCKET_DATAGRAMS] = (uint32_t)datagrams, [SOCKET_LISTENER] = (uint32_t)listener};
   for (uint32_t key = 0; key < SOCKETS; key++) {
     union bpf_attr entry = {
@@ -85,7 +85,7 @@ static int load_program(const struct sockaddr_in *place, int map, struct error *
   };
   strcpy(attributes.prog_name, "enxame_port");
   int fd = bpf(BPF_PROG_LOAD, &attributes);
-  return fd >= 0 ? fd : fail(err, errno, "load the program of a port");
+  return fd >= 0 ? fd : fail(err, errno, "load the BPF program for a port");
 }
 
 int steer_port(const struct sockaddr_in *place, int datagrams, int listener, struct error *err) {
@@ -98,5 +98,5 @@ int steer_port(const struct sockaddr_in *place, int datagrams, int listener, str
   union bpf_attr link = {
       .link_create = {.prog_fd = (uint32_t)program, .target_fd = (uint32_t)network, .attach_type = BPF_SK_LOOKUP}};
   int fd = bpf(BPF_LINK_CREATE, &link);
-  return fd >= 0 ? fd : fail(err, errno, "lead a port to its sockets");
+  return fd >= 0 ? fd : fail(err, errno, "steer a port to its sockets");
 }

@@ -30,12 +30,13 @@ int resize_terminal(int master, int64_t rows, int64_t columns) {
 }
 
 int make_terminal(int devpts, int64_t rows, int64_t columns, int *master, int *slave, struct error *err) {
-  if (devpts < 0) return fail(err, ENODEV, "make a terminal: the container has no devpts on /dev/pts");
+  if (devpts < 0) return fail(err, ENODEV, "create a terminal: the container has no devpts on /dev/pts");
   autoclose int fd =
       sys_openat2(devpts, "ptmx", O_RDWR | O_NOCTTY, 0, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV);
   struct stat status;
-  if (fd < 0 || fstat(fd, &status) < 0) return fail(err, errno, "make a terminal");
-  if (status.st_rdev != makedev(PTMX_MAJOR, PTMX_MINOR)) return fail(err, 0, "make a terminal: ptmx is another device");
+  if (fd < 0 || fstat(fd, &status) < 0) return fail(err, errno, "create a terminal");
+  if (status.st_rdev != makedev(PTMX_MAJOR, PTMX_MINOR))
+    return fail(err, 0, "create a terminal: ptmx is not the expected device");
   int unlock = 0;
   if (ioctl(fd, TIOCSPTLCK, &unlock) < 0) return fail(err, errno, "unlock the terminal");
   int peer = ioctl(fd, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);

@@ -133,7 +133,7 @@ static int raise_own_capabilities(void) {
 static int make_files_as(uid_t uid, gid_t gid, struct error *err) {
   setfsgid(gid);
   setfsuid(uid);
-  return raise_own_capabilities() == 0 ? 0 : fail(err, errno, "make files as %u", uid);
+  return raise_own_capabilities() == 0 ? 0 : fail(err, errno, "create files as %u", uid);
 }
 
 int give_ends(const struct ends *ends, uid_t uid, gid_t gid, struct error *err) {
@@ -178,7 +178,7 @@ static int take_root(struct assistance *with, int root) {
 static int build_root(struct assistance *with, const struct operation *operation, int source, struct error *err) {
   if (operation->kind == OP_OVERLAY_ROOT) return take_root(with, mount_overlay_root(operation, with->disk_ids, err));
   if (operation->kind == OP_BIND_ROOT) return take_root(with, mount_bind_root(operation, err));
-  if (with->root < 0) return fail(err, EINVAL, "operation %d comes before the root", (int)operation->kind);
+  if (with->root < 0) return fail(err, EINVAL, "operation %d needs the root to be set up first", (int)operation->kind);
   if (operation->kind == OP_MOUNT) return mount_filesystem(with->root, operation, err);
   if (operation->kind == OP_IMAGE_MOUNT) return mount_image(with->root, operation, with->disk_ids, err);
   if (operation->kind == OP_DEVICE) return make_owned_device(with, operation, err);
@@ -208,7 +208,7 @@ static int take_source(const struct assistance *with, const struct operation *op
 static int do_there(struct assistance *with, uint32_t end, const int *sources, struct error *err) {
   autoclose int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
   autoclose int folder = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
-  if (own < 0 || folder < 0) return fail(err, errno, "open the keeper's mounts");
+  if (own < 0 || folder < 0) return fail(err, errno, "open the shim's mounts");
   if (setns(with->process->pidfd, CLONE_NEWNS) < 0) return fail(err, errno, "enter the mounts of the new process");
   mode_t mask = umask(0);
   int result = make_files_as(with->uid, with->gid, err);
@@ -257,7 +257,7 @@ int assist(struct assistance *with, struct error *err) {
   if (with->next == 0 && learn_ids(with, err) < 0) return -1;
   while (with->next < plan->count && end_of_assisted(plan, with->next) == with->next) with->next++;
   uint32_t end = end_of_assisted(plan, with->next);
-  if (end == with->next) return fail(err, EINVAL, "the new process asks for what is not in its plan");
+  if (end == with->next) return fail(err, EINVAL, "the new process requested an operation that is not in its plan");
   if (do_run(with, end, err) < 0) return -1;
   with->next = end;
   return channel_send(with->process->channel, CHANNEL_ASSISTED, with->root) == 0

@@ -290,7 +290,10 @@ function memoryAndSwap(resources: ContainerResources): number {
 function checkResources(resources: ContainerResources): void {
   const { memoryBytes, memorySwapBytes, cpusetCpus } = resources;
   if (memoryBytes && memorySwapBytes && memorySwapBytes > 0 && memorySwapBytes < memoryBytes) {
-    throw new EnxameError('invalid-argument', 'MemorySwap must not be under Memory: it counts both');
+    throw new EnxameError(
+      'invalid-argument',
+      'MemorySwap must be at least Memory, because it includes memory and swap',
+    );
   }
   if (cpusetCpus && !/^\d+(-\d+)?(,\d+(-\d+)?)*$/.test(cpusetCpus)) {
     throw new EnxameError('invalid-argument', `CpusetCpus "${cpusetCpus}" must be a list such as 0-2,4`);
@@ -300,7 +303,7 @@ function checkResources(resources: ContainerResources): void {
 function missing(controller: string, limit: string): EnxameError {
   return new EnxameError(
     'failed-precondition',
-    `${limit} cannot be kept: this node has no cgroup controller ${controller}`,
+    `cannot enforce ${limit}: this node has no cgroup controller ${controller}`,
   );
 }
 

@@ -31,7 +31,7 @@ export function freezerOf(
   };
   const change = async (frozen: boolean): Promise<void> => {
     if (files === undefined) {
-      throw new EnxameError('failed-precondition', 'this node has no cgroup freezer: it cannot pause');
+      throw new EnxameError('failed-precondition', 'cannot pause: this node has no cgroup freezer');
     }
     // A process that forks meanwhile may keep v1's freezer from ending its work: it is asked again.
     for (let waitedMs = 0; waitedMs < freezeMsMax; waitedMs += checkMs) {

@@ -20,7 +20,10 @@ export class AttachQueue {
 
   add(options: { stdin: boolean; signal?: AbortSignal }): Promise<ContainerAttachment> {
     if (this.#waiting.length >= waitingMax) {
-      throw new EnxameError('resource-exhausted', `at most ${waitingMax} may wait for a container to start`);
+      throw new EnxameError(
+        'resource-exhausted',
+        `at most ${waitingMax} clients may wait for a container to start`,
+      );
     }
     return new Promise((resolve, reject) => {
       const waiting: Waiting = { stdin: options.stdin, resolve, reject };
@@ -29,7 +32,7 @@ export class AttachQueue {
         'abort',
         () => {
           this.#waiting = this.#waiting.filter((other) => other !== waiting);
-          reject(new EnxameError('unavailable', 'whoever attached is gone'));
+          reject(new EnxameError('unavailable', 'the attached client disconnected'));
         },
         { once: true },
       );

@@ -263,7 +263,7 @@ export class Container {
             this.restarts.cancel();
           }
         })
-        .catch((error: unknown) => this.world.log(error, `run container ${this.id} again`));
+        .catch((error: unknown) => this.world.log(error, `restart container ${this.id}`));
     });
   }
 
@@ -297,7 +297,7 @@ export class Container {
             await this.#becomeExited(exit);
         }),
       )
-      .catch((error: unknown) => this.world.log(error, `record the end of container ${this.id}`));
+      .catch((error: unknown) => this.world.log(error, `record the exit of container ${this.id}`));
   }
 
   async #becomeExited(exit: ContainerExit): Promise<void> {
@@ -363,7 +363,7 @@ export class Container {
     this.#health?.stop();
     this.#memoryWatch.stop();
     this.#networkHold.release();
-    this.#attaches.refuse(new EnxameError('unavailable', 'the agent is ending'));
+    this.#attaches.refuse(new EnxameError('unavailable', 'the agent is shutting down'));
     return this.kept.settled();
   }
 

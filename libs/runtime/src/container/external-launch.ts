@@ -26,7 +26,10 @@ export async function withRuntime(
   if (config.runtime === undefined) return plan;
   const program = externalRuntimes().get(config.runtime);
   if (program === undefined)
-    throw new EnxameError('failed-precondition', `runtime ${config.runtime} is not on this node any more`);
+    throw new EnxameError(
+      'failed-precondition',
+      `runtime ${config.runtime} is no longer installed on this node`,
+    );
   const { architecture, kernelRelease } = world.node().facts;
   const bundle = bundleOf(paths);
   const external = planExternal(

@@ -29,7 +29,7 @@ export function cannotRemove({ config, paused, restarting }: ContainerState): En
 export function doesNotEnd(id: ContainerId, seconds: number): EnxameError {
   return new EnxameError(
     'deadline-exceeded',
-    `container ${id.slice(0, 12)} did not end ${seconds} s after SIGKILL`,
+    `container ${id.slice(0, 12)} did not exit within ${seconds} s of SIGKILL`,
   );
 }
 

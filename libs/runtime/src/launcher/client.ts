@@ -156,6 +156,6 @@ class SocketLauncherClient implements LauncherClient {
     const waiters = [...this.#waiters.values()];
     this.#waiters.clear();
     for (const waiter of waiters)
-      waiter.reject(new EnxameError('unavailable', 'the launcher is gone', { cause }));
+      waiter.reject(new EnxameError('unavailable', 'the launcher has exited', { cause }));
   }
 }

@@ -167,7 +167,7 @@ describe('plan codec', () => {
     const encode = (operation: LaunchOperation) =>
       encodeLaunchPlan({ id: 'a', shim, operations: [operation] });
     expect(() => encode({ kind: 'mask', path: '/proc\0/x' })).to.throw('mask: a NUL byte in "/proc\\0/x"');
-    expect(() => encode({ kind: 'oom-score', value: 0.5 })).to.throw('0.5 is no whole number');
+    expect(() => encode({ kind: 'oom-score', value: 0.5 })).to.throw('0.5 is not an integer');
   });
 
   it('reads frames however they are cut, and refuses one that is too long', () => {
@@ -186,7 +186,7 @@ describe('plan codec', () => {
       expect(frames).to.deep.equal(['1abc', '2', '3d']);
     }
     expect(() => new FrameReader().push(Buffer.from('ffffffff00000000', 'hex'))).to.throw(
-      'a frame of 4294967295 bytes',
+      'frame too large: 4294967295 bytes',
     );
     expect(() => new PayloadReader(Buffer.from([9, 0, 0, 0, 1])).text()).to.throw(RangeError);
   });

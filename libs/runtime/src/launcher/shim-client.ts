@@ -102,7 +102,7 @@ class SocketShimClient implements ShimClient {
 
   async start(): Promise<LaunchOutcome> {
     const frame = await this.#ask(frameTypes.start);
-    if (frame === undefined) throw new EnxameError('not-found', 'start: the container has ended');
+    if (frame === undefined) throw new EnxameError('not-found', 'start: the container has exited');
     const payload = new PayloadReader(frame.payload);
     return frame.type === frameTypes.started ? readStarted(payload) : readFailed(payload);
   }
@@ -149,7 +149,7 @@ class SocketShimClient implements ShimClient {
     const streams = new ShimStreams();
     await streams.open(this.#options.socketPath);
     const answer = await streams.request(frameTypes.exec, encoded);
-    if (answer === undefined) throw new EnxameError('not-found', 'exec: the container has ended');
+    if (answer === undefined) throw new EnxameError('not-found', 'exec: the container has exited');
     if (answer.type !== frameTypes.started) {
       streams.close();
       return explainVersion(readFailed(new PayloadReader(answer.payload)));
@@ -192,7 +192,7 @@ class SocketShimClient implements ShimClient {
 
   async #command(type: number, ...payload: Buffer[]): Promise<void> {
     const frame = await this.#ask(type, ...payload);
-    if (frame === undefined) throw new EnxameError('not-found', 'the container has ended');
+    if (frame === undefined) throw new EnxameError('not-found', 'the container has exited');
     if (frame.type === frameTypes.failed) throw refusal('container', frame);
   }
 }

@@ -45,7 +45,7 @@ export class ShimStreams {
       frame: (frame) => this.#take(frame),
       closed: () => this.#closed(),
     });
-    if (this.#connection === undefined) throw new EnxameError('not-found', 'the container has ended');
+    if (this.#connection === undefined) throw new EnxameError('not-found', 'the container has exited');
   }
 
   /** Undefined: the shim ended before it answered. */

@@ -200,7 +200,7 @@ describe('shim', () => {
     const before = await fixture.client.connect();
     process.kill(before.pid, 'SIGKILL');
     attached.close();
-    await eventually('the launcher is gone', async () =>
+    await eventually('the launcher has exited', async () =>
       stat(`/proc/${before.pid}`).then(
         () => false,
         () => true,
@@ -214,7 +214,7 @@ describe('shim', () => {
       ...plan,
       shim: { ...plan.shim, socketPath: fixture.path(id, 's') },
     });
-    expect(twice).to.deep.include({ ok: false, step: 'the container runs already' });
+    expect(twice).to.deep.include({ ok: false, step: 'the container is already running' });
     const lines = (await fixture.log(id)).length;
     await eventually('more lines', async () => (await fixture.log(id)).length > lines);
     await execIn(shim, fixture.execPlan(['touch', '/stop'])).then((session) => session.exited);

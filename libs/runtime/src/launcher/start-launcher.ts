@@ -34,7 +34,7 @@ export async function startLauncher<C>(
       ended = error.message;
     });
     child.on('exit', (code, signal) => {
-      ended = `it ended with ${signal ?? `code ${code}`}`;
+      ended = `it exited with ${signal ?? `code ${code}`}`;
     });
     child.unref();
   } finally {

@@ -41,7 +41,7 @@ export function encodeFrame(type: number, ...payload: Buffer[]): Buffer {
   if (length > frameBytesMax)
     throw new EnxameError(
       'invalid-argument',
-      `argument list too long: ${length} bytes to start this with, ${frameBytesMax} are possible`,
+      `argument list too long: ${length} bytes, the limit is ${frameBytesMax}`,
     );
   const header = Buffer.alloc(headerBytes);
   header.writeUInt32LE(length, 0);
@@ -69,7 +69,7 @@ export class FrameReader {
     if (data.length < headerBytes) data = this.#join();
     const length = data.readUInt32LE(0);
     if (length > frameBytesMax)
-      throw new RangeError(`a frame of ${length} bytes, ${frameBytesMax} are possible`);
+      throw new RangeError(`frame too large: ${length} bytes, the limit is ${frameBytesMax}`);
     const total = headerBytes + length;
     if (this.#bytes < total) return undefined;
     if (data.length < total) data = this.#join();
@@ -149,7 +149,7 @@ export class PayloadReader {
   bytes(): Buffer {
     const length = this.u32();
     this.#offset += length + 1;
-    if (this.#offset > this.#payload.length) throw new RangeError('a payload that ends inside a string');
+    if (this.#offset > this.#payload.length) throw new RangeError('the payload is truncated inside a string');
     return this.#payload.subarray(this.#offset - length - 1, this.#offset - 1);
   }
 

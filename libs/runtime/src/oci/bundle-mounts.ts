@@ -132,13 +132,13 @@ function ownersOf(
 ): Pick<BindMount, 'owners'> {
   const [uids, gids] = [mount.at('uidMappings'), mount.at('gidMappings')];
   const [hasUids, hasGids] = [uids.list().length > 0, gids.list().length > 0];
-  if (hasUids !== hasGids) throw (hasUids ? gids : uids).invalid('must be there as well');
+  if (hasUids !== hasGids) throw (hasUids ? gids : uids).invalid('is also required');
   if (owners === false && !hasUids) return {};
   const from = hasUids ? mount : users;
   if (from === undefined)
     throw mount
       .at('options')
-      .invalid(`${owners} needs uidMappings and gidMappings, or new users to take them from`);
+      .invalid(`${owners} needs uidMappings and gidMappings, or a new user namespace to take them from`);
   const maps = { uids: mapOf(from.at('uidMappings')), gids: mapOf(from.at('gidMappings')) };
   return { owners: { ...maps, recursive: owners === 'ridmap' } };
 }
@@ -163,8 +163,8 @@ function planMount(mount: Field, context: MountContext): LaunchOperation[] {
       },
     ];
   }
-  if (owners.owners !== undefined) throw mount.at('type').invalid('must be bind for a mount with other ids');
-  if (type === 'none') throw mount.at('type').invalid('must be there, or bind among the options');
+  if (owners.owners !== undefined) throw mount.at('type').invalid('must be bind for an ID-mapped mount');
+  if (type === 'none') throw mount.at('type').invalid('is required unless the options include bind');
   if (type === 'cgroup') return planCgroupMount(target, options, context);
   return [
     {

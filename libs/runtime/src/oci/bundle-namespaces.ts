@@ -18,7 +18,7 @@ export function readNamespaces(linux: Field): NamespaceSet {
   const set = new Map<NamespaceType, string>();
   for (const entry of linux.at('namespaces').list()) {
     const type = entry.at('type').oneOf(types);
-    if (set.has(type)) throw entry.invalid(`"${type}" is there twice`);
+    if (set.has(type)) throw entry.invalid(`"${type}" is listed twice`);
     const path = entry.at('path').text('');
     if (path !== '' && !path.startsWith('/')) throw entry.at('path').invalid('must be an absolute path');
     set.set(type, path);
@@ -73,14 +73,14 @@ const nanosecondsMax = 999_999_999;
 function planClocks(set: NamespaceSet, offsets: Field): TimeNamespace[] {
   const lines = offsets.entries().map(([clock, offset]) => {
     if (clock !== 'monotonic' && clock !== 'boottime')
-      throw offset.invalid('must be of the clock monotonic or boottime');
+      throw offset.invalid('the clock must be monotonic or boottime');
     const nanoseconds = offset.at('nanosecs').number(0);
     if (nanoseconds < 0 || nanoseconds > nanosecondsMax)
       throw offset.at('nanosecs').invalid(`must be from 0 to ${nanosecondsMax}`);
     return `${clock} ${offset.at('secs').number(0)} ${nanoseconds}\n`;
   });
   if (set.get('time') === '') return [{ kind: 'time-namespace', offsets: lines.join('') }];
-  if (lines.length > 0) throw offsets.invalid('there is no new time namespace to set clocks in');
+  if (lines.length > 0) throw offsets.invalid('needs a new time namespace');
   return [];
 }
 
@@ -88,7 +88,7 @@ function planIdMaps(set: NamespaceSet, linux: Field): IdMaps[] {
   const [uids, gids] = [linux.at('uidMappings'), linux.at('gidMappings')];
   if (!set.has('user')) {
     for (const field of [uids, gids]) {
-      if (field.list().length > 0) throw field.invalid('there is no user namespace to map ids in');
+      if (field.list().length > 0) throw field.invalid('needs a user namespace');
     }
     return [];
   }
@@ -103,6 +103,6 @@ export function mapOf(field: Field): string {
     if (size < 1) throw entry.at('size').invalid('must be at least 1');
     return `${entry.at('containerID').number()} ${entry.at('hostID').number()} ${size}`;
   });
-  if (lines.length === 0) throw field.invalid('there must be ids to map');
+  if (lines.length === 0) throw field.invalid('at least one ID mapping is required');
   return `${lines.join('\n')}\n`;
 }

@@ -97,15 +97,16 @@ function planRlimits(limits: Field): Rlimit[] {
     const name = (Object.keys(rlimitNumbers) as RlimitName[]).find(
       (one) => `RLIMIT_${one.toUpperCase()}` === type,
     );
-    if (name === undefined) throw limit.at('type').invalid(`"${type}" is no limit of Linux`);
-    if (seen.has(type)) throw limit.at('type').invalid(`${type} is there twice`);
+    if (name === undefined) throw limit.at('type').invalid(`"${type}" is not a Linux resource limit`);
+    if (seen.has(type)) throw limit.at('type').invalid(`${type} is listed twice`);
     seen.add(type);
     const valueOf = (field: Field): bigint => {
       const value = field.number();
       return value < 0 || value >= unlimitedFrom ? -1n : BigInt(value);
     };
     const [soft, hard] = [valueOf(limit.at('soft')), valueOf(limit.at('hard'))];
-    if (hard !== -1n && (soft === -1n || soft > hard)) throw limit.at('soft').invalid('must be at most hard');
+    if (hard !== -1n && (soft === -1n || soft > hard))
+      throw limit.at('soft').invalid('must not exceed the hard limit');
     return { kind: 'rlimit', name, soft, hard };
   });
 }

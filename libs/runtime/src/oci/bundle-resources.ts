@@ -23,11 +23,9 @@ export function readCgroupsPath(linux: Field, id: string): CgroupPlace {
   const field = linux.at('cgroupsPath');
   const text = field.text('');
   if (text === '') return { parent: '', name: `enxame-runtime-${id}` };
-  if (/^[^/]*:[^/]*:[^/]*$/.test(text))
-    throw field.invalid('this is a place of systemd, which is not asked here');
+  if (/^[^/]*:[^/]*:[^/]*$/.test(text)) throw field.invalid('systemd cgroup paths are not supported');
   const path = normalize(`/${text}`).replace(/\/+$/, '');
-  if (path === '' || text.split('/').includes('..'))
-    throw field.invalid('must lie below the root of the cgroups');
+  if (path === '' || text.split('/').includes('..')) throw field.invalid('must be below the cgroup root');
   const parent = dirname(path);
   return { parent: parent === '/' ? '' : parent, name: basename(path) };
 }
@@ -70,7 +68,7 @@ function kernelMemoryWrites(memory: Field, layout: CgroupLayout, path: string): 
     const limit = positive(memory.at(name));
     if (limit === undefined) return [];
     if (layout.version === 2 || layout.mounts.memory === undefined)
-      throw memory.at(name).invalid('this node has no memory controller of cgroup version 1');
+      throw memory.at(name).invalid('this node has no cgroup v1 memory controller');
     const folder = `${layout.mounts.memory}${path}`;
     return [{ path: `${folder}/${file}.limit_in_bytes`, value: String(limit), optional: true }];
   });
@@ -78,7 +76,7 @@ function kernelMemoryWrites(memory: Field, layout: CgroupLayout, path: string): 
 
 function hugePageWrites(limits: Field, layout: CgroupLayout, plan: CgroupPlan): CgroupWriteStep[] {
   return limits.list().map((entry) => {
-    if (layout.version !== 2) throw limits.invalid('can be kept on nodes with cgroup version 2 alone');
+    if (layout.version !== 2) throw limits.invalid('needs cgroup v2');
     const size = entry.at('pageSize');
     if (!/^\d+[KMG]B$/.test(size.text())) throw size.invalid('must be a size such as 2MB');
     const path = `${plan.directories[0]}/hugetlb.${size.text()}.max`;
@@ -149,7 +147,7 @@ export function readDeviceRules(devices: Field): string[] | 'all' {
     const type = rule.at('type').oneOf(['a', 'b', 'c', 'u'], 'a');
     const [major, minor] = [numberOrAny(rule.at('major')), numberOrAny(rule.at('minor'))];
     const access = rule.at('access').text('') || 'rwm';
-    if (!/^[rwm]{1,3}$/.test(access)) throw rule.at('access').invalid('must be of r, w and m');
+    if (!/^[rwm]{1,3}$/.test(access)) throw rule.at('access').invalid('may contain only r, w and m');
     if (type === 'a' && major === '*' && minor === '*') {
       allowed = allow ? 'all' : new Set();
       continue;
@@ -175,7 +173,7 @@ function numberOrAny(field: Field): string {
 
 function unifiedWrites(unified: Field, layout: CgroupLayout, plan: CgroupPlan): CgroupWriteStep[] {
   return unified.entries().map(([file, value]) => {
-    if (layout.version !== 2) throw unified.invalid('this node has no cgroup version 2');
+    if (layout.version !== 2) throw unified.invalid('this node does not use cgroup v2');
     if (!/^[a-z0-9_.]+$/i.test(file)) throw value.invalid('must be the name of a file in the cgroup');
     return { path: `${plan.directories[0]}/${file}`, value: value.text(), optional: false };
   });

@@ -128,14 +128,14 @@ describe('bundle', () => {
           ],
         },
       },
-      'process.rlimits[1].type: RLIMIT_CPU is there twice',
+      'process.rlimits[1].type: RLIMIT_CPU is listed twice',
     ],
     [
       'an unknown limit',
       { process: { rlimits: [{ type: 'RLIMIT_X', soft: 1, hard: 1 }] } },
-      'process.rlimits[0].type: "RLIMIT_X" is no limit of Linux',
+      'process.rlimits[0].type: "RLIMIT_X" is not a Linux resource limit',
     ],
-    ['a NUL byte', { process: { args: ['a\0b'] } }, 'process.args[0]: must not hold a NUL byte'],
+    ['a NUL byte', { process: { args: ['a\0b'] } }, 'process.args[0]: must not contain a NUL byte'],
     [
       'no mount namespace',
       { linux: { namespaces: [] } },
@@ -144,37 +144,37 @@ describe('bundle', () => {
     [
       'a namespace twice',
       { linux: { namespaces: [{ type: 'mount' }, { type: 'pid' }, { type: 'pid' }] } },
-      'linux.namespaces[2]: "pid" is there twice',
+      'linux.namespaces[2]: "pid" is listed twice',
     ],
     [
       'ids without a user namespace',
       { linux: { namespaces: [{ type: 'mount' }], uidMappings: [{ containerID: 0, hostID: 1, size: 1 }] } },
-      'linux.uidMappings: there is no user namespace to map ids in',
+      'linux.uidMappings: needs a user namespace',
     ],
     [
       'a sysctl of the node',
       { linux: { sysctl: { 'vm.swappiness': '1' } } },
-      'linux.sysctl.vm.swappiness: is not kept in a namespace of this container',
+      'linux.sysctl.vm.swappiness: is not in a namespace of this container',
     ],
     [
       'a host name without a uts namespace',
       { hostname: 'h', linux: { namespaces: [{ type: 'mount' }] } },
-      'hostname: there is no uts namespace to set it in',
+      'hostname: needs a UTS namespace',
     ],
     [
       'the root of the cgroups',
       { linux: { cgroupsPath: '/' } },
-      'linux.cgroupsPath: must lie below the root of the cgroups',
+      'linux.cgroupsPath: must be below the cgroup root',
     ],
     [
       'cgroups above the root',
       { linux: { cgroupsPath: '/a/../../b' } },
-      'linux.cgroupsPath: must lie below the root of the cgroups',
+      'linux.cgroupsPath: must be below the cgroup root',
     ],
     [
       "a place of systemd's",
       { linux: { cgroupsPath: 'user.slice:libpod:c1' } },
-      'linux.cgroupsPath: this is a place of systemd, which is not asked here',
+      'linux.cgroupsPath: systemd cgroup paths are not supported',
     ],
     [
       'a relative hook',
@@ -184,7 +184,7 @@ describe('bundle', () => {
     [
       'a hook without time',
       { hooks: { poststart: [{ path: '/x', timeout: 0 }] } },
-      'hooks.poststart[0].timeout: must be over 0',
+      'hooks.poststart[0].timeout: must be greater than 0',
     ],
     [
       'other owners of files without ids to map',
@@ -194,7 +194,7 @@ describe('bundle', () => {
     [
       'clocks of the node',
       { linux: { timeOffsets: { boottime: { secs: 1 } } } },
-      'linux.timeOffsets: there is no new time namespace to set clocks in',
+      'linux.timeOffsets: needs a new time namespace',
     ],
     [
       'AppArmor without AppArmor',
@@ -214,7 +214,7 @@ describe('bundle', () => {
     [
       'kernel memory where the kernel has no such limit',
       { linux: { resources: { memory: { kernelTCP: 1 } } } },
-      'linux.resources.memory.kernelTCP: this node has no memory controller of cgroup version 1',
+      'linux.resources.memory.kernelTCP: this node has no cgroup v1 memory controller',
     ],
     [
       'a seccomp action that needs a listener',

@@ -45,7 +45,7 @@ export function planBundle(config: unknown, context: BundleContext): LaunchPlan 
   const namespaces = readNamespaces(linux);
   const cgroup = planBundleCgroup({ ...context, linux });
   const process = root.at('process');
-  if (process.isAbsent) throw process.invalid('must be there: a container is made around its program');
+  if (process.isAbsent) throw process.invalid('is required');
   return {
     id: context.id,
     shim: { socketPath: '', exitPath: '', held: false },
@@ -132,7 +132,7 @@ function planHooks(hooks: Field): Hook[] {
         const path = hook.at('path').absolutePath();
         const timeoutSeconds = hook.at('timeout').numberIfAny();
         if (timeoutSeconds !== undefined && timeoutSeconds <= 0)
-          throw hook.at('timeout').invalid('must be over 0');
+          throw hook.at('timeout').invalid('must be greater than 0');
         const args = hook.at('args').texts();
         return {
           kind: 'hook',
@@ -252,8 +252,7 @@ function planNames(root: Field, namespaces: NamespaceSet): LaunchOperation[] {
   const [hostname, domainname] = [root.at('hostname'), root.at('domainname')];
   const [name, domainName] = [hostname.text(''), domainname.text('')];
   for (const field of [hostname, domainname]) {
-    if (field.text('') !== '' && !namespaces.has('uts'))
-      throw field.invalid('there is no uts namespace to set it in');
+    if (field.text('') !== '' && !namespaces.has('uts')) throw field.invalid('needs a UTS namespace');
   }
   if (name !== '') return [{ kind: 'hostname', name, domainName }];
   return domainName === ''
@@ -271,7 +270,7 @@ function planSysctls(sysctls: Field, namespaces: NamespaceSet): LaunchOperation[
       (ipcSysctl.test(dotted) && namespaces.has('ipc')) ||
       (dotted.startsWith('net.') && namespaces.has('network')) ||
       (/^kernel\.(host|domain)name$/.test(dotted) && namespaces.has('uts'));
-    if (!isOwn || dotted.includes('..')) throw value.invalid('is not kept in a namespace of this container');
+    if (!isOwn || dotted.includes('..')) throw value.invalid('is not in a namespace of this container');
     return { kind: 'sysctl', name, value: value.text(), optional: false };
   });
 }

@@ -85,6 +85,6 @@ function exampleConfig(): unknown {
 export function specText(args: string[]): void {
   const { values } = parseArgs({ args, options: { bundle: { type: 'string', short: 'b', default: '.' } } });
   const path = join(values.bundle, 'config.json');
-  if (existsSync(path)) throw new Error(`${path} exists already`);
+  if (existsSync(path)) throw new Error(`${path} already exists`);
   writeFileSync(path, `${JSON.stringify(exampleConfig(), undefined, 2)}\n`);
 }

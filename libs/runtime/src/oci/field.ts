@@ -36,7 +36,7 @@ export class Field {
   text(otherwise?: string): string {
     if (this.isAbsent && otherwise !== undefined) return otherwise;
     if (typeof this.value !== 'string') throw this.invalid('must be a string');
-    if (this.value.includes('\0')) throw this.invalid('must not hold a NUL byte');
+    if (this.value.includes('\0')) throw this.invalid('must not contain a NUL byte');
     return this.value;
   }
 

@@ -256,10 +256,7 @@ function checkedSysctl(name: string, ownNetwork: boolean): string {
   const isOwn =
     ipcSysctls.has(dotted) || dotted.startsWith('fs.mqueue.') || (ownNetwork && dotted.startsWith('net.'));
   if (!isOwn || dotted.includes('..')) {
-    throw new EnxameError(
-      'invalid-argument',
-      `sysctl '${name}' is not allowed: it is not kept per container`,
-    );
+    throw new EnxameError('invalid-argument', `sysctl '${name}' is not allowed: it is not namespaced`);
   }
   return name;
 }

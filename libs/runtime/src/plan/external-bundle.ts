@@ -58,9 +58,9 @@ const kept = new Set<Kind>([
   'id-maps',
 ]);
 const unavailable: Partial<Record<Kind, string>> = {
-  'bind-root': 'a folder as the root',
-  'image-mount': 'the files of an image as a mount',
-  'mounted-propagation': 'a tmpfs with a propagation',
+  'bind-root': 'a directory as the root',
+  'image-mount': 'an image mount',
+  'mounted-propagation': 'a tmpfs with mount propagation',
 };
 
 export function planExternal(

@@ -38,7 +38,7 @@ export function planProcess(options: {
   }
   for (const text of [...argv, ...options.environment, options.workdir]) {
     if (text.includes('\0'))
-      throw new EnxameError('invalid-argument', 'command and environment must not hold a NUL byte');
+      throw new EnxameError('invalid-argument', 'command and environment must not contain a NUL byte');
   }
   if (!options.workdir.startsWith('/')) {
     throw new EnxameError(

@@ -120,6 +120,6 @@ function linesOf(config: ResolverConfig, comments: readonly string[]): string {
 
 export function oneLine(text: string, field: string): string {
   if (/[\n\r\0]/.test(text))
-    throw new EnxameError('invalid-argument', `${field}: must not hold a line break`);
+    throw new EnxameError('invalid-argument', `${field}: must not contain a line break`);
   return text;
 }

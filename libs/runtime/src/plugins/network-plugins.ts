@@ -160,7 +160,8 @@ export class NetworkPlugins {
         Options: {},
       });
       const device = answer.InterfaceName?.SrcName ?? '';
-      if (device === '') throw new EnxameError('internal', `network plugin ${driver} names no device`);
+      if (device === '')
+        throw new EnxameError('internal', `network plugin ${driver} returned no interface name`);
       // One network is the way out, and the way in.
       const publishes = ports.arePublished && link.defaultRoute;
       if (publishes) {

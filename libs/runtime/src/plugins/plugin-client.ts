@@ -139,7 +139,7 @@ function placeOf(plugin: string, address: string): RequestOptions {
   const [, scheme = '', rest = ''] = /^([a-z]+):\/\/(.+)$/.exec(address) ?? [];
   if (scheme === 'unix') return { socketPath: rest };
   if (!['tcp', 'http', 'https'].includes(scheme))
-    throw new EnxameError('invalid-argument', `plugin ${plugin}: no such address: ${address}`);
+    throw new EnxameError('invalid-argument', `plugin ${plugin}: invalid address: ${address}`);
   const { hostname: host, port } = new URL(`http://${rest}`);
   return { host, port, protocol: scheme === 'https' ? 'https:' : 'http:' };
 }
@@ -177,9 +177,12 @@ async function ask(
     throw new EnxameError('unavailable', `${method} of plugin ${plugin}: ${describeError(cause)}`, { cause });
   }
   if (status === unknownMethod)
-    throw new EnxameError('not-implemented', `plugin ${plugin} does not have ${method}`);
+    throw new EnxameError('not-implemented', `plugin ${plugin} does not implement ${method}`);
   if (status !== 200 || answer.Err)
-    throw new EnxameError('internal', `${method}: ${answer.Err || `plugin ${plugin} answers ${status}`}`);
+    throw new EnxameError(
+      'internal',
+      `${method}: ${answer.Err || `plugin ${plugin} returned status ${status}`}`,
+    );
   return answer;
 }
 

@@ -50,7 +50,7 @@ function checkedMappings(mappings: readonly IdMapping[], count: number): IdMappi
     if (inside < end || inside + length > count) {
       throw new EnxameError(
         'invalid-argument',
-        `user namespace: ids ${inside} to ${inside + length - 1} are mapped twice or are more than ${count}`,
+        `user namespace: IDs ${inside} to ${inside + length - 1} are mapped twice or exceed ${count}`,
       );
     }
     checkedRange({ first: outside, count: length }, 'a mapping');
@@ -72,7 +72,7 @@ function freeRange(pool: readonly IdRange[], taken: readonly IdRange[], count: n
   }
   throw new EnxameError(
     'resource-exhausted',
-    `user namespace: no ${count} ids in a row are left for another container`,
+    `user namespace: no free range of ${count} IDs is left for another container`,
   );
 }
 

@@ -63,7 +63,7 @@ export function compileSeccomp(profile: SeccompProfile, target: SeccompTarget): 
   if (program.length > instructionsMax) {
     throw new EnxameError(
       'invalid-argument',
-      `invalid seccomp profile: its filter has ${program.length} instructions, the kernel takes ${instructionsMax}`,
+      `invalid seccomp profile: its filter has ${program.length} instructions, the kernel's limit is ${instructionsMax}`,
     );
   }
   return encode(program);
@@ -144,11 +144,11 @@ function treeOf(
 
 function balanced(runs: readonly { from: number; block: Instruction[] }[]): Instruction[] {
   const [only] = runs;
-  if (only === undefined) throw new Error('a tree over no numbers');
+  if (only === undefined) throw new Error('cannot build a search tree from no system calls');
   if (runs.length === 1) return only.block;
   const middle = runs.length >> 1;
   const upper = runs[middle];
-  if (upper === undefined) throw new Error('a tree without its middle');
+  if (upper === undefined) throw new Error('the search tree has no middle element');
   return branch(
     opcode.jumpGreaterOrEqual,
     upper.from,

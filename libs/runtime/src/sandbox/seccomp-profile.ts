@@ -163,7 +163,7 @@ function listAt(value: unknown, where: string): unknown[] {
 
 function stringsAt(value: unknown, where: string): string[] {
   return listAt(value, where).map((item) => {
-    if (typeof item !== 'string') throw invalid(`${where} must hold strings`);
+    if (typeof item !== 'string') throw invalid(`${where} must contain only strings`);
     return item;
   });
 }

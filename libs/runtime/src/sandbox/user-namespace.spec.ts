@@ -39,8 +39,8 @@ describe('ids of a user namespace', () => {
     expect(of('eva', '1001')).to.deep.equal([{ first: 200_000, count: 10 }]);
     expect(() => of('broken')).to.throw('/etc/subuid has no line for broken');
     // Root of the node must be nobody's root.
-    expect(() => of('root')).to.throw('/etc/subuid gives ids from 0');
-    expect(() => of('last')).to.throw('/etc/subuid gives ids from 4294967290');
+    expect(() => of('root')).to.throw('/etc/subuid: start 0');
+    expect(() => of('last')).to.throw('/etc/subuid: start 4294967290');
   });
 
   it('are chosen when a container is made', () => {
@@ -68,9 +68,9 @@ describe('ids of a user namespace', () => {
     expect(chosen({ namespaces: own }, plain)).to.deep.equal({ uids: [first], gids: [first] });
     expect(chosen({ namespaces: { ...own, pid: { container: 'mapped' } } }, plain)).to.equal(users);
     expect(() => chosen({ namespaces: { ...own, pid: { container: 'plain' } } }, plain)).to.throw(
-      "share one of a container with the node's own users",
+      'sharing a namespace with a container that has none',
     );
-    expect(() => chosen({}, { ...node, usual: 'own' })).to.throw('no 65536 ids in a row are left');
+    expect(() => chosen({}, { ...node, usual: 'own' })).to.throw('no free range of 65536 IDs');
   });
 });
 
@@ -95,7 +95,7 @@ describe('ids that one container has alone', () => {
     ];
     for (const [taken, first] of takenAndFirst)
       expect(ownUsers({ count: 10 }, pool, taken)).to.deep.equal(both(range(first, 10)));
-    expect(() => ownUsers({ count: 51 }, pool, [])).to.throw('no 51 ids in a row are left');
+    expect(() => ownUsers({ count: 51 }, pool, [])).to.throw('no free range of 51 IDs');
     expect(() => ownUsers({ count: 31 }, pool, [both(range(520, 1))])).to.throw('no 31 ids');
   });
 

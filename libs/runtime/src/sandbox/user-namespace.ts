@@ -74,7 +74,7 @@ export function checkedRange(range: IdRange, source: string): IdRange {
   if (first > 0 && count > 0 && first + count <= idEnd) return range;
   throw new EnxameError(
     'failed-precondition',
-    `user namespace: ${source} gives ids from ${first}, ${count} of them`,
+    `user namespace: invalid ID range in ${source}: start ${first}, count ${count}`,
   );
 }
 

@@ -3,24 +3,23 @@
 export const checkRules = {
   StageNameCasing: 'Stage names should be lowercase',
   FromAsCasing: "The 'as' keyword should match the case of the 'from' keyword",
-  NoEmptyContinuation: 'An instruction should not go on over an empty line',
-  ConsistentInstructionCasing: 'All instructions of a Dockerfile should be in one case',
+  NoEmptyContinuation: 'An instruction should not continue across an empty line',
+  ConsistentInstructionCasing: 'All instructions of a Dockerfile should use the same case',
   DuplicateStageName: 'Stage names should be unique',
   ReservedStageName: 'Reserved words should not be used as stage names',
-  JSONArgsRecommended: 'CMD and ENTRYPOINT as lists get the signals that stop a container',
+  JSONArgsRecommended: 'Write CMD and ENTRYPOINT as JSON lists, so that the program receives stop signals',
   MaintainerDeprecated: 'MAINTAINER is deprecated: a label can name the author',
   UndefinedArgInFrom: 'FROM must use declared ARGs',
-  InvalidDefaultArgInFrom: 'Without --build-arg, FROM should name an image, too',
+  InvalidDefaultArgInFrom: 'FROM should name a valid image even without --build-arg',
   UndefinedVar: 'Variables should be defined before they are used',
   WorkdirRelativePath: 'A relative WORKDIR without an absolute one before it depends on the base image',
-  MultipleInstructionsDisallowed:
-    'Of several CMD, ENTRYPOINT or HEALTHCHECK in a stage only the last one counts',
+  MultipleInstructionsDisallowed: 'Only the last CMD, ENTRYPOINT or HEALTHCHECK of a stage takes effect',
   LegacyKeyValueFormat: 'ENV and LABEL should have "=" between name and value',
   SecretsUsedInArgOrEnv: 'Secrets in ARG or ENV stay in the image: RUN --mount=type=secret keeps them out',
   FromPlatformFlagConstDisallowed: 'FROM --platform should not be a constant',
-  RedundantTargetPlatform: 'FROM has the target platform without --platform=$TARGETPLATFORM',
+  RedundantTargetPlatform: '--platform=$TARGETPLATFORM is redundant in FROM',
   ExposeProtoCasing: 'Protocols of EXPOSE should be lowercase',
-  ExposeInvalidFormat: 'EXPOSE is about ports of the container alone',
+  ExposeInvalidFormat: 'EXPOSE takes only container ports, without an address or a host port',
 } as const;
 export type CheckRule = keyof typeof checkRules;
 

@@ -42,7 +42,7 @@ export class ByteArea {
       }
       this.#writtenBytes += bytes.length;
     } catch (error) {
-      throw diskError('cannot keep the build context', error);
+      throw diskError('cannot store the build context', error);
     }
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -62,7 +62,7 @@ export class ByteArea {
     for (let done = 0; done < sizeBytes; ) {
       const chunk = Buffer.alloc(Math.min(readBytes, sizeBytes - done));
       const { bytesRead } = await this.#file.read(chunk, 0, chunk.length, offset + done);
-      if (bytesRead === 0) throw new Error(`${this.#path} was cut`);
+      if (bytesRead === 0) throw new Error(`${this.#path} is truncated`);
       done += bytesRead;
       yield chunk.subarray(0, bytesRead);
     }
@@ -76,7 +76,7 @@ export class ByteArea {
       return true;
     } catch (error) {
       if (errnoOf(error) === 'EXDEV') return false;
-      throw diskError('cannot keep the build context', error);
+      throw diskError('cannot store the build context', error);
     }
   }
 

@@ -88,7 +88,7 @@ export class SourceTree {
       if (found === undefined || found.type === 'folder') {
         throw new EnxameError(
           'invalid-argument',
-          `invalid archive: the link "${member.name}" names no file in it`,
+          `invalid archive: the link "${member.name}" points to a file that is not in the archive`,
         );
       }
       this.#put({ ...found, path });
@@ -194,7 +194,7 @@ export class SourceTree {
         continue;
       }
       if (++links > linksMax) {
-        throw new EnxameError('invalid-argument', `"${path}" leads in circles`);
+        throw new EnxameError('invalid-argument', `"${path}": too many levels of symbolic links`);
       }
       if (entry.link.startsWith('/')) at = '';
       rest.unshift(...entry.link.split('/'));

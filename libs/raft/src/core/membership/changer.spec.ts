@@ -56,7 +56,7 @@ describe('raft: changes of membership', () => {
     ['a', '~a', 'no voter would be left'],
     ['a b c', '+d +e', 'more than one voter changes without a joint phase'],
     ['a b c', '-a +d', 'more than one voter changes without a joint phase'],
-    ['a b / c d', '+e', 'the membership is joint already; leave that phase first'],
+    ['a b / c d', '+e', 'a joint membership change is already in progress'],
   ] as const) {
     it(`refuses ${change} of ${now} in one step: ${reason}`, () => {
       expect(told(changeOneVoter(parse(now), changes(change)))).to.equal(reason);
@@ -88,7 +88,7 @@ describe('raft: changes of membership', () => {
 
   it('refuses what makes no sense', () => {
     const joint = parse('a b / b c !');
-    expect(told(enterJoint(joint, changes('+d'), true))).to.contain('joint already');
+    expect(told(enterJoint(joint, changes('+d'), true))).to.contain('already in progress');
     expect(told(enterJoint(emptyMembership, changes('+d'), true))).to.contain('without voters');
     expect(told(enterJoint(parse('a b'), changes('-a -b'), true))).to.equal('no voter would be left');
     expect(told(leaveJoint(parse('a b')))).to.equal('the membership is not joint');
@@ -96,12 +96,12 @@ describe('raft: changes of membership', () => {
 
   for (const [flawed, flaw] of [
     ['', 'no voter would be left'],
-    ['b a', 'a list of members is not sorted or names one twice'],
-    ['a a', 'a list of members is not sorted or names one twice'],
+    ['b a', 'a member list is unsorted or has duplicates'],
+    ['a a', 'a member list is unsorted or has duplicates'],
     ['a b ; b', 'b would be voter and learner at once'],
     ['a / b ; b', 'b would be voter and learner at once'],
-    ['a / b > c', 'c waits to become a learner but does not leave as a voter'],
-    ['a b / b > b', 'b waits to become a learner but does not leave as a voter'],
+    ['a / b > c', 'c is staged to become a learner but is not an outgoing voter'],
+    ['a b / b > b', 'b is staged to become a learner but is not an outgoing voter'],
     ['a b !', 'there is no joint phase to leave'],
   ] as const) {
     it(`finds the flaw of "${flawed}": ${flaw}`, () => {
@@ -208,7 +208,7 @@ describe('raft: changes of membership', () => {
       expect(decodeMembershipEntry(encodeMembershipEntry(entry))).to.deep.equal(entry);
     }
     for (const bad of ['{"kind":"other"}', '{"kind":"change"}', '{"kind":"establish"}', 'null', '7']) {
-      expect(() => decodeMembershipEntry(Buffer.from(bad)), bad).to.throw('no change of membership');
+      expect(() => decodeMembershipEntry(Buffer.from(bad)), bad).to.throw('no membership change');
     }
   });
 

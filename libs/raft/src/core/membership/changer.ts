@@ -28,7 +28,7 @@ export function nextMembership(now: Membership, entry: MembershipEntry): ChangeR
  * one share a member (thesis, 4.1).
  */
 export function changeOneVoter(now: Membership, changes: readonly MembershipChange[]): ChangeResult {
-  if (isJoint(now)) return refused('the membership is joint already; leave that phase first');
+  if (isJoint(now)) return refused('a joint membership change is already in progress');
   const draft = new Draft(now);
   for (const change of changes) draft.make(change);
   const membership = draft.membership(false);
@@ -44,7 +44,7 @@ export function enterJoint(
   changes: readonly MembershipChange[],
   autoLeave: boolean,
 ): ChangeResult {
-  if (isJoint(now)) return refused('the membership is joint already; leave that phase first');
+  if (isJoint(now)) return refused('a joint membership change is already in progress');
   if (now.voters.length === 0) return refused('a membership without voters cannot become joint');
   const draft = new Draft(now, now.voters);
   for (const change of changes) draft.make(change);
@@ -109,13 +109,13 @@ export function flawOf({
   if (voters.length === 0) return 'no voter would be left';
   for (const list of [voters, outgoing, learners, learnersNext]) {
     if (list.some((id, at) => at > 0 && (list[at - 1] as MemberId) >= id)) {
-      return 'a list of members is not sorted or names one twice';
+      return 'a member list is unsorted or has duplicates';
     }
   }
   const both = learners.find((id) => voters.includes(id) || outgoing.includes(id));
   if (both !== undefined) return `${both} would be voter and learner at once`;
   const early = learnersNext.find((id) => !outgoing.includes(id) || voters.includes(id));
-  if (early !== undefined) return `${early} waits to become a learner but does not leave as a voter`;
+  if (early !== undefined) return `${early} is staged to become a learner but is not an outgoing voter`;
   if (outgoing.length === 0 && autoLeave) return 'there is no joint phase to leave';
   return undefined;
 }

@@ -14,7 +14,7 @@ export function encodeMembershipEntry(entry: MembershipEntry): Uint8Array {
 /** Throws on bytes that no leader wrote: such an entry must not be skipped, or members would disagree. */
 export function decodeMembershipEntry(data: Uint8Array): MembershipEntry {
   const value: unknown = JSON.parse(new TextDecoder().decode(data));
-  if (!isMembershipEntry(value)) throw new Error('raft: a membership entry holds no change of membership');
+  if (!isMembershipEntry(value)) throw new Error('raft: a membership entry contains no membership change');
   return value;
 }
 

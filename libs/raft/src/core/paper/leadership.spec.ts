@@ -405,10 +405,10 @@ describe('raft: thesis 3.10, leadership transfer', () => {
     expect(told(transfer(member, 'm2'))).to.deep.equal([['not-leader', undefined]]);
     member.becomeLeader();
     expect(told(transfer(member, 'm1'))).to.deep.equal([
-      ['transfer-target-invalid', 'm1 is the leader already'],
+      ['transfer-target-invalid', 'm1 is already the leader'],
     ]);
-    expect(told(transfer(member, 'm3'))).to.deep.equal([['transfer-target-invalid', 'm3 is no voter']]);
-    expect(told(transfer(member, 'm9'))).to.deep.equal([['transfer-target-invalid', 'm9 is no voter']]);
+    expect(told(transfer(member, 'm3'))).to.deep.equal([['transfer-target-invalid', 'm3 is not a voter']]);
+    expect(told(transfer(member, 'm9'))).to.deep.equal([['transfer-target-invalid', 'm9 is not a voter']]);
   });
 
   rule('ends when the target is removed', (rules) => {

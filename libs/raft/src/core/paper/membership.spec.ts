@@ -80,7 +80,7 @@ describe('raft: thesis 4.1, safety of changes', () => {
       const member = new LoneCore({ term: 1 }, rules);
       member.becomeLeader();
       expect(ask(member, [{ kind: 'add-voter', id: 'm4' }])).to.deep.equal([
-        refused(9, 'membership-pending', 'this leader has committed nothing of its term yet'),
+        refused(9, 'membership-pending', 'this leader has not yet committed an entry in its term'),
       ]);
     },
     'several-changes-at-once',
@@ -418,7 +418,7 @@ describe('raft: thesis 4.3, joint membership', () => {
     const member = leader(rules, joint);
     expect(member.log).to.equal('1/2');
     expect(ask(member, [{ kind: 'add-voter', id: 'm6' }])).to.deep.equal([
-      refused(9, 'membership-invalid', 'the membership is joint already; leave that phase first'),
+      refused(9, 'membership-invalid', 'a joint membership change is already in progress'),
     ]);
     member.step({ kind: 'leave-joint', ref: 10 });
     commitChange(member, 'm2', 'm4');

@@ -31,7 +31,7 @@ export class Inflights {
   }
 
   add(lastIndex: number, bytes: number): void {
-    if (this.isFull) throw new Error('raft: a request beyond the window');
+    if (this.isFull) throw new Error('raft: too many requests in flight');
     const slot = (this.#start + this.count) % this.#countMax;
     this.#lastIndexes[slot] = lastIndex;
     this.#sizes[slot] = bytes;

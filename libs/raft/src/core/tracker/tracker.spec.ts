@@ -23,7 +23,7 @@ describe('raft: requests under way', () => {
     expect(inflights.isFull).to.equal(false);
     inflights.add(6, 10);
     expect(inflights.isFull).to.equal(true);
-    expect(() => inflights.add(7, 10)).to.throw('beyond the window');
+    expect(() => inflights.add(7, 10)).to.throw('too many requests in flight');
   });
 
   it('are full by bytes, and one of any size goes', () => {

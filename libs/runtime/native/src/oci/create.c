@@ -44,7 +44,7 @@ static int listen_for_start(const struct record *record, struct error *err) {
   set_start_address(record, &address);
   autoclose int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
   if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) < 0 || listen(fd, 1) < 0) {
-    return fail(err, errno, "make the start socket of %s", record->id);
+    return fail(err, errno, "create the start socket of %s", record->id);
   }
   return keep_descriptor(&fd);
 }
@@ -53,7 +53,7 @@ static int check_console(const struct options *options, const struct plan *plan,
   const struct operation *stdio = find_operation(plan, OP_STDIO);
   bool tty = stdio && stdio->stdio.tty;
   if (tty && !foreground && !options->console_socket) {
-    return fail(err, 0, "process.terminal is true: a container that is left alone needs --console-socket");
+    return fail(err, 0, "process.terminal is true: a detached container needs --console-socket");
   }
   if (!tty && options->console_socket) return fail(err, 0, "--console-socket: process.terminal is false");
   return 0;

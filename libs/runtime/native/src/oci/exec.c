@@ -47,11 +47,11 @@ static int exec_in(const struct options *options, const struct record *record, s
   autoclose int devpts = open_devpts(record->pid);
   struct container container = {pidfd, devpts, NULL};
   struct detachment detachment = {options->preserved_descriptors, -1};
-  int result = pidfd < 0 ? fail(err, 0, "exec: container %s has ended", record->id)
+  int result = pidfd < 0 ? fail(err, 0, "exec: container %s has exited", record->id)
                          : make_plan(options, record, &plan, &bytes, err);
   const struct operation *stdio = find_operation(&plan, OP_STDIO);
   if (result == 0 && stdio->stdio.tty && options->detach && !options->console_socket) {
-    result = fail(err, 0, "exec: a terminal that is left alone needs --console-socket");
+    result = fail(err, 0, "exec: a detached terminal needs --console-socket");
   }
   if (result == 0) result = start_process(&plan, &container, &detachment, process, err);
   free_plan(&plan);

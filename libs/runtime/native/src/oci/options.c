@@ -225,7 +225,7 @@ int parse_globals(struct options *options, int argc, char **argv, struct error *
       case IGNORED:
         break;
       case SYSTEMD_CGROUP:
-        return fail(err, 0, "--systemd-cgroup: cgroups are made without systemd; use the cgroupfs manager");
+        return fail(err, 0, "--systemd-cgroup is not supported; use the cgroupfs manager");
       case 'v':
       case VERSION:
         puts("enxame-runtime version 0.1.0\nspec: 1.3.0");

@@ -23,7 +23,7 @@ int check_id(const char *id, struct error *err) {
   size_t length = strlen(id);
   bool good = length > 0 && length <= ID_LENGTH_MAX && strcmp(id, ".") && strcmp(id, "..");
   for (size_t i = 0; good && i < length; i++) good = isalnum((unsigned char)id[i]) || strchr("_+-.", id[i]);
-  return good ? 0 : fail(err, 0, "container id \"%.100s\" must be of letters, digits and _+-.", id);
+  return good ? 0 : fail(err, 0, "container id \"%.100s\" may contain only letters, digits and _+-.", id);
 }
 
 static int open_folder(const char *root, const char *id) {
@@ -37,7 +37,7 @@ int make_record(const char *root, const char *id, struct record *record, struct 
   autoclose int parent = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
   if (parent < 0) return fail(err, errno, "open %s", root);
   if (mkdirat(parent, id, 0711) < 0) {
-    if (errno == EEXIST) return fail(err, 0, "container %s exists already", id);
+    if (errno == EEXIST) return fail(err, 0, "container %s already exists", id);
     return fail(err, errno, "make %s/%s", root, id);
   }
   record->folder = openat(parent, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -87,7 +87,7 @@ static bool read_stat(pid_t pid, char *state, unsigned long long *born) {
 
 int write_pid(struct record *record, pid_t pid, struct error *err) {
   char text[64], state = 0;
-  if (!read_stat(pid, &state, &record->born)) return fail(err, ESRCH, "look at process %d", pid);
+  if (!read_stat(pid, &state, &record->born)) return fail(err, ESRCH, "inspect process %d", pid);
   record->pid = pid;
   int length = snprintf(text, sizeof text, "%d %llu\n", pid, record->born);
   if (write_whole(record->folder, "pid.new", text, (size_t)length) < 0 ||

@@ -79,7 +79,7 @@ static int refuse_in_its_words(int fd, struct error *err) {
   while (length > 0 && words.data[words.start + length - 1] == '\n') length--;
   int shown = length > WORDS_BYTES_MAX ? WORDS_BYTES_MAX : (int)length;
   fail(err, 0, "%.*s", shown, length ? (const char *)words.data + words.start : "");
-  if (length == 0) fail(err, 0, "the translator ended without a word");
+  if (length == 0) fail(err, 0, "the translator exited without an error message");
   buffer_free(&words);
   return -1;
 }
@@ -89,11 +89,11 @@ int translate(const struct options *options, const char *command, char *const op
   int out[2], words[2];
   autofree char **argv = command_line(command, operands, options);
   if (!argv || !argv[2]) return fail(err, ENOENT, "find the translator");
-  if (pipe2(out, O_CLOEXEC) < 0) return fail(err, errno, "make a pipe");
+  if (pipe2(out, O_CLOEXEC) < 0) return fail(err, errno, "create a pipe");
   autoclose int plan = out[0];
   if (pipe2(words, O_CLOEXEC) < 0) {
     close(out[1]);
-    return fail(err, errno, "make a pipe");
+    return fail(err, errno, "create a pipe");
   }
   autoclose int said = words[0];
   pid_t pid = fork();
