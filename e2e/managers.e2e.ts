@@ -264,9 +264,7 @@ describe('docker swarm and docker node', function () {
     const external = ['--external-ca', `protocol=cfssl,url=${signer.url}`];
     try {
       await signer.start(certificateFile, keyFile, certificatePem);
-      expect(await words(first, ...rotate, ...external)).to.contain(
-        "rejects this manager's certificate",
-      );
+      expect(await words(first, ...rotate, ...external)).to.contain("rejects this manager's certificate");
       await signer.start(certificateFile, keyFile, `${certificatePem}${present}\n`);
       expect(await cluster.docker([...rotate, ...external])).to.contain(certificatePem.trim());
       expect(await cluster.docker(['info'])).to.contain(`cfssl: ${signer.url}`);

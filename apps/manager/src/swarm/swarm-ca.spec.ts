@@ -143,7 +143,7 @@ describe('the root of a cluster through the API', () => {
       'a key of another certificate',
       () => ({ SigningCACert: own.certificatePem, SigningCAKey: cluster().rootCa.keyPem }),
       400,
-      /SigningCAKey: it does not fit/,
+      /SigningCAKey: it does not match/,
     ],
     [
       'what is no certificate',

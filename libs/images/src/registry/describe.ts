@@ -90,7 +90,7 @@ async function askPeer<T>(
     return await read(client, await client.manifest(referenceSuffix(reference)));
   } catch (error) {
     if (!(error instanceof EnxameError && error.code === 'not-found'))
-      context.log(`cannot ask ${peer.baseUrl} about ${familiarString(reference)}`, error);
+      context.log(`cannot query ${peer.baseUrl} for ${familiarString(reference)}`, error);
     return undefined;
   } finally {
     await endpoint.close();
