@@ -73,6 +73,11 @@ export const testPackages = [
     commands: ['qemu-system-x86_64'],
     why: 'boots a kernel with only cgroup v2 for the container tests',
   },
+  {
+    name: 'iptables',
+    commands: ['iptables'],
+    why: "firewalls in tests' own namespaces, and dockerd's in benches",
+  },
   { name: 'e2fsprogs', commands: ['mke2fs'], why: 'makes the disk of the stock server' },
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
@@ -204,7 +209,6 @@ export const benchTools = [
 ];
 
 export const benchPackages = [
-  { name: 'iptables', commands: ['iptables'], why: "dockerd's network, inside the bench's own namespace" },
   { name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' },
   { name: 'haproxy', commands: ['haproxy'], why: 'a load balancer to compare with' },
 ];

@@ -22,6 +22,7 @@ export { hasRoomFor, ipv6SubnetOf, twinAddress } from './overlay-ipv6.js';
 export { askedSubnets, partsOf, partWith, subnetsOf, twinOn } from './subnet-parts.js';
 export { routesBeside } from './kernel/overlay-places.js';
 export { containerMacAddress } from './kernel/names.js';
+export { findClosedPorts } from './kernel/closed-ports.js';
 export { hasDevice } from './kernel/observed-state.js';
 export { createNodeNetwork } from './kernel/node-network.js';
 export { readServerSockets, type ServerSocket } from './kernel/server-sockets.js';

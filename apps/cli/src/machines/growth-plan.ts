@@ -2,6 +2,7 @@
 import { isPublicAddress, type TrafficEncryption } from '#libs/model';
 import { chooseAddressPool, overlap, parsePrefix } from '#libs/network';
 import { clusterPorts, type ClusterNode, type MachineFacts } from './machine-facts.js';
+import { closedPortsProblem } from './manual-firewall.js';
 import type { Step } from './step.js';
 
 export interface GrowthRequest {
@@ -58,6 +59,22 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
   const door = (manager ?? first)?.host;
   const wanted = { machines, encryption, ...(door === undefined ? {} : { door }) };
   const roles = rolesOf({ members, begins: begins.length, joining: others.length });
+  const workers = others.slice(roles.joiningManagers);
+  const blocked = (others.length === 0 ? [] : joining).flatMap((machine) => {
+    if (machine.manualFirewall === undefined) return [];
+    // `enxame up` opens these two in advance where it can, but a cluster works without them.
+    const needed = neededPorts(machine, wanted);
+    const spare = [
+      ...(needed === clusterPorts ? ['2378/udp'] : []),
+      ...(workers.includes(machine) ? ['2377/tcp'] : []),
+    ];
+    return closedPortsProblem(
+      machine.host,
+      machine.manualFirewall,
+      needed.filter((port) => !spare.includes(port)),
+    );
+  });
+  if (blocked.length > 0) return { problems: blocked, steps: [] };
   return {
     problems: [],
     steps: [
@@ -139,14 +156,18 @@ function occupied({ host, node, takenPorts }: MachineFacts, manager: MachineFact
  * The ports to open in the machine's firewall. If all of its traffic is encrypted, one UDP port is enough; only `door`, the
  * manager through which machines join, needs another. Traffic to a public address is encrypted if every machine has WireGuard.
  */
-function portsOf(
-  { firewall, address, host }: MachineFacts,
+function neededPorts(
+  { address, host }: MachineFacts,
   { machines, encryption, door }: { machines: MachineFacts[]; encryption: TrafficEncryption; door?: string },
-): string[] {
+): readonly string[] {
   const canAll = machines.every(({ hasWireGuard }) => hasWireGuard);
   const isEncrypted = encryption === 'on' || (encryption === 'auto' && isPublicAddress(address) && canAll);
-  const needed = isEncrypted ? ['2378/udp', ...(host === door ? ['2377/tcp'] : [])] : clusterPorts;
-  return (firewall?.closedPorts ?? []).filter((port) => (needed as readonly string[]).includes(port));
+  return isEncrypted ? ['2378/udp', ...(host === door ? ['2377/tcp'] : [])] : clusterPorts;
+}
+
+function portsOf(machine: MachineFacts, cluster: Parameters<typeof neededPorts>[1]): string[] {
+  const needed = neededPorts(machine, cluster);
+  return (machine.firewall?.closedPorts ?? []).filter((port) => needed.includes(port));
 }
 
 function prepare(

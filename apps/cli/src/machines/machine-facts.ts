@@ -1,6 +1,7 @@
 /** Facts about a machine, collected before anything is changed on it. */
 import { trafficEncryptionOf, type SwarmSpec, type TrafficEncryption } from '#libs/model';
 import type { Machine } from './machine.js';
+import { listFirewalls, manualFirewallIn, type ManualFirewall } from './manual-firewall.js';
 
 /** Ports at which the nodes of a cluster reach each other. What is encrypted comes by 2378/udp, whatever it is. */
 export const clusterPorts = ['2377/tcp', '2378/tcp', '2378/udp', '4789/udp'] as const;
@@ -28,6 +29,8 @@ export interface MachineFacts {
   /** Networks that it reaches without a router, and by routes of its own. */
   networks: string[];
   firewall?: { kind: 'ufw' | 'firewalld'; closedPorts: string[] };
+  /** Without either of those: other rules that close some of the cluster's ports. */
+  manualFirewall?: ManualFirewall;
   /** Programs that listen where the cluster's nodes do: `2377 dockerd`. */
   takenPorts: string[];
   /** The login user, if that is neither root nor in the docker group. */
@@ -96,6 +99,8 @@ if has ufw && ufw status | grep -q '^Status: active'; then
 elif has firewall-cmd && firewall-cmd -q --state; then
   say firewall firewalld
   for port in ${clusterPorts.join(' ')}; do firewall-cmd -q --query-port="$port" || closed="$closed $port"; done
+else
+  ${listFirewalls}
 fi
 say closed "$closed"
 if [ "\${SUDO_USER:-root}" != root ] && ! id -nG -- "$SUDO_USER" | tr ' ' '\\n' | grep -qx docker; then say user "$SUDO_USER"; fi
@@ -146,6 +151,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
       .split(/[ ,]+(?=\d|$)/)
       .filter(Boolean);
   const firewall = value('firewall');
+  const manualFirewall = manualFirewallIn(value, clusterPorts);
   // A package installed by hand since then has another checksum.
   const [packageOf, packageSum] = value('package').split(' ');
   const kept = words('kept');
@@ -167,6 +173,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
     ...(firewall === 'ufw' || firewall === 'firewalld'
       ? { firewall: { kind: firewall, closedPorts: words('closed') } }
       : {}),
+    ...(manualFirewall === undefined ? {} : { manualFirewall }),
     takenPorts: words('taken'),
     ...(value('user') === '' ? {} : { userWithoutDocker: value('user') }),
     ...(value('version') === '' ? {} : { version: value('version') }),

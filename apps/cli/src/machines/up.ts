@@ -70,7 +70,7 @@ function machineTable(machines: readonly MachineFacts[]): string[] {
     machine.host,
     `${machine.system.replace(/ GNU\/Linux| \(.*\)/g, '') || 'unknown'}, ${machine.architecture}`,
     `${/^\d+\.\d+/.exec(machine.kernel)?.[0] ?? machine.kernel}, cgroups ${machine.cgroups}`,
-    machine.firewall?.kind ?? 'none',
+    machine.firewall?.kind ?? machine.manualFirewall?.kind ?? 'none',
     machine.version ?? 'not installed',
   ]);
   return aligned([['MACHINE', 'LOGIN', 'SYSTEM', 'KERNEL', 'FIREWALL', 'ENXAME'], ...rows]);
