@@ -85,6 +85,8 @@ const otherCluster =
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
+/** For a second attempt in a row at the same silent manager: on a slow machine, new handshakes only delay it further. */
+const repeatedRegisterTimeoutMs = 15_000;
 const missedPeriodsMax = 3;
 /** Least silence after which the agent leaves a leader: a new one is busy at first. */
 const silenceMsMin = 6_000;
@@ -126,6 +128,8 @@ export class SessionClient implements LeaderSession {
   #heartbeatPeriodMs = registerTimeoutMs;
   #heartbeat: NodeJS.Timeout | undefined;
   #watchdog: NodeJS.Timeout | undefined;
+  /** The manager that the last attempt gave up on before it had registered this node. */
+  #silentTarget: string | undefined;
   #reconnect: NodeJS.Timeout | undefined;
   #started = false;
 
@@ -305,7 +309,8 @@ export class SessionClient implements LeaderSession {
       'end',
       mine(() => this.#reconnectLater()),
     );
-    this.#restartWatchdog(registerTimeoutMs);
+    this.#restartWatchdog(target === this.#silentTarget ? repeatedRegisterTimeoutMs : registerTimeoutMs);
+    this.#silentTarget = undefined;
     this.#toldTls = heldTls(identity);
     this.#toldDescription = this.#options.describe();
     this.#send({
@@ -474,6 +479,7 @@ export class SessionClient implements LeaderSession {
   #restartWatchdog(silenceMsMax: number): void {
     clearTimeout(this.#watchdog);
     this.#watchdog = setTimeout(() => {
+      if (!this.#registered) this.#silentTarget = this.#target;
       this.#options.log('warn', 'the leader is silent; connecting anew', { silenceMsMax });
       this.#reconnectLater();
     }, silenceMsMax);

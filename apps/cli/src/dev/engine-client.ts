@@ -64,7 +64,9 @@ export async function waitFor<T>(
       if (error instanceof UserError) throw error;
       last = error instanceof Error ? error.message : String(error);
     }
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    // On a slow machine, frequent probes would take the processor from what is being waited for.
+    const waitedMs = performance.now() - (deadline - timeoutMs);
+    await new Promise((resolve) => setTimeout(resolve, Math.min(Math.max(50, waitedMs / 20), 1000)));
   }
   throw new Error(`timed out after ${timeoutMs / 1000} s waiting for ${what} (${last})`);
 }
