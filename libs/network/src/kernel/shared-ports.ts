@@ -8,6 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { dnsServerPort } from '#libs/balancer';
 import { replaceWhole } from '#libs/files';
 import { describeError, EnxameError, type BalanceItem, type PortConflict } from '#libs/model';
 import type { LocalProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
@@ -132,7 +133,9 @@ export class SharedPorts {
       this.#options.warn?.(`cannot check whether published ports are in use: ${describeError(error)}`);
       return [];
     });
-    return listeners.filter(({ address, port }) => address !== this.#options.linkLocalGateway || port !== 53);
+    return listeners.filter(
+      ({ address, port }) => address !== this.#options.linkLocalGateway || port !== dnsServerPort,
+    );
   }
 
   #onReserved(holders: readonly PortHolder[]): PortHolder[] {

@@ -44,6 +44,18 @@ describe('AppArmor', function () {
     expect(await outputOf(fixture.shell(current, { runtime: 'runc' }))).to.equal(byDefault + byDefault);
   });
 
+  it('lets runc stop containers where it has a profile of its own, as from AppArmor 4 on', async () => {
+    const input = 'profile runc { file, capability, signal, }';
+    execFileSync('apparmor_parser', ['--replace', '--skip-cache'], { input });
+    const id = await fixture.start(fixture.shell('exec sleep 60'));
+    const [pid] = await fixture.runtime.pids(id);
+    execFileSync('sh', [
+      '-ec',
+      `printf 'exec runc' > /proc/self/attr/apparmor/exec; exec /bin/kill -KILL ${pid}`,
+    ]);
+    expect(await fixture.runtime.wait(id)).to.include({ exitCode: 137 });
+  });
+
   it('holds where capabilities and seccomp do not, unless it is not wanted', async () => {
     const weak = { capabilitiesAdd: ['SYS_ADMIN'], seccomp: { mode: 'unconfined' } as const };
     const mount = 'mkdir /m; mount -t tmpfs none /m 2>&1 && echo mounted';
