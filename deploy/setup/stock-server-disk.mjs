@@ -1,0 +1,187 @@
+#!/usr/bin/env node
+/**
+ * `node deploy/setup/stock-server-disk.mjs 12|13`: makes the disk of a Debian server as a provider delivers it, for
+ * e2e/stock-server. Nothing on it is prepared for Enxame. The result is cached in build/tools/stock-server.
+ */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { aptOptionsOf } from './other-release.mjs';
+
+const key = '/usr/share/keyrings/debian-archive-keyring.gpg';
+const repository = '/srv/packages';
+
+/** Installed on top of Debian's packages of priority "important". */
+const serverPackages = [
+  'linux-image-cloud-amd64',
+  'systemd-sysv',
+  'udev',
+  'dbus',
+  'apparmor',
+  'openssh-server',
+  'sudo',
+  'curl',
+  'ca-certificates',
+  'zstd',
+];
+
+/** The server has no internet, so apt finds these in a repository on the disk. They are not installed. */
+const availablePackages = ['nftables', 'conntrack', 'wireguard-tools'];
+
+/** Debian 12 is configured as by Debian's installer; Debian 13 like the cloud images of Debian and Ubuntu. */
+const releases = {
+  12: {
+    codename: 'bookworm',
+    installed: serverPackages,
+    services: [],
+    files: {
+      '/etc/network/interfaces':
+        'auto lo eth0\niface lo inet loopback\niface eth0 inet static\n  address 10.77.1.11/24\n  gateway 10.77.1.1\n',
+      '/etc/resolv.conf': 'nameserver 10.77.1.1\n',
+    },
+  },
+  13: {
+    codename: 'trixie',
+    installed: [...serverPackages, 'linux-sysctl-defaults', 'systemd-resolved'],
+    services: ['systemd-networkd'],
+    files: {
+      '/etc/systemd/network/10-eth0.network':
+        '[Match]\nName=eth0\n[Network]\nAddress=10.77.1.11/24\nGateway=10.77.1.1\nDNS=10.77.1.1\n',
+    },
+  },
+};
+
+const commonFiles = {
+  '/etc/hostname': 'stock\n',
+  '/etc/hosts': '127.0.0.1 localhost stock\n',
+  // As after a first boot: systemd need not rebuild its caches.
+  '/etc/.updated': '',
+  '/var/.updated': '',
+  '/etc/fstab': '/dev/vda / ext4 defaults 0 1\n',
+  '/etc/apt/sources.list': `deb [trusted=yes] file:${repository} ./\n`,
+};
+
+/** @param {string} file @param {string} content */
+function write(file, content) {
+  mkdirSync(dirname(file), { recursive: true });
+  rmSync(file, { force: true });
+  writeFileSync(file, content);
+}
+
+/** @param {string} folder */
+function indexPackages(folder) {
+  const entries = readdirSync(folder).map((name) => {
+    const content = readFileSync(join(folder, name));
+    const control = execFileSync('dpkg-deb', ['--field', join(folder, name)], { encoding: 'utf8' });
+    const hash = createHash('sha256').update(content).digest('hex');
+    return `${control}Filename: ./${name}\nSize: ${content.length}\nSHA256: ${hash}\n`;
+  });
+  write(join(folder, 'Packages'), entries.join('\n'));
+}
+
+/**
+ * @param {(typeof releases)[12 | 13]} release
+ * @param {string} folder Gets `disk`, `kernel`, `initrd` and root's ssh `key`.
+ * @param {(command: string, ...args: string[]) => void} run
+ */
+function makeDisk({ codename, installed, services, files }, folder, run) {
+  const root = join(folder, 'root');
+  const apt = join(folder, 'apt');
+  run(
+    // mmdebstrap mounts /proc and /sys in the directory; a private namespace keeps them from outliving it.
+    'unshare',
+    '--mount',
+    '--propagation',
+    'private',
+    'mmdebstrap',
+    '--mode=root',
+    '--variant=important',
+    `--include=${installed.join(',')}`,
+    '--dpkgopt=force-unsafe-io',
+    ...services.map((name) => `--customize-hook=chroot "$1" systemctl enable ${name}`),
+    codename,
+    root,
+    `deb [signed-by=${key}] http://deb.debian.org/debian ${codename} main`,
+  );
+
+  const options = [
+    ...aptOptionsOf(codename, 'deb', apt),
+    '-o',
+    `Dir::State::status=${root}/var/lib/dpkg/status`,
+  ];
+  run('apt-get', ...options, 'update', '-q');
+  run(
+    'apt-get',
+    ...options,
+    'install',
+    '-qy',
+    '--download-only',
+    '--no-install-recommends',
+    ...availablePackages,
+  );
+  mkdirSync(join(root, repository), { recursive: true });
+  const archives = join(apt, 'cache/archives');
+  for (const name of readdirSync(archives).filter((each) => each.endsWith('.deb')))
+    renameSync(join(archives, name), join(root, repository, name.replaceAll('%', '_')));
+  indexPackages(join(root, repository));
+
+  run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(folder, 'key'));
+  write(join(root, 'root/.ssh/authorized_keys'), readFileSync(join(folder, 'key.pub'), 'utf8'));
+  for (const [path, content] of Object.entries({ ...commonFiles, ...files }))
+    write(join(root, path), content);
+  run('chroot', root, 'apt-get', 'update', '-q');
+
+  for (const name of readdirSync(join(root, 'boot'))) {
+    if (name.startsWith('vmlinuz-')) copyFileSync(join(root, 'boot', name), join(folder, 'kernel'));
+    if (name.startsWith('initrd.img-')) copyFileSync(join(root, 'boot', name), join(folder, 'initrd'));
+  }
+  run('mke2fs', '-q', '-t', 'ext4', '-E', 'lazy_itable_init=0', '-d', root, join(folder, 'disk'), '4G');
+  for (const path of [root, apt]) rmSync(path, { recursive: true });
+}
+
+/** @param {'12' | '13'} version */
+function provideDisk(version) {
+  const folder = fileURLToPath(new URL(`../../build/tools/stock-server/${version}`, import.meta.url));
+  const recipe = JSON.stringify([releases[version], commonFiles, availablePackages]);
+  const stamp = join(folder, 'recipe.json');
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === recipe) return folder;
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  const logFile = `${folder}.log`;
+  const log = openSync(logFile, 'w');
+  const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };
+  try {
+    makeDisk(releases[version], folder, (command, ...args) => {
+      execFileSync(command, args, { env, stdio: ['ignore', log, log] });
+    });
+  } catch (error) {
+    const lastLines = readFileSync(logFile, 'utf8').trimEnd().split('\n').slice(-15).join('\n');
+    throw new Error(`cannot make the disk of Debian ${version} (see ${logFile}):\n${lastLines}`, {
+      cause: error,
+    });
+  } finally {
+    closeSync(log);
+  }
+  writeFileSync(stamp, recipe);
+  return folder;
+}
+
+const [version] = process.argv.slice(2);
+if (version === '12' || version === '13') console.log(provideDisk(version));
+else {
+  console.error('usage: stock-server-disk.mjs 12|13');
+  process.exitCode = 2;
+}
