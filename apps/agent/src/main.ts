@@ -14,6 +14,7 @@ import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { readMachine, withMachineDefaults } from './engine/system/machine.js';
 import { readNodeConfig } from './node/config-file.js';
+import { readMachineStop } from './node/machine-stopping.js';
 import { usersOfNode } from './node/users-of-containers.js';
 
 const launcherPath = fileURLToPath(
@@ -93,8 +94,13 @@ async function main(): Promise<void> {
   });
   const stop = (signal: string): void => {
     log('info', 'told to stop', { signal });
-    setTimeout(() => process.exit(1), exitWaitMs).unref();
-    agent.stop().catch((error: unknown) => {
+    const stopping = readMachineStop().then((reason) => {
+      // Containers have their own timeouts, and systemd has the last word.
+      if (reason !== undefined) return agent.shutDownWithMachine(reason);
+      setTimeout(() => process.exit(1), exitWaitMs).unref();
+      return agent.stop();
+    });
+    stopping.catch((error: unknown) => {
       log('error', 'stopping failed', { error });
       process.exit(1);
     });

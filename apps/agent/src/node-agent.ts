@@ -6,7 +6,7 @@ import { engineVersion } from '#libs/configuration';
 import type { Route } from '#libs/docker-api';
 import type { ProcessFaults } from '#libs/faults';
 import type { ImageStore } from '#libs/images';
-import { type NodeConfig, type SwarmCounts, joinHostPort } from '#libs/model';
+import { type MachineStop, type NodeConfig, type SwarmCounts, joinHostPort } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { nameRuntimes, type ContainerRuntime, type NodePlugins, type VolumeStore } from '#libs/runtime';
 import type { Telemetry } from '#libs/telemetry';
@@ -25,7 +25,6 @@ import { EngineMetrics, MetricsServer, renderMetrics } from './metrics/index.js'
 import { ClusterAccess } from './node/cluster-access.js';
 import { callManager } from './node/manager-socket.js';
 import type { ManagerProcess } from './node/manager-process.js';
-import { isMachineStopping } from './node/machine-stopping.js';
 import { followChanges } from './node/reload.js';
 import { hasAddress, ownInterfaces } from './node/own-interfaces.js';
 import { selfTestRoutes } from './self-test/self-test-routes.js';
@@ -269,6 +268,20 @@ export class NodeAgent {
     await this.#end({ stopContainers: false });
   }
 
+  /** The machine is going down: moves the tasks away and stops every container, while the network and the disks are still there. */
+  async shutDownWithMachine(reason: MachineStop): Promise<void> {
+    const { runtime, log } = this.#options;
+    log('info', 'the machine is shutting down; stopping all containers', { reason });
+    const { member } = this.#swarm;
+    await member
+      ?.evacuate(reason)
+      .catch((error: unknown) => log('error', 'draining this node failed', { error }));
+    await stopAllContainers(runtime, log, Infinity);
+    // The leader declares the node down right away, instead of waiting for its heartbeats.
+    await member?.leave();
+    await this.#end({ stopContainers: true });
+  }
+
   #member(state: SwarmState, how: { joinWaitMsMax?: number }): ClusterMember {
     const { config, fraction } = this.#options;
     const own = { nodeId: '', address: joinHostPort(state.address, state.clusterPort) };
@@ -317,8 +330,7 @@ export class NodeAgent {
         log('error', `${what} failed`, { error });
       }
     };
-    // A machine that goes down takes its containers along: their tasks are to move soon.
-    if (!how.stopContainers && !(await isMachineStopping()))
+    if (!how.stopContainers)
       await attempt('telling the leader of the restart', async () => this.#cluster.session?.restarting());
     this.#swarm.stop();
     this.#events.stop();

@@ -118,6 +118,9 @@ export function historyOf(cluster: Pick<Cluster, 'restored'> | undefined): Clust
 export const nodeStates = ['unknown', 'down', 'ready', 'disconnected'] as const;
 export type NodeState = (typeof nodeStates)[number];
 
+/** Why a machine is going down. */
+export type MachineStop = 'reboot' | 'poweroff';
+
 export type Reachability = 'unknown' | 'unreachable' | 'reachable';
 
 export interface NodeDescription {
@@ -144,6 +147,8 @@ export interface Node extends ObjectMeta {
     message: string;
     /** The node is ready but cannot start containers; `message` says why. */
     startFault?: boolean;
+    /** The machine is shutting down, so the node is drained. `reboot` stays while the node is down and expected back. */
+    stopping?: MachineStop;
     address: string;
     enginePort?: number;
     /** Destination of overlay traffic to the node; absent: `address`. */

@@ -14,7 +14,7 @@ export function planGlobal(board: ServiceBoard): void {
       // A node that is gone or down is another planner's concern: its task is lost, not out of place.
       if (node === undefined || nodeAvailability(view, node.id) === 'down') continue;
       const outOfPlace =
-        node.spec.Availability === 'drain' ||
+        nodeAvailability(view, node.id) === 'drained' ||
         (node.status.state === 'ready' && !board.allowsNode(node)) ||
         board.isCutOff(task);
       if (outOfPlace) board.desire(task, 'shutdown');

@@ -7,5 +7,5 @@ export function nodeAvailability(view: ClusterView, nodeId: NodeId): NodeAvailab
   const node = view.nodes.get(nodeId);
   if (node === undefined) return 'gone';
   if (node.status.state === 'down') return 'down';
-  return node.spec.Availability === 'drain' ? 'drained' : 'usable';
+  return node.spec.Availability === 'drain' || node.status.stopping !== undefined ? 'drained' : 'usable';
 }

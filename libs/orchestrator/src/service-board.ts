@@ -142,7 +142,8 @@ export class ServiceBoard {
   /** True when a global service may get a new task on this node now. */
   acceptsGlobalTask(nodeId: string): boolean {
     const node = this.input.view.nodes.get(nodeId);
-    return node?.status.state === 'ready' && node.spec.Availability === 'active' && this.allowsNode(node);
+    if (node?.status.state !== 'ready' || node.status.stopping !== undefined) return false;
+    return node.spec.Availability === 'active' && this.allowsNode(node);
   }
 
   /** False for a node that gets no new tasks now: its old task stays. Filters by the node alone belong here, too. */

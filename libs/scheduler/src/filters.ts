@@ -26,7 +26,10 @@ interface NodeFilter extends Omit<Filter, 'accepts' | 'concerns'> {
 const nodeFilters: readonly NodeFilter[] = [
   {
     name: 'ready',
-    accepts: ({ node }) => node.status.state === 'ready' && node.spec.Availability === 'active',
+    accepts: ({ node }) =>
+      node.status.state === 'ready' &&
+      node.status.stopping === undefined &&
+      node.spec.Availability === 'active',
     explain: (nodes) => `${nodesText(nodes)} not available for new tasks`,
   },
   {

@@ -1,16 +1,23 @@
-/** Tells a restart of the service from a shutdown or reboot of the machine: systemd ends the daemon in both cases. */
+/** Tells a restart of the service from a shutdown or reboot of the machine: systemd stops the daemon in both cases. */
+import type { MachineStop } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
-const answerMsMax = 1_000;
+const answerMsMax = 10_000;
 
-/** True also when systemd does not answer in time. */
-export function isMachineStopping(): Promise<boolean> {
+/** Undefined if only the service stops, and if systemd does not answer: a restart must never stop containers by mistake. */
+export function readMachineStop(): Promise<MachineStop | undefined> {
   // See sd_booted(3).
-  if (!existsSync('/run/systemd/system')) return Promise.resolve(false);
+  if (!existsSync('/run/systemd/system')) return Promise.resolve(undefined);
   return new Promise((resolve) => {
-    const child = execFile('systemctl', ['is-system-running'], { timeout: answerMsMax }, (_error, stdout) =>
-      resolve(child.killed || stdout.trim() === 'stopping'),
-    );
+    const args = ['list-jobs', '--no-legend', '--full'];
+    execFile('systemctl', args, { timeout: answerMsMax }, (_error, stdout) => resolve(machineStopOf(stdout)));
   });
+}
+
+/** `jobs`: the output of `systemctl list-jobs`, with the columns JOB, UNIT, TYPE and STATE. */
+export function machineStopOf(jobs: string): MachineStop | undefined {
+  const starts = (target: string): boolean => new RegExp(`\\s(${target})\\.target\\s+start\\s`).test(jobs);
+  if (starts('reboot|soft-reboot|kexec')) return 'reboot';
+  return starts('shutdown') ? 'poweroff' : undefined;
 }

@@ -5,29 +5,29 @@ import type { ContainerRuntime } from '#libs/runtime';
 import type { Log } from '#libs/log';
 
 const usualGraceMsMax = 10_000;
-const stopsAtOnce = 32;
 
-/** Stops every container of the node, each with its own stop signal and grace. What cannot be stopped is told of. */
+/**
+ * Stops every container of the node with its own stop signal and grace period, at most `graceMsMax`. All stop concurrently, so the
+ * slowest one decides how long it takes. Restart policies apply again at the next start.
+ */
 export async function stopAllContainers(
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
   log: Log,
   graceMsMax = usualGraceMsMax,
 ): Promise<void> {
   const running = runtime.list().filter(({ phase }) => phase === 'running');
-  const next = running.values();
-  const stopInTurn = async (): Promise<void> => {
-    for (const { config } of next) {
+  await Promise.all(
+    running.map(async ({ config }) => {
       try {
         await runtime.stop(config.id, {
-          graceMs: Math.min(config.stopGraceMs, graceMsMax),
+          ...(config.stopGraceMs > graceMsMax ? { graceMs: graceMsMax } : {}),
           nodeGoesDown: true,
         });
       } catch (error) {
         log('warn', 'stopping a container failed', { container: config.id, error });
       }
-    }
-  };
-  await Promise.all(Array.from({ length: stopsAtOnce }, stopInTurn));
+    }),
+  );
 }
 
 /** `POST /_enxame/shutdown?containers=stop|keep`, for who runs this node; never for another node. */

@@ -4,7 +4,7 @@
  */
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
-import type { EnxameError, FaultDomains, NodeConfig, NodeDescription } from '#libs/model';
+import type { EnxameError, FaultDomains, MachineStop, NodeConfig, NodeDescription } from '#libs/model';
 import { readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
@@ -20,7 +20,9 @@ import type { TaskDependencies } from '../tasks/dependencies.js';
 import { TaskRecords } from '../tasks/task-records.js';
 import { TaskWorker } from '../tasks/task-worker.js';
 import { availableParallelism } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { AssignmentSet } from './assignment-set.js';
+import { evacuate } from './evacuation.js';
 import type { FollowedCluster } from './followed-cluster.js';
 import { Consumers, type Consumer } from './consumers.js';
 import { networkConsumer } from './network-consumer.js';
@@ -203,6 +205,20 @@ export class ClusterConnection {
   /** Why the managers do not take this node now. */
   get refusal(): EnxameError | undefined {
     return this.#session.refusal;
+  }
+
+  /** The machine is shutting down. Resolves when no task runs here. */
+  evacuate(reason: MachineStop): Promise<void> {
+    const { network, log } = this.#options;
+    return evacuate({
+      requestDrain: () => this.#session.announceStop(reason),
+      hasLeader: () => this.#session.connected,
+      countServing: () => this.#worker.countServing(),
+      withdrawEndpoints: () => network.announceStopping(),
+      stopTasks: () => this.#worker.evictAll(),
+      sleep,
+      log,
+    });
   }
 
   /** Tells the leader that this node leaves for good. The leader replaces its tasks right away, so those that write data stop first. */

@@ -9,6 +9,7 @@ import {
   type ClusterEvent,
   type ClusterHistory,
   type HeldTls,
+  type MachineStop,
   type NodeDescription,
   type StatsSample,
   type TaskId,
@@ -132,6 +133,7 @@ export class SessionClient implements LeaderSession {
   #silentTarget: string | undefined;
   #reconnect: NodeJS.Timeout | undefined;
   #started = false;
+  #stopping: MachineStop | undefined;
 
   constructor(options: SessionClientOptions) {
     this.#options = options;
@@ -172,6 +174,12 @@ export class SessionClient implements LeaderSession {
   /** Tells the leader that the agent is restarted while containers run, and waits a moment for it to have heard. */
   restarting(): Promise<void> {
     return this.#endWith({ $case: 'restart', restart: {} });
+  }
+
+  /** Tells this leader and every later one that the machine is shutting down. */
+  announceStop(reason: MachineStop): void {
+    this.#stopping = reason;
+    this.#send({ $case: 'stopping', stopping: { reason } });
   }
 
   async #endWith(lastWord: AgentBody): Promise<void> {
@@ -328,6 +336,7 @@ export class SessionClient implements LeaderSession {
         ipv4Address: this.#options.ipv4Address?.() ?? '',
         readsChanges: true,
         unpacks: true,
+        stopping: this.#stopping ?? '',
       },
     });
   }

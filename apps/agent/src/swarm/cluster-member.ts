@@ -8,6 +8,7 @@ import {
   managerLockedFile,
   restoredFile,
   unfinishedRestoreFile,
+  type MachineStop,
   type NodeConfig,
   type NodeId,
 } from '#libs/model';
@@ -144,6 +145,11 @@ export class ClusterMember {
     this.#stopping.abort();
     this.#keeper?.stop();
     this.#connection?.stop();
+  }
+
+  /** The machine is shutting down. Resolves when no task runs here. */
+  async evacuate(reason: MachineStop): Promise<void> {
+    await this.#connection?.evacuate(reason);
   }
 
   /** Stops as `stop()` does, and tells the leader that the node does not come back. */

@@ -47,6 +47,7 @@ export class TaskController {
   #revision: RevisionItem | undefined;
   #status: TaskStatus;
   #removed = false;
+  #evicted = false;
   #closed = false;
   /** Resolves when the kernel has the network program that came with this task, or a newer one; then absent. */
   #networkReady: Promise<void> | undefined;
@@ -116,12 +117,24 @@ export class TaskController {
     this.kick('removal');
   }
 
+  /** The machine is shutting down: the task stops as if the leader had asked for it. */
+  evict(): void {
+    this.#evicted = true;
+    this.kick('shutdown of the machine');
+  }
+
+  /** True while the container runs and nobody has asked it to stop. */
+  get isServing(): boolean {
+    return !this.#mustStop() && this.#deps.runtime.get(this.#containerId)?.phase === 'running';
+  }
+
   /** A new controller for the same task, in the same state. The caller closes this one. */
   successor(): TaskController {
     const { id } = this.#task;
     const known = this.#status;
     const next = new TaskController(this.#deps, { task: this.#task, revision: this.#revision, known });
-    if (this.#removed) next.#removed = true;
+    next.#removed = this.#removed;
+    next.#evicted = this.#evicted;
     this.#deps.log('info', 'task continues with a new controller', { task: id, state: known.state });
     return next;
   }
@@ -174,7 +187,7 @@ export class TaskController {
 
   #mustStop(): boolean {
     const { desiredState } = this.#task;
-    return this.#removed || desiredState === 'shutdown' || desiredState === 'remove';
+    return this.#removed || this.#evicted || desiredState === 'shutdown' || desiredState === 'remove';
   }
 
   async #prepare(): Promise<StepOutcome> {

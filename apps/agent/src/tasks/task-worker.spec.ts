@@ -200,6 +200,16 @@ describe('tasks of a node', () => {
     await until('the successor runs', () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running');
   });
 
+  it('ends its tasks as shut down when the machine stops, and starts no other', async () => {
+    assign(taskOf('running'));
+    await running();
+    expect(worker.countServing()).to.equal(1);
+    await worker.evictAll();
+    assign(taskOf('running'), taskOf('running', 't2'));
+    expect(last()?.state).to.equal('shutdown');
+    expect(runtime.list().map(({ phase }) => phase)).to.deep.equal(['exited']);
+  });
+
   it('stops its writers before the node leaves, and starts no other task', async () => {
     writes = true;
     assign(taskOf('running'));

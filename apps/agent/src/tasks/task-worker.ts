@@ -2,8 +2,17 @@
  * The tasks of this node: one controller for each, kept equal to the assignment. What runs here without being
  * assigned here is stopped, but only when a complete assignment says so; a node cut off keeps what it has.
  */
-import type { RevisionItem, ServiceId, TaskId, TaskItem, TaskStatus, TaskStatusReport } from '#libs/model';
+import {
+  isTerminal,
+  type RevisionItem,
+  type ServiceId,
+  type TaskId,
+  type TaskItem,
+  type TaskStatus,
+  type TaskStatusReport,
+} from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { TaskDependencies } from './dependencies.js';
 import { isPluginTask, PluginTask } from './plugin-task.js';
 import { containerIdOf, TaskController } from './task-controller.js';
@@ -21,6 +30,8 @@ type Controller = TaskController | PluginTask;
 const taskLabel = 'com.docker.swarm.task.id';
 /** Delay between a fault in a task's domain and the next step of the task. */
 const faultPauseMs = 1_000;
+const evictionPollMs = 50;
+const evictionMarginMs = 10_000;
 
 export class TaskWorker {
   readonly #options: TaskWorkerOptions;
@@ -62,6 +73,29 @@ export class TaskWorker {
     this.#isClosed = true;
     for (const unwatch of this.#unwatch.splice(0)) unwatch();
     for (const controller of this.#controllers.values()) controller.close();
+  }
+
+  /** Running tasks that nobody has asked to stop. */
+  countServing(): number {
+    return this.#containerTasks().filter(({ isServing }) => isServing).length;
+  }
+
+  /**
+   * Stops all tasks and accepts no new ones. They end as `shutdown`, whatever their exit code, so the leader replaces them regardless
+   * of their restart policy.
+   */
+  async evictAll(): Promise<void> {
+    this.#isClosed = true;
+    for (const task of this.#containerTasks()) task.evict();
+    // A controller that keeps failing must not hold up the machine: each has its grace period twice, to drain and to stop.
+    const graceMs = Math.max(0, ...this.#options.runtime.list().map(({ config }) => config.stopGraceMs || 0));
+    const untilMs = performance.now() + 2 * graceMs + evictionMarginMs;
+    const isBusy = (): boolean => this.#containerTasks().some(({ status }) => !isTerminal(status.state));
+    while (isBusy() && performance.now() < untilMs) await sleep(evictionPollMs);
+  }
+
+  #containerTasks(): TaskController[] {
+    return [...this.#controllers.values()].filter((task) => task instanceof TaskController);
   }
 
   /** Closes the worker and stops the containers of tasks that write data, so that replacements on other nodes can start safely. */
@@ -167,8 +201,8 @@ export class TaskWorker {
   #hasEarlierWriter(container: ContainerState): boolean {
     const paths = writablePathsOf(container);
     if (paths.length === 0) return false;
-    for (const other of this.#controllers.values()) {
-      if (!(other instanceof TaskController) || !other.isRemoved) continue;
+    for (const other of this.#containerTasks()) {
+      if (!other.isRemoved) continue;
       const earlier = this.#options.runtime.get(other.containerId);
       if (earlier?.phase !== 'running' || !writablePathsOf(earlier).some((path) => paths.includes(path)))
         continue;

@@ -81,6 +81,9 @@ class Stage {
         return world.patchNode(id, { spec: { ...node.spec, Availability: verb } });
       case 'dies':
         return world.killNode(id);
+      case 'reboot':
+      case 'poweroff':
+        return world.patchNode(id, { status: { ...node.status, stopping: verb } });
       case 'silent':
         return world.agents.disconnect(world.view, id);
       case 'down':

@@ -166,7 +166,7 @@ function disturbWriters(world: World, random: SeededRandom, version: number): vo
   const node = random.pick([...world.view.nodes.all()]);
   const service = random.pick([...world.view.services.all()]);
   const { id, spec } = service;
-  switch (random.below(7)) {
+  switch (random.below(8)) {
     case 0:
       world.removeService(id);
       world.createService({ ...spec, Name: `w${version}` });
@@ -193,6 +193,8 @@ function disturbWriters(world: World, random: SeededRandom, version: number): vo
       world.commit([{ op: 'delete', table: 'nodes', id: node.id }]);
       return world.settle();
     case 6:
+      return world.patchNode(node.id, { status: { ...node.status, stopping: 'reboot' } });
+    case 7:
       // Longer than the leader waits for a task without data to stop.
       return world.runFor(90_000);
   }

@@ -68,7 +68,7 @@ export class NodeObserver {
       const observation = this.#observations.get(id);
       if (observation?.connected === true)
         isKeyWaiting ||= observation.registration.linkKey !== status.linkKey;
-      else if (status.state !== 'down') this.#changed.add(id);
+      else if (status.state !== 'down' || status.stopping !== undefined) this.#changed.add(id);
     }
     const times = { nowMs: this.#options.clock.nowMs(), changedAtMs: this.#linkKeyChangedAtMs };
     this.#isLookDue ||= isKeyWaiting && nextLinkKeyChange(view, this.#observations, times) !== undefined;

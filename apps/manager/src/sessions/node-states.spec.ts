@@ -1,4 +1,4 @@
-import type { Node, NodeDescription, NodeId, NodeState } from '#libs/model';
+import type { MachineStop, Node, NodeDescription, NodeId, NodeState } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
 import { linkKeyPauseMs, nextLinkKeyChange, planNodeStates, type NodeObservation } from './node-states.js';
@@ -28,6 +28,10 @@ function stored(state: NodeState, more: Partial<Node> = {}): Node {
 
 function seen(connected: boolean, lastHeardMs: number, hungUp = false): NodeObservation {
   return { connected, hungUp, lastHeardMs, registration: { description, address: '10.0.0.1' } };
+}
+
+function stopping(reason: MachineStop, observation: NodeObservation): NodeObservation {
+  return { ...observation, registration: { ...observation.registration, stopping: reason } };
 }
 
 describe('node states', () => {
@@ -84,6 +88,34 @@ describe('node states', () => {
       { ...seen(false, 9_999, true), left: true },
       {},
       'down: the node has left the cluster',
+    ],
+    [
+      'shutting down',
+      stored('ready'),
+      stopping('poweroff', seen(true, 9_900)),
+      {},
+      'ready: the machine is shutting down',
+    ],
+    [
+      'powered off',
+      stored('ready'),
+      { ...stopping('poweroff', seen(false, 9_999, true)), left: true },
+      {},
+      'down: the machine has shut down',
+    ],
+    [
+      'rebooting',
+      stored('down'),
+      stopping('reboot', seen(false, 9_000)),
+      {},
+      'down: the machine is rebooting',
+    ],
+    [
+      'rebooting for five minutes',
+      stored('down'),
+      stopping('reboot', seen(false, 0)),
+      { nowMs: 300_000 },
+      'down: the machine has shut down',
     ],
     ['down stays down while silent', stored('down'), seen(false, 7_000), {}, 'nothing'],
     [

@@ -1,5 +1,14 @@
 /** The state of each node for the store, from what its session shows. */
-import type { Change, ClusterView, HeldTls, Node, NodeDescription, NodeId, NodeState } from '#libs/model';
+import type {
+  Change,
+  ClusterView,
+  HeldTls,
+  MachineStop,
+  Node,
+  NodeDescription,
+  NodeId,
+  NodeState,
+} from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 
 /** Facts that a node reports when its session begins. */
@@ -17,6 +26,8 @@ export interface NodeRegistration {
   ipv4Address?: string;
   /** The router that hides it, where its session shows one. */
   site?: string;
+  /** Its machine is shutting down. */
+  stopping?: MachineStop;
 }
 
 export interface NodeObservation {
@@ -57,6 +68,8 @@ export const graceMissedPeriodsMax = 6;
 export const restartGraceMs = 10_000;
 /** The same for an agent that announced its restart, which an upgrade on a slow machine prolongs. */
 export const announcedRestartGraceMs = 60_000;
+/** How long a machine that reboots is expected back. Tasks whose volumes are on it wait for it that long. */
+export const rebootWaitMs = 5 * 60_000;
 
 /**
  * The node whose new link key the others hear of now. Nodes hear of keys by the very links that these make: one that missed
@@ -123,6 +136,9 @@ function observedStatus(
   // A session by an encrypted link shows the node's own address, whatever is in between.
   const site =
     observation?.registration.site ?? (address === node.status.address ? node.status.site : undefined);
+  const silentMs = times.nowMs - (observation?.lastHeardMs ?? Math.max(times.startedAtMs, node.createdAtMs));
+  const { stopping } = told;
+  const isExpectedBack = stopping === 'reboot' && silentMs < rebootWaitMs;
   const status = (state: NodeState, message: string): Node['status'] => ({
     state,
     message,
@@ -134,9 +150,16 @@ function observedStatus(
     ...(linksNodes ? { linksNodes } : {}),
     ...(ipv4Address === undefined ? {} : { ipv4Address }),
     ...(site === undefined ? {} : { site }),
+    ...(stopping !== undefined && (state !== 'down' || isExpectedBack) ? { stopping } : {}),
   });
+  if (
+    stopping !== undefined &&
+    (observation?.left || (!observation?.connected && node.status.state === 'down'))
+  )
+    return status('down', isExpectedBack ? 'the machine is rebooting' : 'the machine has shut down');
   if (observation?.left) return status('down', 'the node has left the cluster');
   if (observation?.connected) {
+    if (stopping !== undefined) return status('ready', 'the machine is shutting down');
     const { startFault } = observation;
     return startFault === undefined
       ? status('ready', '')
@@ -144,7 +167,6 @@ function observedStatus(
   }
   if (node.status.state === 'down') return node.status;
   if (observation) {
-    const silentMs = times.nowMs - observation.lastHeardMs;
     return silentMs < Math.max(missedPeriodsMax * times.heartbeatPeriodMs, graceOf(observation))
       ? status(
           'disconnected',
@@ -152,7 +174,6 @@ function observedStatus(
         )
       : status('down', 'heartbeat failure');
   }
-  const silentMs = times.nowMs - Math.max(times.startedAtMs, node.createdAtMs);
   const graceMs = Math.max(graceMissedPeriodsMax * times.heartbeatPeriodMs, restartGraceMs);
   if (silentMs >= graceMs) return status('down', 'heartbeat failure');
   return node.status.state === 'unknown'

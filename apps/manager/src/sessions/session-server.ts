@@ -55,6 +55,7 @@ import {
   decodeRegistration,
   decodeDescription,
   decodeEvent,
+  decodeMachineStop,
   decodeReport,
   decodeSample,
   decodeTls,
@@ -385,6 +386,12 @@ export class SessionServer {
         if (observation) observation.registration = { ...observation.registration, ...body.linkKey };
         void this.#nodes.reconcile(live.nodeId);
         return;
+      case 'stopping': {
+        const stopping = decodeMachineStop(body.stopping.reason);
+        if (observation) observation.registration = { ...observation.registration, stopping };
+        void this.#nodes.reconcile(live.nodeId);
+        return;
+      }
       case 'farewell':
         if (observation) observation.left = true;
         return;

@@ -10,6 +10,7 @@ import {
   type AttachmentClaim,
   type ClusterEvent,
   type HeldTls,
+  type MachineStop,
   type NodeDescription,
   type StatsSample,
   type TaskStatusReport,
@@ -125,7 +126,12 @@ export function decodeRegistration(register: session.Register): NodeRegistration
     ...(linkKey === '' ? {} : { linkKey }),
     ...(linksNodes ? { linksNodes } : {}),
     ...(ipv4Address === '' ? {} : { ipv4Address }),
+    ...(register.stopping ? { stopping: decodeMachineStop(register.stopping) } : {}),
   };
+}
+
+export function decodeMachineStop(reason: string): MachineStop {
+  return reason === 'reboot' ? reason : 'poweroff';
 }
 
 export function decodeDescription(bytes: Buffer): NodeDescription {

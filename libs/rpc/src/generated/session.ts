@@ -55,6 +55,7 @@ export interface AgentMessage {
     /** After every change. */
     { $case: "described"; described: Described }
     | { $case: "imageAccessQuery"; imageAccessQuery: ImageAccessQuery }
+    | { $case: "stopping"; stopping: Stopping }
     | undefined;
 }
 
@@ -109,6 +110,8 @@ export interface Register {
   readsChanges: boolean;
   /** It understands `packed` of an Assignment. */
   unpacks: boolean;
+  /** As in Stopping; empty unless the machine is shutting down. */
+  stopping: string;
 }
 
 /** What one end of a connection holds: the root that it trusts, and who issued its certificate. */
@@ -196,6 +199,12 @@ export interface Farewell {
 
 /** The agent ends to be started again, and containers keep running: the leader waits longer before it replaces the tasks. */
 export interface Restart {
+}
+
+/** The machine is shutting down: the leader drains the node. A Farewell follows when all containers have stopped. */
+export interface Stopping {
+  /** reboot or poweroff. */
+  reason: string;
 }
 
 export interface Heartbeat {
@@ -400,6 +409,9 @@ export const AgentMessage: MessageFns<AgentMessage> = {
       case "imageAccessQuery":
         ImageAccessQuery.encode(message.body.imageAccessQuery, writer.uint32(138).fork()).join();
         break;
+      case "stopping":
+        Stopping.encode(message.body.stopping, writer.uint32(162).fork()).join();
+        break;
     }
     return writer;
   },
@@ -556,6 +568,14 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             };
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.body = { $case: "stopping", stopping: Stopping.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -676,6 +696,12 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             $case: "imageAccessQuery",
             imageAccessQuery: ImageAccessQuery.fromPartial(object.body.imageAccessQuery),
           };
+        }
+        break;
+      }
+      case "stopping": {
+        if (object.body?.stopping !== undefined && object.body?.stopping !== null) {
+          message.body = { $case: "stopping", stopping: Stopping.fromPartial(object.body.stopping) };
         }
         break;
       }
@@ -1014,6 +1040,7 @@ function createBaseRegister(): Register {
     ipv4Address: "",
     readsChanges: false,
     unpacks: false,
+    stopping: "",
   };
 }
 
@@ -1054,6 +1081,9 @@ export const Register: MessageFns<Register> = {
     }
     if (message.unpacks !== false) {
       writer.uint32(96).bool(message.unpacks);
+    }
+    if (message.stopping !== "") {
+      writer.uint32(162).string(message.stopping);
     }
     return writer;
   },
@@ -1167,6 +1197,14 @@ export const Register: MessageFns<Register> = {
             message.unpacks = reader.bool();
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.stopping = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1196,6 +1234,7 @@ export const Register: MessageFns<Register> = {
     message.ipv4Address = object.ipv4Address ?? "";
     message.readsChanges = object.readsChanges ?? false;
     message.unpacks = object.unpacks ?? false;
+    message.stopping = object.stopping ?? "";
     return message;
   },
 };
@@ -1935,6 +1974,61 @@ export const Restart: MessageFns<Restart> = {
   },
   fromPartial<I extends Exact<DeepPartial<Restart>, I>>(_: I): Restart {
     const message = createBaseRestart();
+    return message;
+  },
+};
+
+function createBaseStopping(): Stopping {
+  return { reason: "" };
+}
+
+export const Stopping: MessageFns<Stopping> = {
+  encode(message: Stopping, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reason !== "") {
+      writer.uint32(10).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Stopping {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStopping();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Stopping>, I>>(base?: I): Stopping {
+    return Stopping.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Stopping>, I>>(object: I): Stopping {
+    const message = createBaseStopping();
+    message.reason = object.reason ?? "";
     return message;
   },
 };

@@ -177,7 +177,9 @@ export class World {
   reviveNode(id: NodeId): void {
     const node = this.view.nodes.get(id);
     this.agents.revive(id);
-    if (node !== undefined) this.patchNode(id, { status: { ...node.status, state: 'ready' } });
+    if (node === undefined) return;
+    const { stopping: _, ...status } = node.status;
+    this.patchNode(id, { status: { ...status, state: 'ready' } });
   }
 
   createService(spec: ServiceSpec): ServiceId {
