@@ -135,6 +135,30 @@ export const testTools = [
     programs: ['usr/bin/redis-server', 'usr/bin/redis-check-rdb'],
   },
   {
+    // With the server, of which e2e/harness/postgres.ts makes an image. A release has one version of each package.
+    command: 'psql',
+    preferPath: false,
+    ownLibraries: true,
+    debianPackages: [
+      ...['15', '17'].flatMap((version) => [`postgresql-${version}`, `postgresql-client-${version}`]),
+
+      'libpq5',
+      'libreadline8',
+      'libxml2',
+      'libicu72',
+      'libicu76',
+      'libldap-2.5-0',
+      'libldap2',
+      'libsasl2-2',
+      'libgssapi-krb5-2',
+      'libkrb5-3',
+      'libk5crypto3',
+      'libkrb5support0',
+      'libkeyutils1',
+    ],
+    programs: ['usr/lib/postgresql/15/bin/psql', 'usr/lib/postgresql/17/bin/psql'],
+  },
+  {
     command: 'vmlinuz-cloud',
     preferPath: false,
     dependencyOf: 'linux-image-cloud-amd64',

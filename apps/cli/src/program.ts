@@ -10,6 +10,7 @@ import { addMigrateCommand } from './commands/migrate.js';
 import { addNodeCommands } from './commands/node.js';
 import { addStatusCommands } from './commands/status.js';
 import { addTokenCommands } from './commands/tokens.js';
+import { addVolumeCommands } from './commands/volume.js';
 
 export const program = new CliCommand('enxame')
   .description('Run containers and clusters with the docker CLI, without dockerd.')
@@ -22,6 +23,7 @@ export const program = new CliCommand('enxame')
 addMachineCommands(program);
 addStatusCommands(program);
 addTokenCommands(program);
+addVolumeCommands(program);
 addBackupCommands(program);
 addMigrateCommand(program);
 addNodeCommands(program);

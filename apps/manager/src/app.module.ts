@@ -13,6 +13,7 @@ import { ServicesModule } from './services/services.module.js';
 import { SwarmModule } from './swarm/swarm.module.js';
 import { TasksModule } from './tasks/tasks.module.js';
 import { TokensModule } from './tokens/tokens.module.js';
+import { VolumesModule } from './volumes/volumes.module.js';
 
 @Module({
   imports: [
@@ -29,6 +30,7 @@ import { TokensModule } from './tokens/tokens.module.js';
     SwarmModule,
     TasksModule,
     TokensModule,
+    VolumesModule,
   ],
 })
 export class AppModule {}

@@ -115,7 +115,7 @@ export class SimulatedNode {
         ipv4Address: '',
         readsChanges: true,
         unpacks: true,
-      stopping: '',
+        stopping: '',
       },
     });
   }

@@ -31,3 +31,4 @@ export * from './swarm-counts.js';
 export * from './task-name.js';
 export * from './task-state.js';
 export * from './traffic-encryption.js';
+export * from './node-volumes.js';

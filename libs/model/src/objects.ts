@@ -247,7 +247,14 @@ export interface TaskStatus {
   atMs: number;
   message: string;
   error?: string;
-  container?: { id: ContainerId; pid: number; exitCode?: number; oomKilled?: boolean };
+  container?: {
+    id: ContainerId;
+    pid: number;
+    exitCode?: number;
+    oomKilled?: boolean;
+    /** Its volumes that are not on the node's own disk. Only the node knows that of a volume that was created beforehand. */
+    sharedVolumes?: string[];
+  };
 }
 
 export interface TaskNetwork {

@@ -5,3 +5,4 @@ export { isRolloutActive } from './rollout-status.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';
 export { TemplateComparison } from './template.js';
+export * from './volumes/index.js';

@@ -24,6 +24,7 @@ import { nodeAvailability } from './node-availability.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
+import { moveHolding } from './volumes/task-volumes.js';
 
 /** Slot number of a replicated service, node id of a global one. */
 export type SlotKey = string;
@@ -162,13 +163,13 @@ export class ServiceBoard {
     return (this.#service.endpoint?.virtualIps.length ?? 0) > 0 && this.isCurrent(task);
   }
 
-  /** True when the task's node works but is not to keep it: drained, its labels or role changed, or the task cut off. */
+  /** True when the task's node works but is not to keep it: drained, its labels or role changed, the task cut off, or its volume moving. */
   mustLeave(task: Readonly<Task>): boolean {
     if (task.nodeId === undefined) return false;
     const availability = nodeAvailability(this.input.view, task.nodeId);
     if (availability === 'drained') return true;
     if (availability !== 'usable') return false;
-    if (this.isCutOff(task)) return true;
+    if (this.isCutOff(task) || moveHolding(this.input.view, task) !== undefined) return true;
     if (!this.isCurrent(task)) return false;
     const node = this.input.view.nodes.get(task.nodeId);
     // Only nodes in good order are judged: facts about the others may be old.

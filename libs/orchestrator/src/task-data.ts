@@ -14,28 +14,35 @@ interface RevisionData {
   mounts: readonly Mount[];
   /** Absent if a source is a template, so that it differs from task to task. */
   fixed?: readonly DataMount[];
+  /** Expanded templates. Absent if they also depend on the task's id. */
+  bySlot?: Map<number, readonly DataMount[]>;
 }
 
 type TaskIdentity = Pick<Task, 'id' | 'revisionId' | 'slot' | 'nodeId'>;
 
 /** Stands for the node in an expanded template. No volume name can contain it. */
 const anyNode = '<node>';
+const namesTask = /\.Task\.(ID|Name)/;
 const none: readonly DataMount[] = [];
 
 const dataOfRevision = remembered((revision: Readonly<Revision>): RevisionData => {
   const spec = revision.taskTemplate.ContainerSpec;
   const mounts = [...(spec?.Mounts ?? []), ...mountsOfLabel(spec?.Labels?.['com.enxame.host-config'])];
-  const isTemplated = mounts.some((mount) => `${mount.Source}${deviceOf(mount)}`.includes('{{'));
-  return isTemplated ? { mounts } : { mounts, fixed: mounts.flatMap((mount) => describe(mount, String)) };
+  const sources = mounts.map((mount) => `${mount.Source} ${deviceOf(mount)}`).join();
+  if (!sources.includes('{{')) return { mounts, fixed: mounts.flatMap((mount) => describe(mount, String)) };
+  return namesTask.test(sources) ? { mounts } : { mounts, bySlot: new Map() };
 });
 
 export function dataMountsOf(view: ClusterView, task: TaskIdentity): readonly DataMount[] {
   const revision = view.revisions.get(task.revisionId);
   if (revision === undefined) return none;
-  const { mounts, fixed } = dataOfRevision(revision);
-  if (fixed !== undefined) return fixed;
+  const { mounts, fixed, bySlot } = dataOfRevision(revision);
+  const known = fixed ?? bySlot?.get(task.slot);
+  if (known !== undefined) return known;
   const context = contextOf(revision, task);
-  return mounts.flatMap((mount) => describe(mount, (text) => expandOrKeep(text, context)));
+  const expanded = mounts.flatMap((mount) => describe(mount, (text) => expandOrKeep(text, context)));
+  bySlot?.set(task.slot, expanded);
+  return expanded;
 }
 
 /** False if no task of the revision can have data. Costs one look-up. */
@@ -76,7 +83,7 @@ function describe(mount: Mount, expand: (text: string) => string): DataMount[] {
     (driver || 'local') === 'local' &&
     device === '' &&
     !source.includes(anyNode) &&
-    !/\.Task\.(ID|Name)/.test(mount.Source ?? '');
+    !namesTask.test(mount.Source ?? '');
   return [...found, { key: `volume:${source}`, isWritable, ...(isLocal ? { localVolume: source } : {}) }];
 }
 

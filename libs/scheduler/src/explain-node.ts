@@ -33,7 +33,7 @@ export function whyNodeRefuses(
 ): string | undefined {
   const demand = demandOf(view, task);
   if (demand === undefined) return 'the service no longer exists';
-  const load = NodeLoads.measureWithout(view, node, task.id);
+  const load = NodeLoads.measureWithout(view, node, ({ id }) => id === task.id);
   const filter = refusingFilter(demand, load);
   return filter && (reasons[filter.name]?.(demand, load) ?? filter.explain(1));
 }

@@ -51,12 +51,16 @@ export class NodeLoads {
     }
   }
 
-  /** Load of a node as if a task had left it. */
-  static measureWithout(view: ClusterView, node: Readonly<Node>, leaving: TaskId): NodeLoad {
+  /** Load of a node as if some tasks had left it. */
+  static measureWithout(
+    view: ClusterView,
+    node: Readonly<Node>,
+    leaves: (task: Readonly<Task>) => boolean,
+  ): NodeLoad {
     const loads = new NodeLoads();
     const load = emptyLoad(node);
     loads.#loads.set(node.id, load);
-    for (const task of view.tasksOfNode(node.id)) if (task.id !== leaving) loads.#countTask(view, task, 1);
+    for (const task of view.tasksOfNode(node.id)) if (!leaves(task)) loads.#countTask(view, task, 1);
     return load;
   }
 

@@ -9,6 +9,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { claimFrom, countClaim } from './claims.js';
+import { chooseDataNode, type DataPlacement } from './data-nodes.js';
 import { demandOf, type Demand } from './demand.js';
 import { emptiestNodes } from './emptiest.js';
 import { explainRefusals, filtersFor, filtersOfTakers, refusingFilter } from './filters.js';
@@ -55,11 +56,15 @@ export function awaitsPlacement(task: Readonly<Task>): boolean {
   return isWanted(task) && task.status.state === 'pending';
 }
 
-/** `loads` are those of the view; absent: they are measured. */
-export function schedule(
-  view: ClusterView,
-  { nowMs, loads = undefined }: { nowMs: number; loads?: NodeLoads | undefined },
-): Schedule {
+export interface ScheduleOptions {
+  nowMs: number;
+  /** Those of the view; absent: they are measured. */
+  loads?: NodeLoads | undefined;
+  /** Where a task's data is. Undefined for a task that may run anywhere. */
+  dataOf?(task: Readonly<Task>): DataPlacement | undefined;
+}
+
+export function schedule(view: ClusterView, { nowMs, loads, dataOf }: ScheduleOptions): Schedule {
   const result: Schedule = { placements: [], unplaced: [] };
   const preassigned: Readonly<Task>[] = [];
   const groups = new Map<string, Group>();
@@ -82,7 +87,11 @@ export function schedule(
   try {
     countTasksOnTheirWayOut(run, groups.values());
     for (const task of preassigned) placePreassigned(run, task);
-    for (const group of [...groups.values()].sort(oldestFirst)) placeGroup(run, group);
+    const ordered = [...groups.values()].sort(oldestFirst);
+    // Tasks with data go first: the others can run elsewhere.
+    for (const group of ordered)
+      group.tasks = group.tasks.filter((task) => !placeWithData(run, group.demand, task, dataOf?.(task)));
+    for (const group of ordered) if (group.tasks.length > 0) placeGroup(run, group);
   } finally {
     for (const takeBack of run.undo) takeBack();
   }
@@ -154,6 +163,21 @@ function placePreassigned(run: Run, task: Readonly<Task>): void {
   else run.result.unplaced.push({ task, explanation: explainRefusals(demand, [load]) });
 }
 
+/** False if the task is left to the ranking. */
+function placeWithData(
+  run: Run,
+  demand: Demand,
+  task: Readonly<Task>,
+  data: DataPlacement | undefined,
+): boolean {
+  if (data === undefined) return false;
+  const choice = chooseDataNode(run.view, { task, demand, loads: run.loads.byNode }, data);
+  if (choice === 'anywhere') return false;
+  if ('load' in choice) place(run, choice.load, demand, task);
+  else run.result.unplaced.push({ task, explanation: choice.explanation });
+  return true;
+}
+
 function placeGroup(run: Run, group: Group): void {
   const { key, demand, tasks } = group;
   const known = run.loads.refusals.get(key);
@@ -201,5 +225,10 @@ export function fitsInPlaceOf(
   const node = outgoing.nodeId === undefined ? undefined : view.nodes.get(outgoing.nodeId);
   const demand = demandOf(view, incoming);
   if (node === undefined || demand === undefined) return false;
-  return refusingFilter(demand, NodeLoads.measureWithout(view, node, outgoing.id)) === undefined;
+  return (
+    refusingFilter(
+      demand,
+      NodeLoads.measureWithout(view, node, ({ id }) => id === outgoing.id),
+    ) === undefined
+  );
 }

@@ -26,6 +26,7 @@ import { pluginRoutes, Plugins, ServicePlugins } from './plugins/index.js';
 import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
+import { transferRoutes } from './volumes/transfer-routes.js';
 
 export interface EngineOptions extends EnginePlaces {
   node: NodeDefaults & Pick<NodeConfig, 'buildCache' | 'network'>;
@@ -193,7 +194,10 @@ export function createEngine(options: EngineOptions): Engine {
       ...buildkit.routes,
       ...pluginRoutes(managed),
     ],
-    peerRoutes: distributionRoutes({ images, cluster: options.cluster }),
+    peerRoutes: [
+      ...distributionRoutes({ images, cluster: options.cluster }),
+      ...transferRoutes({ volumes, runtime, log }),
+    ],
     local: containers.local,
     networks: { list: networks, configs, maker, containers: containerNetworks, ofCluster: clusterNetworks },
     plugins: managed,

@@ -123,9 +123,8 @@ export class TaskController {
     this.kick('shutdown of the machine');
   }
 
-  /** True while the container runs and nobody has asked it to stop. */
-  get isServing(): boolean {
-    return !this.#mustStop() && this.#deps.runtime.get(this.#containerId)?.phase === 'running';
+  get isStopping(): boolean {
+    return this.#mustStop();
   }
 
   /** A new controller for the same task, in the same state. The caller closes this one. */
@@ -372,9 +371,13 @@ export class TaskController {
 }
 
 function containerStatusOf(container: ContainerState): NonNullable<TaskStatus['container']> {
+  const sharedVolumes = container.config.mounts.flatMap((mount) =>
+    mount.type === 'volume' && (mount.driver ?? mount.filesystem) !== undefined ? [mount.name] : [],
+  );
   return {
     id: container.config.id,
     pid: container.pid,
+    ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
     ...(container.exit ? { exitCode: container.exit.exitCode } : {}),
     ...(container.exit?.oomKilled ? { oomKilled: true } : {}),
   };

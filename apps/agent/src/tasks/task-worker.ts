@@ -77,7 +77,12 @@ export class TaskWorker {
 
   /** Running tasks that nobody has asked to stop. */
   countServing(): number {
-    return this.#containerTasks().filter(({ isServing }) => isServing).length;
+    // An agent that has not reached a leader since it started has containers, but no controllers for them.
+    return this.#options.runtime.list().filter(({ phase, config }) => {
+      if (phase !== 'running' || !(taskLabel in config.labels)) return false;
+      const task = this.#byContainer.get(config.id);
+      return !(task instanceof TaskController && task.isStopping);
+    }).length;
   }
 
   /**

@@ -1,4 +1,5 @@
 /** Facts that `enxame status` judges. */
+import type { Operations } from '#libs/api-client';
 import type {
   BackupPlan,
   GatheredHealth,
@@ -8,11 +9,15 @@ import type {
   TrafficEncryption,
 } from '#libs/model';
 
+export type VolumeLocations = Operations['listVolumeLocations']['response'];
+
 export interface ClusterFacts {
   kind: 'cluster';
   nowMs: number;
   nodes: NodeFacts[];
   services: ServiceFacts[];
+  /** Absent if the manager runs an earlier version. */
+  volumeLocations?: VolumeLocations['locations'];
   /** Why nothing can be changed now; the nodes' states are those of before. */
   leaderFault?: string;
   certificateLifeMs: number;

@@ -8,6 +8,7 @@ import { blockedPorts, encryption } from './findings/network.js';
 import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
 import { portConflicts } from './findings/ports.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
+import { displacedVolumes } from './findings/volumes.js';
 
 export type { Finding };
 
@@ -23,6 +24,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   encryption,
   versions,
   serviceStates,
+  displacedVolumes,
   replicasOnOneNode,
   rootCertificate,
   backupAge,

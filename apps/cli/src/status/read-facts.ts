@@ -16,7 +16,15 @@ import type { Endpoint } from '../endpoint/endpoint.js';
 import { isClientOnly } from '../node/client-only.js';
 import { UserError } from '../user-error.js';
 import { blockedWays } from './blocked-ways.js';
-import type { BlockedWay, ClusterFacts, Facts, NodeFacts, NoNodeFacts, ServiceFacts } from './facts.js';
+import type {
+  BlockedWay,
+  ClusterFacts,
+  Facts,
+  NodeFacts,
+  NoNodeFacts,
+  ServiceFacts,
+  VolumeLocations,
+} from './facts.js';
 
 /** Long: `enxame check` waits for ports that do not answer. */
 const answerWaitMs = 90_000;
@@ -152,6 +160,7 @@ async function readCluster(
   const hasLeader = leaderFault === '';
   const nodes = hasLeader ? await ask<ShownNode[]>('/nodes') : undefined;
   const services = hasLeader ? await ask<ShownService[]>('/services?status=true') : undefined;
+  const volumes = hasLeader ? await ask<VolumeLocations>('/enxame/v1/volume-locations') : undefined;
   const isUp = new Set((nodes ?? []).flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
   const blockedIn = (health: ClusterHealth): BlockedWay[] =>
     blockedWays(health.nodes.filter(({ id }) => nodes === undefined || isUp.has(id)));
@@ -170,6 +179,7 @@ async function readCluster(
     ).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the leader is not responding' } : {}),
+    ...(volumes && { volumeLocations: volumes.locations }),
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,
     ...(backup === undefined ? {} : { backup }),

@@ -7,11 +7,12 @@ import {
   type AppliedChange,
   type ClusterView,
   type Network,
+  type Node,
   type Service,
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { StoppingWriters } from '#libs/orchestrator';
+import { isActiveMove, StoppingWriters, volumeLocations, volumeMoves } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
 import { isUneventful } from './uneventful.js';
@@ -60,6 +61,7 @@ export class Agenda {
     this.#loads.follow(view, changes);
     this.#stoppingWriters.follow(view, changes);
     for (const change of changes) this.#note(view, change);
+    this.#noteVolumes(view, changes);
   }
 
   /**
@@ -161,6 +163,8 @@ export class Agenda {
         for (const { serviceId } of view.tasksOfNode(change.id)) this.#press(serviceId);
         for (const id of this.#globals) this.#changed.add(id);
         if (change.after === undefined) this.#nodesHaveLeft = true;
+        // When the last manager has been upgraded, what a new feature stores about running tasks can be written.
+        if (managerFeatures(change.before) !== managerFeatures(change.after)) this.#noteAll(view);
         return;
       case 'networks':
         if (!isSameNetwork(change.before, change.after))
@@ -168,7 +172,7 @@ export class Agenda {
         return;
       case 'clusters':
         // Cluster settings concern every service: the limit of task history, say.
-        for (const id of view.serviceIds()) this.#changed.add(id);
+        this.#noteAll(view);
         return;
       case 'secrets':
       case 'configs':
@@ -177,12 +181,29 @@ export class Agenda {
     }
   }
 
+  #noteAll(view: ClusterView): void {
+    for (const id of view.serviceIds()) this.#changed.add(id);
+  }
+
+  #noteVolumes(view: ClusterView, changes: readonly AppliedChange[]): void {
+    for (const { before, after } of volumeLocations.changesIn({ changes })) {
+      const service = view.serviceByName((after ?? before)!.service);
+      if (service !== undefined && before !== undefined) this.#changed.add(service.id);
+    }
+    for (const { before, after } of volumeMoves.changesIn({ changes }))
+      if (isActiveMove(before) !== isActiveMove(after)) this.#noteAll(view);
+  }
+
   #noteNetwork(view: ClusterView, network: Readonly<Network> | undefined): void {
     if (network === undefined) return;
     // Services that name no network are on the ingress network.
     const services = network.spec.Ingress ? view.services.all() : view.servicesOfNetwork(network.id);
     for (const { id } of services) this.#changed.add(id);
   }
+}
+
+function managerFeatures(node: Readonly<Node> | undefined): string | undefined {
+  return node?.manager === undefined ? undefined : (node.description.features ?? []).join();
 }
 
 function isGlobal({ spec }: Readonly<Service>): boolean {

@@ -1,5 +1,15 @@
 /** A new leader of a large cluster lets others have their turn: counted in the tasks that it reads between two of them. */
-import type { ClusterStore, ClusterView, NodeId, RevisionId, ServiceId, Task, TaskId } from '#libs/model';
+import type {
+  ClusterStore,
+  ClusterView,
+  NodeId,
+  RevisionId,
+  ServiceId,
+  Task,
+  TaskId,
+  TaskSpec,
+} from '#libs/model';
+import { planOrchestration, planVolumeLocations } from '#libs/orchestrator';
 import { applyChanges, viewOf, type PlainObjects } from '#libs/store';
 import { expect } from 'chai';
 import { Dispatcher } from '../sessions/dispatcher.js';
@@ -9,7 +19,7 @@ import { LeaderLoops, tasksPerPassMax } from './leader-loops.js';
 const size = { services: 100, tasksPerService: 100, nodes: 50 };
 const taskCount = size.services * size.tasksPerService;
 
-function largeCluster(): ClusterView {
+function largeCluster(taskTemplate: TaskSpec = {}): ClusterView {
   const ids = <Id extends string>(kind: string, count: number): Id[] =>
     Array.from({ length: count }, (_, index) => `${kind}${index}` as Id);
   const nodes = ids<NodeId>('node', size.nodes);
@@ -39,7 +49,7 @@ function largeCluster(): ClusterView {
       serviceId,
       serviceName: serviceId,
       serviceLabels: {},
-      taskTemplate: {},
+      taskTemplate,
     })),
     tasks: services.flatMap((serviceId, at) =>
       ids<TaskId>(`${serviceId}-task`, size.tasksPerService).map((id, slot) => ({
@@ -168,6 +178,42 @@ describe('a new leader of a large cluster', () => {
     expect(new Set(passes.flat()).size, 'each service once').to.equal(size.services);
     const largest = Math.max(...passes.map(({ length }) => length * size.tasksPerService));
     expect(largest).to.be.within(1, tasksPerPassMax + size.tasksPerService);
+  });
+});
+
+describe('a replacement in a large cluster whose services all write to one directory', () => {
+  it("reads only its own service's tasks", () => {
+    const Mounts = [{ Type: 'bind' as const, Source: '/var/log', Target: '/log' }];
+    const before = largeCluster({ ContainerSpec: { Image: 'demo:1', Mounts }, RestartPolicy: { Delay: 0 } });
+    const agenda = Agenda.of(before);
+    const status = { state: 'failed', atMs: 1, message: 'failed' } as const;
+    const failure = {
+      op: 'patch',
+      table: 'tasks',
+      id: 'service7-task0' as TaskId,
+      fields: { status },
+    } as const;
+    const { state, applied } = applyChanges(before, [failure], { index: 2, atMs: 1 });
+    agenda.follow(state, applied);
+    const store = new CountingStore(state);
+    const [view, services] = [store.view(), ['service7' as ServiceId]];
+    const { stoppingWriters } = agenda.due(state, 2);
+    const input = {
+      view,
+      nowMs: 2,
+      newId: () => 'new' as never,
+      fitsInPlaceOf: () => false,
+      stoppingWriters,
+    };
+    planVolumeLocations(view, services);
+    const { changes } = planOrchestration(input, services);
+    expect(changes).to.deep.include({
+      op: 'patch',
+      table: 'tasks',
+      id: 'new',
+      fields: { desiredState: 'running' },
+    });
+    expect(store.read).to.be.at.most(2 * size.tasksPerService);
   });
 });
 

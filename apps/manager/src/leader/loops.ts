@@ -15,7 +15,7 @@ import type {
   TaskStatus,
 } from '#libs/model';
 import { allocateAttachments, allocateTaskAddresses, planNetworkAllocation } from '#libs/network';
-import { planOrchestration } from '#libs/orchestrator';
+import { dataPlacementOf, planOrchestration, planVolumeLocations } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule } from '#libs/scheduler';
 import type { Scope } from './agenda.js';
 
@@ -40,11 +40,16 @@ export interface LeaderLoop {
 }
 
 export const leaderLoops: readonly LeaderLoop[] = [
+  // First: a task that is replaced in this pass still tells where its data is.
+  {
+    name: 'volume recorder',
+    plan: ({ view, scope }) => ({ changes: planVolumeLocations(view, scope.services) }),
+  },
   {
     name: 'orchestrator',
     plan: ({ scope: { services, stoppingWriters }, ...input }) => {
       const { changes, wakes, waiting } = planOrchestration(
-        { ...input, fitsInPlaceOf, stoppingWriters },
+        { ...input, fitsInPlaceOf: mayTakePlaceOf, stoppingWriters },
         services,
       );
       return { changes, wakes, refused: waiting };
@@ -62,9 +67,20 @@ export const leaderLoops: readonly LeaderLoop[] = [
   { name: 'scheduler', plan: planPlacements },
 ];
 
+/** Stopping a task does not help a successor that is pinned to another node. */
+const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
+  const data = dataPlacementOf(view, tasks.incoming);
+  if (data?.wayOut !== undefined && data.nodeIds[0] !== tasks.outgoing.nodeId) return false;
+  return fitsInPlaceOf(view, tasks);
+};
+
 /** Places waiting tasks; each gets its addresses in the transaction that gives it its node. */
 export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): LoopPlan {
-  const { placements, unplaced } = schedule(view, { nowMs, loads });
+  const { placements, unplaced } = schedule(view, {
+    nowMs,
+    loads,
+    dataOf: (task) => dataPlacementOf(view, task),
+  });
   const addresses = allocateTaskAddresses(view, placements);
   const changes: Change[] = [...addresses.changes];
   const waiting = new Map<TaskId, string>(addresses.failures);

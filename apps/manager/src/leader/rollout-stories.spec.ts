@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
+import { dataWarningOf, locationsOfVolume, volumeLocations, volumesFeature } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
 import { World } from './testing/world.js';
@@ -63,6 +64,14 @@ class Stage {
       case 'node':
         this.#node(first as NodeId, words[1] ?? '');
         break;
+      case 'volumes':
+        return this.#volumes();
+      case 'forget':
+        this.world.commit(
+          locationsOfVolume(this.world.view, first).map(({ id }) => volumeLocations.delete(id)),
+        );
+        this.world.settle();
+        break;
       case 'ps':
         return this.#list();
       default:
@@ -84,6 +93,13 @@ class Stage {
       case 'reboot':
       case 'poweroff':
         return world.patchNode(id, { status: { ...node.status, stopping: verb } });
+      case 'old-manager':
+      case 'new-manager': {
+        const description = { ...node.description, features: verb === 'new-manager' ? [volumesFeature] : [] };
+        const fields = { manager: { raftId: id, address: '' }, description };
+        world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
+        return world.settle();
+      }
       case 'silent':
         return world.agents.disconnect(world.view, id);
       case 'down':
@@ -145,6 +161,20 @@ class Stage {
     this.#lines.push(`${((this.world.nowMs - this.#startMs) / 1000).toFixed(1)}s ${text}`);
   }
 
+  #volumes(): string {
+    const { view } = this.world;
+    const locations = Array.from(
+      volumeLocations.rows(view).all(),
+      ({ id, node, standIn }) =>
+        `${id} on ${node.hostname}${standIn ? `, stand-in on ${standIn.hostname}` : ''}`,
+    );
+    const warnings = [...view.tasks.all()].flatMap((task) => {
+      const warning = dataWarningOf(view, task);
+      return warning === undefined ? [] : `${this.#taskName(task)}: ${warning}`;
+    });
+    return [...locations, ...warnings].join('\n') || 'no locations';
+  }
+
   #list(): string {
     return [...this.world.view.tasks.all()]
       .map(
@@ -178,6 +208,7 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
     .get('mount')
     ?.map((Source): Mount => ({ Type: Source.startsWith('/') ? 'bind' : 'volume', Source, Target: '/data' }));
   if (Mounts !== undefined) Object.assign(spec.TaskTemplate.ContainerSpec ?? {}, { Mounts });
+  if (option('volumes') !== undefined) spec.Labels = { 'enxame.volumes': option('volumes')! };
   const memory = option('memory');
   if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
   const constraints = options.get('constraint');

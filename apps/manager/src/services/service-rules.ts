@@ -26,6 +26,7 @@ import {
   invalidArgument,
 } from '#libs/model';
 import { findPortConflict, ingressNetwork, isOnEveryNode } from '#libs/network';
+import { volumesLabel } from '#libs/orchestrator';
 import { checkTemplate } from '#libs/template';
 import { checkMounts } from './mount-rules.js';
 import { pluginRuntime } from './plugin-spec.js';
@@ -46,6 +47,7 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
   }
   checkName(spec.Name);
   checkMode(spec);
+  checkVolumesLabel(spec);
   checkTask(spec.TaskTemplate);
   checkPayloadReferences(view, spec.TaskTemplate.ContainerSpec ?? {});
   checkEndpoint(spec);
@@ -57,6 +59,12 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
   }
   const conflict = findPortConflict(view, { spec, ...(serviceId === undefined ? {} : { id: serviceId }) });
   if (conflict !== undefined) throw invalidArgument(conflict);
+}
+
+function checkVolumesLabel({ Labels: labels }: ServiceSpec): void {
+  const value = labels?.[volumesLabel];
+  if (value !== undefined && value !== 'pinned')
+    throw invalidArgument(`invalid label ${volumesLabel}=${value}: the only supported value is "pinned"`);
 }
 
 function checkName(name: string): void {

@@ -184,6 +184,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
               pid: count(container.pid),
               ...(typeof container.exitCode === 'number' ? { exitCode: container.exitCode } : {}),
               ...(container.oomKilled === true ? { oomKilled: true } : {}),
+              ...(Array.isArray(container.sharedVolumes)
+                ? { sharedVolumes: container.sharedVolumes.slice(0, namesMax).map((name) => text(name)) }
+                : {}),
             },
           }
         : {}),

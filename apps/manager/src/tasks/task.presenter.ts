@@ -11,6 +11,7 @@ import {
   type Task,
   type TaskSpec,
 } from '#libs/model';
+import { dataWarningOf } from '#libs/orchestrator';
 import { presentMeta } from '../api/edge/present.js';
 import { presentNetwork } from '../networks/network.presenter.js';
 import { shownAddresses } from '../services/service.presenter.js';
@@ -35,7 +36,7 @@ export function presentTask(view: ClusterView, task: Readonly<Task>): Record<str
 function presentStatus(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
   const { status } = task;
   // `docker service ps` has no other column for a warning.
-  const error = status.error ?? (isWanted(task) ? task.waitsFor : undefined);
+  const error = status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task)) : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
     State: status.state,

@@ -89,6 +89,30 @@ export interface Identity {
   stacks?: Array<string>;
 }
 
+export interface Move {
+  volume: string;
+  from: string;
+  to: string;
+  state: 'stopping' | 'copying' | 'verifying' | 'done' | 'failed';
+  copiedBytes: number;
+  /** An estimate */
+  totalBytes: number;
+  error?: string;
+  /** New name of the volume that the target had */
+  replacedVolume?: string;
+  /** The volume's tasks that are not running yet */
+  waitingTasks: Array<WaitingTask>;
+}
+
+export interface MoveRequest {
+  /** Hostname or id of the target node */
+  to: string;
+  /** Needed if the volume has data on several nodes */
+  from?: string;
+  /** Rename a volume with data on the target instead of failing */
+  replace?: boolean;
+}
+
 export interface NodePage {
   /** Pass as `after` for the next page. Absent on the last page */
   next?: string;
@@ -173,6 +197,50 @@ export interface Token {
 
 export interface TokenList {
   items: Array<Token>;
+}
+
+export interface UnreachableNode {
+  node: string;
+  reason: string;
+}
+
+export interface Volume {
+  name: string;
+  /** Hostname */
+  node: string;
+  driver: string;
+  /** Absent for NFS and plugin volumes, and if the node is unreachable */
+  sizeBytes?: number;
+  /** Service slots (db.1) and containers */
+  usedBy: Array<string>;
+}
+
+export interface VolumeList {
+  volumes: Array<Volume>;
+  /** Of these nodes, only volumes of services are listed */
+  unreachable: Array<UnreachableNode>;
+}
+
+export interface VolumeLocation {
+  volume: string;
+  service: string;
+  slot: number;
+  /** The node that has the data */
+  node: string;
+  /** A node on which the slot has run with another volume of this name */
+  standIn?: string;
+  /** The slot runs on the stand-in now */
+  isDisplaced: boolean;
+}
+
+export interface VolumeLocationList {
+  locations: Array<VolumeLocation>;
+}
+
+export interface WaitingTask {
+  name: string;
+  state: string;
+  error?: string;
 }
 
 export interface Operations {
@@ -284,6 +352,53 @@ export interface Operations {
     };
     response: CreatedToken;
   };
+  /** Forget which node has a volume's data. No data is deleted */
+  forgetVolumeLocation: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: void;
+  };
+  /** List which node has each slot's local volumes */
+  listVolumeLocations: {
+    request: object;
+    response: VolumeLocationList;
+  };
+  /** Cancel a move. The tasks start again on the source */
+  cancelVolumeMove: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: void;
+  };
+  /** Get the progress of a volume's latest move */
+  getVolumeMove: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: Move;
+  };
+  /** Start moving a local volume and its tasks to another node */
+  moveVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+      body: MoveRequest;
+    };
+    response: Move;
+  };
+  /** List the volumes of all nodes */
+  listVolumes: {
+    request: object;
+    response: VolumeList;
+  };
   /** Show the caller's token name, role and stacks */
   whoami: {
     request: object;
@@ -301,5 +416,11 @@ export const routes = {
   removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],
   listTokens: ['GET', '/enxame/v1/tokens'],
   createToken: ['POST', '/enxame/v1/tokens'],
+  forgetVolumeLocation: ['DELETE', '/enxame/v1/volume-locations/{name}'],
+  listVolumeLocations: ['GET', '/enxame/v1/volume-locations'],
+  cancelVolumeMove: ['DELETE', '/enxame/v1/volumes/{name}/move'],
+  getVolumeMove: ['GET', '/enxame/v1/volumes/{name}/move'],
+  moveVolume: ['POST', '/enxame/v1/volumes/{name}/move'],
+  listVolumes: ['GET', '/enxame/v1/volumes'],
   whoami: ['GET', '/enxame/v1/whoami'],
 } as const;

@@ -5,7 +5,7 @@
 import { makeFolderSync, replaceDurably, replaceWhole, syncFolder } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
 import { VolumePlugins, type PluginVolume } from './volume-plugins.js';
@@ -24,6 +24,8 @@ export interface LocalVolume {
   /** Plugin that has it, and whether all nodes have the same there. Absent: the node's own. */
   driver?: string;
   scope?: 'global' | 'local';
+  /** The move that copied it here from another node. */
+  moveId?: string;
 }
 
 export interface VolumeRequest {
@@ -49,6 +51,13 @@ export interface VolumeStore {
   sizeOf(name: string): Promise<number>;
   /** Where a volume of this name is or would be. */
   sourceOf(name: string): string;
+  /** The directory in which a copy from another node is assembled. Its parent is removed at the next start. */
+  stagingOf(name: string): string;
+  /**
+   * Makes the staged copy the volume of this name, durably. Call it while no container runs on the volume. A volume with files is never
+   * deleted for it, but renamed: then the result is its new name.
+   */
+  adoptStaged(volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>>): Promise<string | undefined>;
   /** `not-found`, or `conflict` when a container uses it. */
   remove(name: string): Promise<void>;
 }
@@ -90,7 +99,7 @@ class FolderVolumeStore implements VolumeStore {
     makeFolderSync(this.#folder);
     for (const entry of await readdir(this.#folder, { withFileTypes: true })) {
       if (!entry.isDirectory()) continue;
-      // A removal that did not end; such a name cannot be a volume's.
+      // An unfinished removal or copy; such a name cannot be a volume's.
       if (entry.name.startsWith('.'))
         await rm(join(this.#folder, entry.name), { recursive: true, force: true });
       else await this.#load(entry.name);
@@ -115,6 +124,7 @@ class FolderVolumeStore implements VolumeStore {
       ...(record.options === undefined ? {} : { options: record.options }),
       ...(record.driver === undefined ? {} : { driver: record.driver }),
       ...(record.scope === undefined ? {} : { scope: record.scope }),
+      ...(record.moveId === undefined ? {} : { moveId: record.moveId }),
     });
   }
 
@@ -207,6 +217,48 @@ class FolderVolumeStore implements VolumeStore {
 
   sourceOf(name: string): string {
     return join(this.#folder, name, '_data');
+  }
+
+  stagingOf(name: string): string {
+    if (!namePattern.test(name) || name.length > nameLengthMax)
+      throw new EnxameError('invalid-argument', `${JSON.stringify(name)} is not a valid volume name`);
+    return join(this.#folder, `.incoming-${name}`, '_data');
+  }
+
+  async adoptStaged(volume: Parameters<VolumeStore['adoptStaged']>[0]): Promise<string | undefined> {
+    const { name } = volume;
+    while (this.#removing.has(name) || this.#making.has(name))
+      await (this.#removing.get(name) ?? this.#making.get(name))?.catch(() => undefined);
+    const adopted = this.#adoptStaged(volume).finally(() => this.#removing.delete(name));
+    // `create` waits for it, as for a removal.
+    this.#removing.set(
+      name,
+      adopted.then(
+        () => undefined,
+        () => undefined,
+      ),
+    );
+    return adopted;
+  }
+
+  async #adoptStaged(volume: Parameters<VolumeStore['adoptStaged']>[0]): Promise<string | undefined> {
+    const { name } = volume;
+    const staged = dirname(this.stagingOf(name));
+    await replaceDurably(join(staged, recordFile), JSON.stringify({ ...volume, createdAtMs: this.#nowMs() }));
+    const files = await readdir(this.sourceOf(name)).catch(unlessMissing);
+    const time = new Date(this.#nowMs()).toISOString().replace(/\D/g, '');
+    const keptAs = files?.length ? `${name}-replaced-${time}` : undefined;
+    if (keptAs === undefined) await this.#remove(name);
+    else {
+      await this.#refuseMounted(name);
+      await rename(join(this.#folder, name), join(this.#folder, keptAs));
+      this.#volumes.delete(name);
+      await this.#load(keptAs);
+    }
+    await rename(staged, join(this.#folder, name));
+    await this.#load(name);
+    await syncFolder(this.#folder);
+    return keptAs;
   }
 
   async remove(name: string): Promise<void> {

@@ -1,5 +1,14 @@
 /** Invariants of the tables, whatever happens. Each checker throws with the sentence that was broken. */
-import { isTerminal, isWanted, taskStateOrder, type Change, type ClusterView, type Task } from '#libs/model';
+import {
+  isTerminal,
+  isWanted,
+  satisfiesConstraints,
+  taskStateOrder,
+  type Change,
+  type ClusterView,
+  type Task,
+} from '#libs/model';
+import { localVolumesOf } from '#libs/orchestrator';
 
 export type Checker = (before: ClusterView, after: ClusterView, changes: readonly Change[]) => void;
 
@@ -125,6 +134,24 @@ export const neverTwoWriters: Checker = (before, after) => {
   }
 };
 
+/** A task is placed away from its slot's volume only if that node cannot take it. */
+export const tasksStayWithVolumes: Checker = (before, after) => {
+  for (const task of after.tasks.all()) {
+    const earlier = before.tasks.get(task.id);
+    if (!holdsPlace(task) || (earlier !== undefined && holdsPlace(earlier))) continue;
+    const location = localVolumesOf(after, task)[0]?.own;
+    const home = after.nodes.get(location?.node.id ?? '');
+    if (home === undefined || home.id === task.nodeId) continue;
+    const { Placement, Resources } = after.revisions.get(task.revisionId)?.taskTemplate ?? {};
+    const isAvailable =
+      home.status.state === 'ready' &&
+      home.status.stopping === undefined &&
+      home.spec.Availability === 'active';
+    if (isAvailable && Resources === undefined && satisfiesConstraints(home, Placement?.Constraints))
+      broken('a task left its volume behind', { task, location });
+  }
+};
+
 export const allCheckers: readonly Checker[] = [
   tasksGoForward,
   nothingRunningIsForgotten,
@@ -133,6 +160,7 @@ export const allCheckers: readonly Checker[] = [
   templatesAreThere,
   slotsStaySmall,
   neverTwoWriters,
+  tasksStayWithVolumes,
 ];
 
 function holdsPlace(task: Readonly<Task>): boolean {

@@ -1,0 +1,68 @@
+/** Copies a directory tree through GNU tar, with owners, modes, times, links, ACLs, extended attributes and holes. */
+import { EnxameError } from '#libs/model';
+import { execFile, spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
+import type { Readable, Writable } from 'node:stream';
+import { promisify } from 'node:util';
+
+const preserve = ['--numeric-owner', '--acls', '--xattrs', '--xattrs-include=*', '--file=-'];
+const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' };
+
+/** Does not end `output`: the caller must be able to tell its reader of a failure. */
+export async function packTree(directory: string, output: Writable, signal: AbortSignal): Promise<void> {
+  const options = ['--create', '--format=posix', '--sparse', '--warning=no-file-ignored'];
+  const tar = spawn('tar', [...options, ...preserve, `--directory=${directory}`, '.'], { env });
+  tar.stdin.end();
+  tar.stdout.pipe(output, { end: false });
+  await finished(tar, signal);
+}
+
+/** Resolves when the files are on the disk. */
+export async function unpackTree(directory: string, input: Readable, signal: AbortSignal): Promise<void> {
+  const options = ['--extract', '--same-owner', '--same-permissions', '--warning=no-timestamp'];
+  const tar = spawn('tar', [...options, ...preserve, `--directory=${directory}`], { env });
+  // If tar exits early, its own message says why.
+  tar.stdin.on('error', () => undefined);
+  tar.stdout.resume();
+  input.pipe(tar.stdin);
+  try {
+    await finished(tar, signal);
+  } finally {
+    // The sender can read the response only if its request is not stuck.
+    input.unpipe(tar.stdin).resume();
+  }
+  await promisify(execFile)('sync', ['--file-system', directory], { env });
+}
+
+export async function diskUsage(directory: string, signal: AbortSignal): Promise<number> {
+  const args = ['--summarize', '--block-size=1', directory];
+  // Files of a running task come and go, which du reports as an error after printing the sum.
+  const { stdout } = await promisify(execFile)('du', args, { env, signal }).catch(
+    (error: { stdout?: string }) => ({ stdout: error.stdout ?? '' }),
+  );
+  return Number.parseInt(stdout, 10) || 0;
+}
+
+/** Any message is a failure: tar only warns about an extended attribute that it cannot set, and continues on a full disk. */
+function finished(tar: ChildProcessWithoutNullStreams, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let message = '';
+    const kill = (): void => {
+      tar.kill('SIGKILL');
+      tar.stdout.destroy();
+    };
+    if (signal.aborted) kill();
+    signal.addEventListener('abort', kill, { once: true });
+    tar.stderr.setEncoding('utf8').on('data', (text: string) => {
+      message += text;
+      if (message.includes('\n')) kill();
+    });
+    tar.once('error', reject);
+    tar.once('close', (code) => {
+      signal.removeEventListener('abort', kill);
+      if (code === 0 && message === '') return resolve();
+      const [line = ''] = message.split('\n');
+      const reason = line.replace(/Wrote only .*/, 'No space left on device');
+      reject(new EnxameError('internal', reason || 'tar was interrupted'));
+    });
+  });
+}

@@ -1,0 +1,35 @@
+/** Tasks that run, or have run, away from their data. */
+import type { ClusterFacts } from '../facts.js';
+import { advice, onNode, problem, type Found } from './finding.js';
+
+export function displacedVolumes({ volumeLocations = [], nodes, services }: ClusterFacts): Found[] {
+  return volumeLocations.flatMap(({ volume, service, slot, node, standIn, isDisplaced }): Found[] => {
+    if (standIn === undefined || !services.some(({ name }) => name === service)) return [];
+    const task = `${service}.${slot}`;
+    if (!isDisplaced) {
+      const other = nodes.find(({ name }) => name === standIn);
+      if (other === undefined) return [];
+      return [
+        advice(
+          `Task ${task} ran on ${standIn} for a while. What it wrote then is in volume ${volume} there, not on ${node}.`,
+          onNode(other, `docker volume rm ${volume}   # if you do not need it`),
+        ),
+      ];
+    }
+    const home = nodes.find(({ name }) => name === node);
+    const isUp = home?.state === 'ready';
+    const goBack = isUp && home.availability === 'active' ? '' : ` once ${node} is available`;
+    return [
+      problem(
+        `Task ${task} runs on ${standIn} without its data: volume ${volume} is on ${node}.`,
+        ...(home === undefined
+          ? []
+          : [`docker service update --force ${service}   # return to the data${goBack}`]),
+        ...(isUp
+          ? [`enxame volume move ${volume} --from ${node} --to ${standIn} --replace   # bring the data here`]
+          : []),
+        `enxame volume forget ${volume}   # keep the new volume on ${standIn}`,
+      ),
+    ];
+  });
+}

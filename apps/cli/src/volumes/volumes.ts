@@ -1,0 +1,125 @@
+/** `enxame volume`. The leader carries out a move; this command starts it and shows its progress. */
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
+import { describeError } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { apiClient } from '../api.js';
+import { printJson } from '../print-json.js';
+import { aligned } from '../status/screen.js';
+import { UserError } from '../user-error.js';
+
+type Move = Operations['getVolumeMove']['response'];
+
+const pollMs = 250;
+/** Longer than an election. */
+const outageMsMax = 60_000;
+const startWaitMs = 120_000;
+
+export async function listVolumes({ json }: { json: boolean }): Promise<void> {
+  const list = await apiClient().call('listVolumes');
+  if (json) return printJson(list);
+  const rows = list.volumes.map(({ name, node, driver, sizeBytes, usedBy }) => [
+    name,
+    node,
+    driver,
+    sizeBytes === undefined ? '-' : formatBytes(sizeBytes),
+    usedBy.join(', ') || '-',
+  ]);
+  console.log(aligned([['VOLUME', 'NODE', 'DRIVER', 'SIZE', 'USED BY'], ...rows]).join('\n'));
+  for (const { node, reason } of list.unreachable)
+    console.error(`The volumes of node ${node} may be incomplete: ${reason}`);
+}
+
+export async function moveVolumes(
+  names: string[],
+  body: { to: string; from?: string; replace: boolean },
+): Promise<void> {
+  const client = apiClient();
+  for (const name of names) {
+    let move = await client.call('moveVolume', { params: { name }, body });
+    if (move.state !== 'done') {
+      console.log(`Moving volume ${name} from ${move.from} to ${move.to}.`);
+      console.log(
+        `The move continues if you interrupt this command. To cancel it: enxame volume cancel ${name}`,
+      );
+      move = await showProgress(client, move);
+    }
+    if (move.state === 'failed') {
+      throw new UserError(
+        `could not move volume ${name}: ${move.error}. The data on ${move.from} is unchanged. Run the same command to try again`,
+      );
+    }
+    console.log(`Volume ${name} is now on ${move.to}.`);
+    if (move.replacedVolume)
+      console.log(`The volume that ${move.to} had is now named ${move.replacedVolume}.`);
+    console.log(`The source is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
+  }
+  for (const name of names) await untilStarted(client, name);
+}
+
+export async function cancelMove(name: string): Promise<void> {
+  await apiClient().call('cancelVolumeMove', { params: { name } });
+  console.log(`Cancelled the move of volume ${name}.`);
+}
+
+export async function forgetVolume(name: string): Promise<void> {
+  await apiClient().call('forgetVolumeLocation', { params: { name } });
+  console.log(
+    `Forgot where volume ${name} was. It now belongs to the node on which its task runs or starts next.`,
+  );
+}
+
+/** On a terminal, a step's line is overwritten as it advances. */
+async function showProgress(client: ApiClient, first: Move): Promise<Move> {
+  let [move, shown] = [first, ''];
+  while (move.state !== 'done' && move.state !== 'failed') {
+    const line = progressLine(move);
+    const overwrite = process.stdout.isTTY && line.startsWith('Copying') && shown.startsWith('Copying');
+    if (line !== shown) console.log(overwrite ? `\x1b[A\x1b[K${line}` : line);
+    shown = line;
+    await sleep(pollMs);
+    move = await readMove(client, move.volume);
+  }
+  return move;
+}
+
+function progressLine({ state, copiedBytes, totalBytes }: Move): string {
+  if (state === 'stopping') return 'Stopping its tasks';
+  if (state === 'verifying') return 'Verifying the copy';
+  // The archive is a little larger than the files.
+  const copied = Math.min(copiedBytes, totalBytes);
+  return `Copying: ${formatBytes(copied)} of ${formatBytes(totalBytes)} (${Math.floor((100 * copied) / (totalBytes || 1))}%)`;
+}
+
+async function untilStarted(client: ApiClient, name: string): Promise<void> {
+  const untilMs = performance.now() + startWaitMs;
+  for (;;) {
+    const [task] = (await readMove(client, name)).waitingTasks;
+    if (task === undefined) return;
+    // A task that names a command waits for the user.
+    if (performance.now() > untilMs || task.error?.includes('enxame volume'))
+      throw new UserError(
+        `volume ${name} was moved, but task ${task.name} is not running: ${task.error ?? `it is ${task.state}`}`,
+      );
+    await sleep(pollMs);
+  }
+}
+
+/** Waits through a restart of the manager or a change of leader. */
+async function readMove(client: ApiClient, name: string): Promise<Move> {
+  const untilMs = performance.now() + outageMsMax;
+  for (;;) {
+    try {
+      return await client.call('getVolumeMove', { params: { name } });
+    } catch (cause) {
+      if (cause instanceof ApiError && cause.status < 500) throw cause;
+      if (performance.now() > untilMs)
+        throw new UserError(`${describeError(cause)}. Run the same command to continue`, { cause });
+      await sleep(1_000);
+    }
+  }
+}
+
+function formatBytes(bytes: number): string {
+  const exponent = Math.min(Math.floor(Math.log10(Math.max(bytes, 1)) / 3), 4);
+  return `${Number((bytes / 1000 ** exponent).toPrecision(3))} ${['B', 'kB', 'MB', 'GB', 'TB'][exponent]}`;
+}

@@ -1,0 +1,102 @@
+/** Decides whether a volume can move, before any task is stopped for it, and what is stored when it has moved. Pure. */
+import {
+  EnxameError,
+  satisfiesConstraints,
+  type Change,
+  type ClusterView,
+  type Node,
+  type TransferFacts,
+} from '#libs/model';
+import {
+  isHeldBy,
+  isMovedBy,
+  locationId,
+  locationsOfVolume,
+  volumeLocations,
+  volumesFeature,
+  type VolumeMove,
+} from '#libs/orchestrator';
+
+export type MoveRequest = Pick<VolumeMove, 'id' | 'moveId' | 'from' | 'to' | 'replace'>;
+
+const refuse = (message: string): EnxameError => new EnxameError('conflict', message);
+const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1e6)} MB`;
+
+/** Why a node cannot list or copy volumes now; undefined if it can. */
+export function whyUnreachable({ status, description }: Readonly<Node>): string | undefined {
+  if (status.state === 'down') return 'it is down';
+  return description.features?.includes(volumesFeature) ? undefined : 'it needs Enxame 0.3.0 or newer';
+}
+
+/** Checks what the store knows. */
+export function checkNodes(view: ClusterView, move: MoveRequest): void {
+  for (const { id, hostname } of [move.from, move.to]) {
+    const node = view.nodes.get(id);
+    const reason = node === undefined ? 'it has left the cluster' : whyUnreachable(node);
+    if (reason !== undefined) throw refuse(`cannot move volume ${move.id} with node ${hostname}: ${reason}`);
+  }
+}
+
+/** The tasks must be able to follow their data. */
+export function checkTarget(view: ClusterView, move: MoveRequest, target: Readonly<Node>): void {
+  const { hostname } = move.to;
+  if (target.spec.Availability !== 'active') {
+    throw refuse(
+      `node ${hostname} takes no tasks. Run "docker node update --availability active ${hostname}" first`,
+    );
+  }
+  for (const location of locationsOfVolume(view, move.id)) {
+    const constraints = view.serviceByName(location.service)?.spec.TaskTemplate.Placement?.Constraints;
+    if (!isMovedBy(view, location, move) || satisfiesConstraints(target, constraints)) continue;
+    throw refuse(
+      `service ${location.service} cannot run on node ${hostname} because of its constraints (${constraints?.join(', ')}). Change them first; the task stays with its volume`,
+    );
+  }
+}
+
+/** Checks what the two nodes report. Returns the source volume. */
+export function checkVolumes(
+  view: ClusterView,
+  move: MoveRequest,
+  { source, target }: Record<'source' | 'target', TransferFacts>,
+): NonNullable<TransferFacts['volume']> {
+  const { id: name, from, to } = move;
+  if (source.volume === undefined)
+    throw new EnxameError('not-found', `node ${from.hostname} has no volume ${name}`);
+  for (const [{ hostname }, { volume }] of [
+    [from, source],
+    [to, target],
+  ] as const) {
+    if (volume?.isLocal === false)
+      throw refuse(`volume ${name} on node ${hostname} is not on the node's own disk, so it cannot be moved`);
+    const user = volume?.users.find(({ isRunning, taskId }) => {
+      const task = view.tasks.get(taskId ?? '');
+      return isRunning && (task === undefined || !isHeldBy(view, task, move));
+    });
+    if (user !== undefined)
+      throw refuse(`volume ${name} on node ${hostname} is in use by container ${user.name}. Stop that first`);
+  }
+  if (target.volume?.isEmpty === false && !move.replace && target.volume.moveId !== move.moveId) {
+    throw refuse(
+      `node ${to.hostname} already has a volume ${name} with data. Use --replace to keep that one under another name`,
+    );
+  }
+  if (source.volume.diskBytes > target.freeBytes) {
+    throw refuse(
+      `not enough space on node ${to.hostname}: volume ${name} needs ${megabytes(source.volume.diskBytes)}, and ${megabytes(target.freeBytes)} are free`,
+    );
+  }
+  return source.volume;
+}
+
+/** The locations after the move. */
+export function relocate(view: ClusterView, move: MoveRequest): Change[] {
+  const all = locationsOfVolume(view, move.id);
+  const changes = all
+    .filter((location) => isMovedBy(view, location, move))
+    .map((location) => volumeLocations.patch(location, { node: move.to, standIn: undefined }));
+  if (all.length > 0) return changes;
+  // Both nodes have the volume now. The first service that uses it must get the new one.
+  const key = { volume: move.id, slot: 1, service: '' };
+  return [volumeLocations.put({ id: locationId(key), ...key, node: move.to })];
+}

@@ -1,0 +1,147 @@
+/** Calls the volume routes of other nodes. Errors begin with the node's hostname. */
+import { connectTo } from '#libs/docker-api';
+import {
+  describeError,
+  EnxameError,
+  nodeVolumes,
+  type NodeVolume,
+  type SlowAnswer,
+  type TransferFacts,
+} from '#libs/model';
+import type { NodeReference } from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { request, type ClientRequest, type IncomingMessage } from 'node:http';
+import { EngineClient } from '../api/engine/engine-client.js';
+
+const connectWaitMs = 5_000;
+/** A node that is working sends something every few seconds. */
+const silenceMsMax = 60_000;
+const answerBytesMax = 32 * 1024 * 1024;
+
+interface Call {
+  node: NodeReference;
+  method: string;
+  path: string;
+  signal: AbortSignal;
+  /** Writes and ends the request's body. Absent: it has none. */
+  send?(call: ClientRequest): void;
+}
+
+export interface CopyRequest {
+  volume: string;
+  from: NodeReference;
+  to: NodeReference;
+  /** Called with the bytes sent so far, and whether that is all. */
+  progress(bytes: number, isComplete: boolean): void;
+  signal: AbortSignal;
+}
+
+@Injectable()
+export class NodeVolumes {
+  constructor(@Inject(EngineClient) private readonly client: EngineClient) {}
+
+  list(node: NodeReference, signal: AbortSignal): Promise<NodeVolume[]> {
+    return this.#ask({ node, method: 'GET', path: '', signal });
+  }
+
+  facts(node: NodeReference, volume: string, signal: AbortSignal): Promise<TransferFacts> {
+    return this.#ask({ node, method: 'GET', path: `/${volume}`, signal });
+  }
+
+  digest(node: NodeReference, volume: string, signal: AbortSignal): Promise<string> {
+    return this.#ask({ node, method: 'GET', path: `/${volume}/digest`, signal });
+  }
+
+  /** Streams a volume into the target's staging directory, through this manager: workers may not call each other. Returns the copy's checksum. */
+  async copy({ volume, from, to, progress, signal }: CopyRequest): Promise<string> {
+    const archive = await this.#open({ node: from, method: 'GET', path: `/${volume}/archive`, signal });
+    let sourceError: unknown;
+    const send = (call: ClientRequest): void => {
+      let bytes = 0;
+      const fail = (error: unknown): void => {
+        sourceError = failure(from, error);
+        call.destroy();
+      };
+      if (archive.destroyed) return fail('the connection was lost');
+      archive.on('data', (chunk: Buffer) => progress((bytes += chunk.length), false));
+      archive.on('error', fail);
+      archive.once('end', () => {
+        const { error } = archive.trailers;
+        if (error !== undefined) return fail(decodeURIComponent(error));
+        progress(bytes, true);
+        call.end();
+      });
+      archive.pipe(call, { end: false });
+    };
+    try {
+      return await this.#ask<string>({ node: to, method: 'PUT', path: `/${volume}/copy`, signal, send });
+    } catch (error) {
+      throw sourceError ?? error;
+    } finally {
+      archive.destroy();
+    }
+  }
+
+  /** Returns the new name of the volume that the node had, if it had one with data. */
+  commit(
+    node: NodeReference,
+    volume: string,
+    body: { moveId: string; digest: string; labels: Record<string, string> },
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const send = (call: ClientRequest): void =>
+      void call.setHeader('content-type', 'application/json').end(JSON.stringify(body));
+    return this.#ask({ node, method: 'POST', path: `/${volume}/commit`, signal, send });
+  }
+
+  discardCopy(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
+    return this.#ask({ node, method: 'DELETE', path: `/${volume}/copy`, signal });
+  }
+
+  async #ask<T>(call: Call): Promise<T> {
+    const response = await this.#open(call);
+    try {
+      const answer = JSON.parse(await readText(response)) as SlowAnswer<T>;
+      if ('error' in answer) throw new Error(answer.error);
+      return answer.result;
+    } catch (error) {
+      throw failure(call.node, error);
+    } finally {
+      response.socket?.destroy();
+    }
+  }
+
+  async #open({ node, method, path, signal, send }: Call): Promise<IncomingMessage> {
+    try {
+      const connection = await connectTo(this.client.target(node.id), connectWaitMs);
+      connection.setTimeout(silenceMsMax, () =>
+        connection.destroy(new Error(`no response for ${silenceMsMax / 1_000} s`)),
+      );
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        const options = { method, path: nodeVolumes + path, signal, createConnection: () => connection };
+        const call = request(options, resolve).on('error', reject);
+        if (send === undefined) call.end();
+        else send(call);
+      });
+      if (response.statusCode === 200) return response;
+      throw new Error((JSON.parse(await readText(response)) as { message: string }).message);
+    } catch (error) {
+      throw failure(node, error);
+    }
+  }
+}
+
+function failure({ hostname }: NodeReference, error: unknown): EnxameError {
+  const reason = typeof error === 'string' ? error : describeError(error);
+  const words = reason === 'aborted' ? 'the connection was lost' : reason;
+  return new EnxameError('unavailable', `node ${hostname}: ${words}`);
+}
+
+async function readText(response: IncomingMessage): Promise<string> {
+  let text = '';
+  for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
+    text += chunk;
+    if (text.length > answerBytesMax) throw new Error(`the response is larger than ${answerBytesMax} bytes`);
+  }
+  return text;
+}

@@ -1,0 +1,62 @@
+import type { ClusterStore } from '#libs/model';
+import { volumeLocations } from '#libs/orchestrator';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { storeToken } from '../api/edge/providers.js';
+import { Operation, Permission } from '../api/routing/index.js';
+import { MoveDto, MoveRequestDto, VolumeListDto, VolumeLocationListDto } from './volumes.dto.js';
+import { presentLocation } from './volumes.presenter.js';
+import { VolumesService } from './volumes.service.js';
+
+@Controller('enxame/v1')
+export class VolumesController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(VolumesService) private readonly volumes: VolumesService,
+  ) {}
+
+  @Get('volumes')
+  @Permission('viewer')
+  @Operation({ summary: 'List the volumes of all nodes', response: VolumeListDto })
+  listVolumes(): Promise<VolumeListDto> {
+    return this.volumes.list();
+  }
+
+  @Post('volumes/:name/move')
+  @HttpCode(202)
+  @Permission('admin')
+  @Operation({ summary: 'Start moving a local volume and its tasks to another node', response: MoveDto })
+  moveVolume(@Param('name') name: string, @Body() request: MoveRequestDto): Promise<MoveDto> {
+    return this.volumes.move(name, request);
+  }
+
+  @Get('volumes/:name/move')
+  @Permission('viewer')
+  @Operation({ summary: "Get the progress of a volume's latest move", response: MoveDto })
+  getVolumeMove(@Param('name') name: string): MoveDto {
+    return this.volumes.showMove(name);
+  }
+
+  @Delete('volumes/:name/move')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({ summary: 'Cancel a move. The tasks start again on the source' })
+  cancelVolumeMove(@Param('name') name: string): Promise<void> {
+    return this.volumes.cancelMove(name);
+  }
+
+  @Get('volume-locations')
+  @Permission('viewer')
+  @Operation({ summary: "List which node has each slot's local volumes", response: VolumeLocationListDto })
+  listVolumeLocations(): VolumeLocationListDto {
+    const view = this.store.view();
+    return { locations: Array.from(volumeLocations.rows(view).all(), (row) => presentLocation(view, row)) };
+  }
+
+  @Delete('volume-locations/:name')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({ summary: "Forget which node has a volume's data. No data is deleted" })
+  forgetVolumeLocation(@Param('name') name: string): Promise<void> {
+    return this.volumes.forget(name);
+  }
+}

@@ -1,0 +1,13 @@
+/** Volumes across nodes: listing and moving them. `libs/orchestrator` records where they are and keeps tasks with them. */
+import { Module } from '@nestjs/common';
+import { NodeVolumes } from './node-volumes.js';
+import { RemovedVolumes } from './removed-volumes.js';
+import { VolumeMover } from './volume-mover.js';
+import { VolumesController } from './volumes.controller.js';
+import { VolumesService } from './volumes.service.js';
+
+@Module({
+  controllers: [VolumesController],
+  providers: [NodeVolumes, RemovedVolumes, VolumeMover, VolumesService],
+})
+export class VolumesModule {}

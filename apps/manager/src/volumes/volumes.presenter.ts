@@ -1,0 +1,104 @@
+import {
+  compareTaskStates,
+  isWanted,
+  type ClusterView,
+  type Node,
+  type NodeVolume,
+  type Task,
+} from '#libs/model';
+import {
+  isNode,
+  locationsOfVolume,
+  localVolumesOf,
+  volumeLocations,
+  type VolumeLocation,
+  type VolumeMove,
+} from '#libs/orchestrator';
+import type { MoveDto, VolumeDto, VolumeLocationDto } from './volumes.dto.js';
+
+function wantedTasksOf(view: ClusterView, location: Readonly<VolumeLocation>): Readonly<Task>[] {
+  const service = view.serviceByName(location.service);
+  if (service === undefined) return [];
+  return view
+    .tasksOfService(service.id)
+    .filter((task) => task.slot === location.slot || task.slot === location.slot - 1)
+    .filter((task) => isWanted(task) && localVolumesOf(view, task).some(({ own }) => own === location));
+}
+
+const slotName = ({ service, slot }: Readonly<VolumeLocation>): string => `${service}.${slot}`;
+
+/** `reported`: undefined if the node did not answer. */
+export function presentVolumes(
+  view: ClusterView,
+  node: Readonly<Node>,
+  reported: readonly NodeVolume[] | undefined,
+): VolumeDto[] {
+  const { hostname } = node.description;
+  const remembered = (): NodeVolume[] => {
+    const here = [...volumeLocations.rows(view).all()].filter((location) =>
+      isNode(view, location.node, node.id),
+    );
+    return [...new Set(here.map(({ volume }) => volume))].map((name) => ({
+      name,
+      driver: 'local',
+      isLocal: true,
+      users: [],
+    }));
+  };
+  return (reported ?? remembered()).map(({ name, driver, sizeBytes, users }) => {
+    const slots = locationsOfVolume(view, name)
+      .filter((location) => isNode(view, location.node, node.id) && wantedTasksOf(view, location).length > 0)
+      .map(slotName);
+    // Exited containers of tasks are only history.
+    const containers = users.flatMap(({ name: container, service, taskId, isRunning }) => {
+      if (service === undefined) return [container];
+      const slot = view.tasks.get(taskId ?? '')?.slot;
+      return isRunning ? [slot ? `${service}.${slot}` : service] : [];
+    });
+    const usedBy = [...new Set([...slots, ...containers])].sort();
+    return { name, node: hostname, driver, ...(sizeBytes === undefined ? {} : { sizeBytes }), usedBy };
+  });
+}
+
+export function presentLocation(view: ClusterView, location: Readonly<VolumeLocation>): VolumeLocationDto {
+  const { volume, service, slot, node, standIn } = location;
+  const isDisplaced =
+    standIn !== undefined &&
+    wantedTasksOf(view, location).some(({ nodeId }) => isNode(view, standIn, nodeId));
+  return {
+    volume,
+    service,
+    slot,
+    node: node.hostname,
+    ...(standIn && { standIn: standIn.hostname }),
+    isDisplaced,
+  };
+}
+
+export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): MoveDto {
+  const { id, from, to, state, copiedBytes, totalBytes, error, replacedVolume } = move;
+  const waitingTasks = locationsOfVolume(view, id)
+    .filter(({ node }) => node.id === from.id || node.id === to.id)
+    .flatMap((location) =>
+      wantedTasksOf(view, location)
+        .filter(
+          ({ status }) => status.state !== 'complete' && compareTaskStates(status.state, 'running') !== 0,
+        )
+        .map(({ status }) => ({
+          name: slotName(location),
+          state: status.state,
+          ...(status.error && { error: status.error }),
+        })),
+    );
+  return {
+    volume: id,
+    from: from.hostname,
+    to: to.hostname,
+    state,
+    copiedBytes,
+    totalBytes,
+    ...(error && { error }),
+    ...(replacedVolume && { replacedVolume }),
+    waitingTasks,
+  };
+}

@@ -1,0 +1,180 @@
+/** Lists the volumes of all nodes, and starts and cancels moves. */
+import { forEachLimited } from '#libs/concurrency';
+import {
+  describeError,
+  EnxameError,
+  type ClusterStore,
+  type ClusterView,
+  type IdSource,
+  type Node,
+} from '#libs/model';
+import {
+  isActiveMove,
+  locationsOfVolume,
+  referenceTo,
+  resolveNode,
+  volumeLocations,
+  volumeMoves,
+  type NodeReference,
+  type VolumeMove,
+} from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { proposeInSequence } from '../api/edge/in-sequence.js';
+import { idSourceToken, storeToken } from '../api/edge/providers.js';
+import { checkNodes, checkTarget, checkVolumes, whyUnreachable } from './move-rules.js';
+import { NodeVolumes } from './node-volumes.js';
+import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
+import { presentMove, presentVolumes } from './volumes.presenter.js';
+
+const nodesAtOnce = 32;
+/** Shorter than the CLI waits for a response. */
+const answerWaitMs = 45_000;
+
+@Injectable()
+export class VolumesService {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+  ) {}
+
+  async list(): Promise<VolumeListDto> {
+    const view = this.store.view();
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const list: VolumeListDto = { volumes: [], unreachable: [] };
+    await forEachLimited([...view.nodes.all()], nodesAtOnce, async (node) => {
+      const { hostname } = node.description;
+      try {
+        const reason = whyUnreachable(node);
+        if (reason !== undefined) throw new Error(reason);
+        list.volumes.push(...presentVolumes(view, node, await this.nodes.list(referenceTo(node), signal)));
+      } catch (error) {
+        list.unreachable.push({
+          node: hostname,
+          reason: describeError(error).replace(`node ${hostname}: `, ''),
+        });
+        list.volumes.push(...presentVolumes(view, node, undefined));
+      }
+    });
+    const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
+    list.volumes.sort((a, b) => compare(a.name, b.name) || compare(a.node, b.node));
+    list.unreachable.sort((a, b) => compare(a.node, b.node));
+    return list;
+  }
+
+  /** Repeating a request is safe: it returns the move that is under way or done, and starts a failed one again. */
+  async move(volume: string, request: MoveRequestDto): Promise<MoveDto> {
+    let view = this.store.view();
+    const target = findNode(view, request.to);
+    const to = referenceTo(target);
+    const last = volumeMoves.rows(view).get(checkName(volume));
+    if (isActiveMove(last)) {
+      if (last.to.id === to.id) return presentMove(view, last);
+      throw new EnxameError('conflict', `volume ${volume} is being moved to node ${last.to.hostname}`);
+    }
+    const from = request.from ? referenceTo(findNode(view, request.from)) : await this.#findSource(volume);
+    const isRepeated = last?.to.id === to.id;
+    if (
+      isRepeated &&
+      last.state === 'done' &&
+      (from.id === to.id || (from.id === last.from.id && !request.replace))
+    )
+      return presentMove(view, last);
+    if (from.id === to.id)
+      throw new EnxameError('conflict', `volume ${volume} is already on node ${to.hostname}`);
+    const moveId = isRepeated && last.state === 'failed' ? last.moveId : this.newId();
+    const move = { id: volume, moveId, from, to, replace: request.replace ?? false };
+    checkNodes(view, move);
+    checkTarget(view, move, target);
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const [source, there] = await Promise.all([
+      this.nodes.facts(from, volume, signal),
+      this.nodes.facts(to, volume, signal),
+    ]);
+    view = this.store.view();
+    const { diskBytes } = checkVolumes(view, move, { source, target: there });
+    const row = { ...move, state: 'stopping', copiedBytes: 0, totalBytes: diskBytes } as const;
+    // Fails if another request has started a move meanwhile.
+    await this.store.propose([
+      last === undefined
+        ? volumeMoves.put(row)
+        : volumeMoves.patch(last, { ...row, error: undefined, replacedVolume: undefined }),
+    ]);
+    return this.showMove(volume);
+  }
+
+  showMove(volume: string): MoveDto {
+    const view = this.store.view();
+    return presentMove(view, findMove(view, volume));
+  }
+
+  cancelMove(volume: string): Promise<void> {
+    return proposeInSequence(this.store, () => {
+      const move = findMove(this.store.view(), volume);
+      if (!isActiveMove(move)) throw new EnxameError('conflict', `volume ${volume} is not being moved`);
+      return [volumeMoves.patch(move, { state: 'failed', error: 'the move was cancelled' })];
+    });
+  }
+
+  forget(volume: string): Promise<void> {
+    return proposeInSequence(this.store, () => {
+      const view = this.store.view();
+      const locations = locationsOfVolume(view, checkName(volume));
+      const move = volumeMoves.rows(view).get(volume);
+      if (locations.length === 0)
+        throw new EnxameError('not-found', `no location of volume ${volume} is recorded`);
+      if (isActiveMove(move))
+        throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel that first`);
+      const changes = locations.map(({ id, version }) => volumeLocations.delete(id, version));
+      return move === undefined ? changes : [...changes, volumeMoves.delete(volume, move.version)];
+    });
+  }
+
+  /** The node that the cluster remembers, or else the only one that has the volume. */
+  async #findSource(volume: string): Promise<NodeReference> {
+    const view = this.store.view();
+    let candidates = locationsOfVolume(view, volume).map(({ node }) => {
+      const known = resolveNode(view, node);
+      return known === undefined ? node : referenceTo(known);
+    });
+    if (candidates.length === 0) {
+      const found = (await this.list()).volumes.filter(({ name }) => name === volume);
+      candidates = found.map(({ node }) => referenceTo(findNode(view, node)));
+    }
+    const [first, ...others] = new Map(candidates.map((node) => [node.id, node])).values();
+    if (first === undefined) throw new EnxameError('not-found', `no reachable node has a volume ${volume}`);
+    if (others.length === 0) return first;
+    const names = [first, ...others]
+      .map(({ hostname }) => hostname)
+      .sort()
+      .join(', ');
+    throw new EnxameError(
+      'conflict',
+      `several nodes have a volume ${volume} (${names}). Choose one with --from`,
+    );
+  }
+}
+
+function checkName(volume: string): string {
+  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,199}$/.test(volume)) return volume;
+  throw new EnxameError('invalid-argument', `${JSON.stringify(volume)} is not a valid volume name`);
+}
+
+function findMove(view: ClusterView, volume: string): Readonly<VolumeMove> {
+  const move = volumeMoves.rows(view).get(volume);
+  if (move === undefined) throw new EnxameError('not-found', `volume ${volume} has not been moved`);
+  return move;
+}
+
+/** A machine that has rejoined leaves a node of the same hostname behind, which is down. */
+function findNode(view: ClusterView, reference: string): Readonly<Node> {
+  const named = [...view.nodes.all()].filter(
+    ({ id, description }) => id === reference || description.hostname === reference,
+  );
+  const up = named.filter(({ status }) => status.state !== 'down');
+  const [node, other] = up.length > 0 ? up : named;
+  if (node === undefined) throw new EnxameError('not-found', `node ${reference} not found`);
+  if (other !== undefined)
+    throw new EnxameError('invalid-argument', `several nodes are named ${reference}: use the node's id`);
+  return node;
+}

@@ -1,0 +1,66 @@
+/**
+ * Records which node has each slot's local volumes, from the tasks that have started. It reads tasks instead of placements, so tasks from
+ * before an upgrade are recorded too, and a node on which a task never started is not.
+ */
+import {
+  compareTaskStates,
+  isWanted,
+  managersWithout,
+  type Change,
+  type ClusterView,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
+import { mayHaveData } from '../task-data.js';
+import { hasEnded } from '../task-predicates.js';
+import { isNode, locationId, referenceTo, volumeLocations, volumesFeature } from './tables.js';
+import { localVolumesOf } from './task-volumes.js';
+
+export function planVolumeLocations(view: ClusterView, services: Iterable<ServiceId>): Change[] {
+  const changes = new Map<string, Change>();
+  for (const serviceId of services) {
+    if (!view.revisionsOfService(serviceId).some(mayHaveData)) continue;
+    if (managersWithout(view, volumesFeature).length > 0) return [];
+    for (const task of oldestOfEachSlot(view.tasksOfService(serviceId))) {
+      const node = view.nodes.get(task.nodeId ?? '');
+      if (node === undefined) continue;
+      const here = referenceTo(node);
+      for (const { key, own, location } of localVolumesOf(view, task)) {
+        const id = locationId(key);
+        const isHome = location === undefined || isNode(view, location.node, node.id);
+        if (own === undefined) {
+          const place = isHome
+            ? { node: here }
+            : { node: location.node, standIn: here, standInTask: task.id };
+          changes.set(id, volumeLocations.put({ id, ...key, ...place }));
+        } else if (
+          !isHome &&
+          !hasEnded(task) &&
+          (own.standIn?.id !== node.id || own.standInTask !== task.id)
+        ) {
+          changes.set(id, volumeLocations.patch(own, { standIn: here, standInTask: task.id }));
+        }
+      }
+    }
+  }
+  return [...changes.values()];
+}
+
+/** A slot has two started tasks during a start-first handover. */
+function oldestOfEachSlot(tasks: readonly Readonly<Task>[]): Iterable<Readonly<Task>> {
+  const bySlot = new Map<number, Readonly<Task>>();
+  for (const task of tasks) {
+    if (!hasStarted(task)) continue;
+    const other = bySlot.get(task.slot);
+    if (other === undefined || task.createdAtMs < other.createdAtMs) bySlot.set(task.slot, task);
+  }
+  return bySlot.values();
+}
+
+/** Only wanted tasks count: history must not bring back a location that the user has made the cluster forget. */
+function hasStarted(task: Readonly<Task>): boolean {
+  if (!isWanted(task) || task.desiredState === 'ready') return false;
+  const { state, message } = task.status;
+  if (state === 'failed') return message !== 'starting';
+  return state !== 'rejected' && compareTaskStates(state, 'ready') >= 0;
+}
