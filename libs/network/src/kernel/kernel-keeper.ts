@@ -23,7 +23,7 @@ import { containerPrefix, deviceAlias } from './names.js';
 import { NftScripts } from './nft-scripts.js';
 import { containerDevices, hasDevice, hasRules, readKernelState } from './observed-state.js';
 import { PacedWork } from './paced-work.js';
-import { withoutKept, type SharedPorts } from './shared-ports.js';
+import type { SharedPorts } from './shared-ports.js';
 import { StaleFlows } from './stale-flows.js';
 import { diffKernelStates, forwardingRemovals, movedRoutes, parentAdditions } from './reconcile.js';
 import { RefusedOverlays } from './refused-overlays.js';
@@ -331,7 +331,7 @@ export class KernelKeeper {
     });
     const balancer = { ...balanced, isStopping, lostBackends: this.#lost.update(program, Date.now()) };
     const relay = (): Promise<void> | undefined =>
-      this.#ipv6Ports?.bring(ipv6PortsOf(withoutKept(wanted.publishedPorts, kept), wanted.local));
+      this.#ipv6Ports?.bring(ipv6PortsOf(sharedPorts.relayed(wanted.publishedPorts), wanted.local));
     // The relay goes first here, so that it never leads IPv6 clients to a program that listens on 127.0.0.1 only.
     if (kept.length > 0) await relay();
     // A container may have tens of thousands of ports: each of these steps takes its time then.

@@ -130,7 +130,7 @@ describe('published ports on the kernel', function () {
   });
 
   it('leaves a port to the program that had it, also when that restarts after the agent', async () => {
-    const serve = `require('node:net').createServer((socket) => socket.on('error', () => {}).end('sshd\\n')).listen(22, '0.0.0.0')`;
+    const serve = `require('node:net').createServer((socket) => socket.on('error', () => {}).end('sshd\\n')).listen(22, '::')`;
     const sshd = world.background(machine, [process.execPath, '-e', serve]);
     await until('sshd', cluster.client, node, 22);
     await cluster.apply({ endpoints: [2], ports: [port(22)] });

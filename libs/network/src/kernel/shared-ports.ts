@@ -16,6 +16,8 @@ import { containerPorts, portName, readListeners, type PortHolder } from './port
 
 /** How often reserved ports are checked for a program that has started or exited. */
 const checkIntervalMs = 2_000;
+/** The IPv6 relay does hold a socket, which would keep a program that restarts from binding its port. So it waits this long. */
+const relayDelayMs = 10 * 60_000;
 
 export interface SharedPortsOptions
   extends Pick<NodeNetworkOptions, 'stateDir' | 'linkLocalGateway' | 'warn'> {
@@ -32,12 +34,6 @@ function placesOf(holders: readonly PortHolder[]): string {
   return [...new Set(holders.map((holder) => `${holder.address} ${portName(holder)}`))].sort().join();
 }
 
-/** The ports for the IPv6 relay, which connects to 127.0.0.1 and must reach the service there. */
-export function withoutKept(ports: readonly ServicePort[], kept: readonly PortHolder[]): ServicePort[] {
-  const names = new Set(kept.filter(({ address = '127.0.0.1' }) => address === '127.0.0.1').map(portName));
-  return ports.filter((port) => !names.has(nameOf(port)));
-}
-
 export class SharedPorts {
   readonly #options: SharedPortsOptions;
   readonly #file: string;
@@ -45,6 +41,8 @@ export class SharedPorts {
   #reserved = new Set<string>();
   /** Programs on reserved ports. */
   #listeners: PortHolder[] = [];
+  /** Reserved ports that the IPv6 relay leaves alone, and when a program last had them. */
+  readonly #withoutRelay = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: SharedPortsOptions) {
@@ -59,6 +57,7 @@ export class SharedPorts {
     } catch {
       // No port was ever reserved.
     }
+    for (const name of this.#reserved) this.#withoutRelay.set(name, performance.now());
     // Reserved ones count as new, so that `follow` checks them before it publishes anything.
     const settled = ports.filter((port) => !this.#reserved.has(nameOf(port)));
     this.#published = new Map(settled.map((port) => [nameOf(port), port]));
@@ -91,8 +90,14 @@ export class SharedPorts {
     }
     this.#published = published;
     this.#reserve(reserved);
-    if (reserved.size === 0) return [];
-    return this.#onReserved([...this.#listeners, ...containerPorts(this.#options.local())]);
+    const kept = this.#kept();
+    this.#updateRelay(kept);
+    return kept;
+  }
+
+  /** Those of the ports that the IPv6 relay may open. */
+  relayed(ports: readonly ServicePort[]): ServicePort[] {
+    return ports.filter((port) => !this.#withoutRelay.has(nameOf(port)));
   }
 
   async conflicts(services: readonly BalanceItem[]): Promise<PortConflict[]> {
@@ -138,6 +143,21 @@ export class SharedPorts {
     );
   }
 
+  #kept(): PortHolder[] {
+    if (this.#reserved.size === 0) return [];
+    return this.#onReserved([...this.#listeners, ...containerPorts(this.#options.local())]);
+  }
+
+  /** The relay connects to 127.0.0.1, and must find the service there: a program on another address is not in its way. */
+  #updateRelay(kept: readonly PortHolder[]): void {
+    const nowMs = performance.now();
+    for (const [name, atMs] of this.#withoutRelay)
+      if (!this.#reserved.has(name) || nowMs - atMs > relayDelayMs) this.#withoutRelay.delete(name);
+    for (const holder of kept) this.#withoutRelay.delete(portName(holder));
+    for (const holder of kept)
+      if ((holder.address ?? '127.0.0.1') === '127.0.0.1') this.#withoutRelay.set(portName(holder), nowMs);
+  }
+
   #onReserved(holders: readonly PortHolder[]): PortHolder[] {
     return holders.filter((holder) => this.#reserved.has(portName(holder)));
   }
@@ -163,6 +183,8 @@ export class SharedPorts {
     const listeners = await this.#readListeners(false);
     const isSame = placesOf(this.#onReserved(listeners)) === placesOf(this.#onReserved(this.#listeners));
     this.#listeners = listeners;
-    if (!isSame) this.#options.changed();
+    const closed = this.#withoutRelay.size;
+    this.#updateRelay(this.#kept());
+    if (!isSame || closed !== this.#withoutRelay.size) this.#options.changed();
   }
 }
