@@ -436,9 +436,8 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
   return { table: `ip ${tableName(program.tag)}`, fixed: fixedChains(program), sets, chains };
 }
 
-function keptPortsOf({ keptPorts = [], linkLocalGateway }: BalancerProgram): string[] {
-  const dns = ['tcp', 'udp'].map((protocol) => ({ address: linkLocalGateway, protocol, port: 53 }));
-  return [...dns, ...keptPorts].map(({ address, protocol, port }) => `${address} . ${protocol} . ${port}`);
+function keptPortsOf({ keptPorts = [] }: BalancerProgram): string[] {
+  return keptPorts.map(({ address, protocol, port }) => `${address} . ${protocol} . ${port}`);
 }
 
 function addressesOf({ address, advertisedAddress }: BalancedPeer): string[] {

@@ -2,7 +2,7 @@
  * Finds the nodes whose tasks this node cannot reach, without a leader. Only nodes with endpoints are probed, and at most
  * `checksPerRoundMax` in a round. If there are more, they take turns, and a node that leaves a client's SYN unanswered goes first.
  */
-import { setImmediate as afterPendingInput, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as afterPendingInput } from 'node:timers/promises';
 import type { NetworkProgram } from '../contract.js';
 
 /** `absent`: a kernel reported that nobody has the address, as it does after a reboot. */
@@ -136,20 +136,25 @@ export class PeerWatch {
     peer.checkedInRound = this.#round;
     const over = new AbortController();
     let result = 'silent' as ProbeResult;
-    for (let sent = 0; sent < probesPerCheck && !over.signal.aborted; sent++) {
+    let endPause = (): void => undefined;
+    for (let sent = 0; sent < probesPerCheck && result !== 'answered'; sent++) {
       const turn = peer.turn++ % peer.addresses.length;
       void this.#options.probe(peer.addresses[turn]!, this.#indexed!, over.signal).then((answer) => {
-        if (over.signal.aborted || answer === 'silent') return;
+        if (over.signal.aborted || result === 'answered' || answer === 'silent') return;
         result = answer;
         if (answer !== 'answered') return;
         peer.turn = turn;
-        over.abort();
+        endPause();
       });
-      await sleep(pauseMs, undefined, { signal: over.signal, ref: false }).catch(() => undefined);
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, pauseMs).unref();
+        endPause = () => (clearTimeout(timer), resolve());
+      });
     }
     // If this process was held up, its timers fire before it reads the answers that arrived meanwhile.
-    await afterPendingInput();
-    over.abort();
+    if (result !== 'answered') await afterPendingInput();
+    // With a reason, no exception and no stack trace is made: this runs all day.
+    over.abort('checked');
     peer.isBeingChecked = false;
     if (peer.result === result) return;
     peer.result = result;

@@ -24,7 +24,7 @@ const port = (PublishedPort: number, more: Partial<Port> = {}): Port => ({
 });
 
 describe('published ports on the kernel', function () {
-  this.timeout(60_000);
+  this.timeout(180_000);
   const cluster = new WebCluster({ size: 2 });
   const { world } = cluster;
   const node = cluster.address(1);

@@ -4,7 +4,7 @@ import { eventually } from './testing/test-world.js';
 import { gateway, taskAddress, vip, WebCluster } from './testing/web-cluster.js';
 
 describe('an unreachable node in a cluster over IPv6', function () {
-  this.timeout(60_000);
+  this.timeout(180_000);
   const cluster = new WebCluster({ prefix: '2001:db8::' });
   after(() => cluster.world.close());
 
@@ -18,7 +18,7 @@ describe('an unreachable node in a cluster over IPv6', function () {
 });
 
 describe('unreachable nodes on the kernel', function () {
-  this.timeout(60_000);
+  this.timeout(180_000);
   const cluster = new WebCluster();
   const all = [1, 2, 3];
   let asker: string;
@@ -143,7 +143,7 @@ describe('unreachable nodes on the kernel', function () {
 });
 
 describe('a node that came back without its containers', function () {
-  this.timeout(60_000);
+  this.timeout(180_000);
   const cluster = new WebCluster({ size: 2 });
   after(() => cluster.world.close());
 

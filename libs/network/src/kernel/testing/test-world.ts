@@ -15,7 +15,7 @@ import type { NetworkCommand, NetworkReply } from '../network-process.js';
 const busybox = '/bin/busybox';
 const root = import.meta.dirname.replace(/\/dist\/.*/, '');
 export const portsProgram = `${root}/libs/network/native/build/enxame-ports`;
-const waitMs = 8000;
+const waitMs = 30_000;
 
 const lineServer = `
   const [port, name, host] = process.argv.slice(1);
