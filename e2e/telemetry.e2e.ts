@@ -1,17 +1,23 @@
-/** Events and stats in a real Redis, which dies and comes back while the cluster works on. */
+/** Stats through the API, and events and stats in a real Redis, which dies and comes back while the cluster works on. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { eventually, run, TestCluster } from './harness/cluster.js';
+import { enxameMain, eventually, run, TestCluster } from './harness/cluster.js';
 
 const redisPort = 16_399;
 
+interface Stats {
+  name: string;
+  current?: { memoryBytes: number };
+  history?: { time: string }[];
+}
+
 describe('telemetry in Redis', function () {
   this.timeout(120_000);
-  const cluster = new TestCluster('e2e-telemetry', 1);
+  const cluster = new TestCluster('e2e-telemetry', 0, 2);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-redis-'));
   let redis: ChildProcess | undefined;
 
@@ -33,6 +39,12 @@ describe('telemetry in Redis', function () {
 
   async function ask(...command: string[]): Promise<string> {
     return (await run('redis-cli', ['-p', String(redisPort), ...command])).stdout.trim();
+  }
+
+  async function stats(query: string, node = 1): Promise<Stats[]> {
+    const { status, body } = await cluster.ask<{ items: Stats[] }>(node, 'GET', `/enxame/v1/stats?${query}`);
+    expect(status, JSON.stringify(body)).to.equal(200);
+    return body.items;
   }
 
   function recordedEvents(): Promise<string> {
@@ -58,19 +70,50 @@ describe('telemetry in Redis', function () {
       const containers = tasks.map((task) => task.Status.ContainerStatus!.ContainerID);
       return text.includes('first') && containers.every((id) => text.includes(id));
     });
-    for (const task of tasks) {
-      const id = task.Status.ContainerStatus!.ContainerID;
-      await eventually(`stats of ${id} in Redis`, 30_000, async () => {
-        const keys = await ask('keys', 'enxame:e2e-telemetry:*');
-        return keys.split('\n').some((key) => key.includes('stats') && key.includes(id));
-      });
-    }
+    await eventually(
+      'stats in Redis',
+      60_000,
+      async () => (await ask('keys', 'enxame:e2e-telemetry:stats:hour:service/*')) !== '',
+    );
     const foreign = (await ask('keys', '*')).split('\n').filter((key) => !key.startsWith('enxame:e2e-tel'));
     expect(foreign).to.deep.equal([]);
   });
 
-  it('does not notice that Redis is killed: services start, scale and end', async () => {
+  it('gives the usage of services, tasks and nodes through leader and follower', async () => {
+    for (const node of [1, 2]) {
+      const tasks = await eventually('both tasks', 60_000, async () => {
+        const items = await stats('of=tasks&service=first', node);
+        return items.length === 2 && items.every(({ current }) => current) && items;
+      });
+      for (const { current } of tasks) expect(current!.memoryBytes).to.be.within(4096, 2 ** 26);
+      const [service] = await stats('id=first&history=hour', node);
+      expect(service!.current!.memoryBytes).to.be.above(tasks[0]!.current!.memoryBytes);
+      expect(service!.history).to.not.deep.equal([]);
+      const nodes = await stats('of=nodes', node);
+      expect(nodes.map(({ name }) => name)).to.have.members(['node-1', 'node-2']);
+      expect(nodes[0]!.current!.memoryBytes).to.be.above(2 ** 26);
+      expect((await cluster.ask(node, 'GET', '/enxame/v1/stats?id=first&stack=other')).status).to.equal(404);
+    }
+  });
+
+  it('keeps the history when the leader is killed', async () => {
+    const [first] = (await stats('id=first&history=hour'))[0]!.history!;
+    process.kill(cluster.managerPid(await cluster.leader([1, 2])), 'SIGKILL');
+    await eventually('the first point', 60_000, async () => {
+      const [service] = await stats('id=first&history=hour');
+      return service!.history![0]!.time === first!.time;
+    });
+    await cluster.allReachable([1, 2], 2, 60_000);
+  });
+
+  it('keeps working when Redis is killed, and says so', async () => {
     await killRedis();
+    await eventually('the finding', 30_000, async () => {
+      const { stdout } = await run(process.execPath, [enxameMain, 'status'], {
+        env: cluster.dockerEnvironment(),
+      });
+      return /Redis is not storing events and stats: .*ECONNREFUSED/.test(stdout);
+    });
     const since = Math.floor(Date.now() / 1000);
     const create = ['service', 'create', '--name', 'second', '--update-monitor', '500ms', 'enxame/demo:1'];
     const output = await cluster.docker(create);

@@ -324,18 +324,7 @@ export class LiveCluster {
   }
 }
 
-const silentTelemetry = {
-  start: () => Promise.resolve(),
-  close: () => Promise.resolve(),
-  publishEvent: (_event: ClusterEvent) => undefined,
-  publishStats: () => undefined,
-  // oxlint-disable-next-line require-yield
-  events: async function* () {
-    return;
-  },
-  stats: () => Promise.resolve([]),
-  health: () => ({ kind: 'memory' as const, connected: true, dropped: 0 }),
-};
+const silentTelemetry = { publishEvent: (_event: ClusterEvent) => undefined };
 
 export async function freePort(): Promise<number> {
   const server = createServer();

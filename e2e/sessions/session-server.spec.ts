@@ -92,18 +92,7 @@ describe('sessions', () => {
           return elsewhere;
         },
       },
-      telemetry: {
-        start: () => Promise.resolve(),
-        close: () => Promise.resolve(),
-        publishEvent: (event) => events.push(event),
-        publishStats: () => undefined,
-        // oxlint-disable-next-line require-yield
-        events: async function* () {
-          return;
-        },
-        stats: () => Promise.resolve([]),
-        health: () => ({ kind: 'memory', connected: true, dropped: 0 }),
-      },
+      telemetry: { publishEvent: (event) => events.push(event) },
       clock,
       log,
     });

@@ -3,6 +3,7 @@ import { Module } from '@nestjs/common';
 import { BackupModule } from './backup/backup.module.js';
 import { ChangesModule } from './changes/changes.module.js';
 import { EventsModule } from './events/events.module.js';
+import { FeaturesModule } from './features/features.module.js';
 import { HealthModule } from './health/health.module.js';
 import { LogsModule } from './logs/logs.module.js';
 import { NetworksModule } from './networks/networks.module.js';
@@ -10,6 +11,7 @@ import { NodesModule } from './nodes/nodes.module.js';
 import { OpenApiModule } from './openapi/openapi.module.js';
 import { SecretsAndConfigsModule } from './secrets-and-configs/secrets-and-configs.module.js';
 import { ServicesModule } from './services/services.module.js';
+import { StatsModule } from './stats/stats.module.js';
 import { SwarmModule } from './swarm/swarm.module.js';
 import { TasksModule } from './tasks/tasks.module.js';
 import { TokensModule } from './tokens/tokens.module.js';
@@ -20,6 +22,7 @@ import { VolumesModule } from './volumes/volumes.module.js';
     BackupModule,
     ChangesModule,
     EventsModule,
+    FeaturesModule,
     HealthModule,
     LogsModule,
     NetworksModule,
@@ -27,6 +30,7 @@ import { VolumesModule } from './volumes/volumes.module.js';
     OpenApiModule,
     SecretsAndConfigsModule,
     ServicesModule,
+    StatsModule,
     SwarmModule,
     TasksModule,
     TokensModule,

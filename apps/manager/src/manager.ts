@@ -54,6 +54,7 @@ import { idSource, type Random } from './random.js';
 import { readOrMakeRaftId } from './raft-id.js';
 import { RotationReconciler } from './rotation/index.js';
 import { LeaderCall, SessionServer, steadyClock } from './sessions/index.js';
+import { StatsCollector } from './stats/stats-collector.js';
 
 const clock: Clock = { nowMs: () => Date.now() };
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
@@ -90,6 +91,7 @@ export class Manager {
   readonly #telemetry: Telemetry;
   readonly #membership: Membership;
   readonly #peers: GroupPeers;
+  readonly #stats: StatsCollector;
   readonly #sessions: SessionServer;
   readonly #duties: LeaderDuties;
   readonly #reconcilers: Reconciler[];
@@ -187,11 +189,14 @@ export class Manager {
       setPeers: (addresses) => this.#transport.setPeers(addresses),
       log,
     });
+    this.#stats = new StatsCollector({ store, telemetry: this.#telemetry, clock });
     this.#sessions = new SessionServer({
       store: leaderStore,
       membership: this.#membership,
       leaders: this.#leaders,
       telemetry: this.#telemetry,
+      featureKinds: [this.#stats.itemKind],
+      onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       clock: steadyClock,
       log,
     });
@@ -206,6 +211,7 @@ export class Manager {
         this.#sessions,
         this.#leaderCall(),
         ...loops,
+        this.#stats,
         // Not a module's loop: it would miss the events from before NestJS has loaded.
         new EventPublisher(store, this.#telemetry),
       ],
@@ -299,6 +305,7 @@ export class Manager {
         randomBytes: (length) => random.bytes(length),
         leadership: this.#leaders,
         telemetry: this.#telemetry,
+        stats: this.#stats,
         engines: this.#engines(),
         log: this.#log,
         latencies: this.#latencies.all,

@@ -1,9 +1,17 @@
 /** A node as the leader sees it: it joins by token, keeps its session and says of each task what was asked of it. It runs nothing. */
-import { type TaskId, type TaskItem, type TaskState } from '#libs/model';
+import {
+  statsPeriodMs,
+  supportedFeatures,
+  type StatsRequestItem,
+  type TaskId,
+  type TaskItem,
+  type TaskState,
+} from '#libs/model';
 import { createCertificateRequest, heldTls, managerServerName } from '#libs/pki';
 import { createRpcClient, session } from '#libs/rpc';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { issuedBy, rootShownBy } from '../../../apps/agent/src/node/certificate-calls.js';
+import { reportOf, type Measured } from '../../../apps/agent/src/node/stats-sampler.js';
 
 export interface Place {
   /** host:port of the leader. */
@@ -39,6 +47,8 @@ export class SimulatedNode {
   #stream: ClientDuplexStream<session.AgentMessage, session.LeaderMessage> | undefined;
   #heartbeat: NodeJS.Timeout | undefined;
   #periodMs = 0;
+  #statsRequest: StatsRequestItem | undefined;
+  #statsTimer: NodeJS.Timeout | undefined;
   #flush: NodeJS.Timeout | undefined;
   #tls: { certificatePem: string; rootCertificatePem: string } | undefined;
   #isDead = false;
@@ -75,13 +85,34 @@ export class SimulatedNode {
         linkKey: '',
         earlyCertificatePem: '',
         enginePort: 0,
-        features: [],
+        features: [...supportedFeatures],
       },
     );
     this.#tls = { certificatePem, rootCertificatePem: root };
     const tls = { kind: 'mutual', keyPem, ...this.#tls, serverName: managerServerName } as const;
     this.#client = createRpcClient(session.AgentSessionClient, target, tls, { hasHeartbeats: true });
     this.#connect(this.#client, this.#tls);
+    this.#reportStatsLater();
+  }
+
+  #reportStatsLater(): void {
+    this.#statsTimer = setTimeout(() => {
+      this.#reportStats();
+      this.#reportStatsLater();
+    }, this.#statsRequest?.periodMs ?? statsPeriodMs);
+  }
+
+  /** The same report as a real node's, with made-up numbers of the usual length. */
+  #reportStats(): void {
+    if (this.#statsRequest === undefined || !this.isRegistered) return;
+    const containers: Measured[] = [];
+    for (const { item, state } of this.#tasks.values()) {
+      if (state !== 'running') continue;
+      const labels = { 'com.docker.swarm.service.id': item.serviceId, 'com.docker.swarm.task.id': item.id };
+      containers.push({ labels, usage: [120, 85_000_000, 14_000, 96_000] });
+    }
+    const report = reportOf([8_000, 2 ** 34, 0, 0], containers, this.#statsRequest.watched);
+    this.#send({ $case: 'stats', stats: { report: json(report) } });
   }
 
   #connect(
@@ -102,6 +133,7 @@ export class SimulatedNode {
           platform: { os: 'linux', architecture: 'x86_64' },
           resources,
           engine: { version: '0.2.0', labels: {} },
+          features: supportedFeatures,
         }),
         address,
         enginePort: 2378,
@@ -138,6 +170,7 @@ export class SimulatedNode {
     this.#isDead = true;
     clearInterval(this.#heartbeat);
     clearTimeout(this.#flush);
+    clearTimeout(this.#statsTimer);
     this.#stream?.removeAllListeners('data');
     this.#stream?.pause();
   }
@@ -177,6 +210,8 @@ export class SimulatedNode {
     const { generation, complete, put, remove, more, silent } = body.assignment;
     this.told.messages++;
     this.told.bytes += bytesOf(body.assignment);
+    const request = put.find(({ kind }) => kind === 'stats/request');
+    if (request !== undefined) this.#statsRequest = JSON.parse(request.body.toString()) as StatsRequestItem;
     const tasks = put.filter(({ kind }) => kind === 'task');
     for (const { body: text } of tasks) this.#take(JSON.parse(text.toString()));
     for (const { kind, id } of remove) if (kind === 'task') this.#forget(id);

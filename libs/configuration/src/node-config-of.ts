@@ -50,6 +50,7 @@ export function nodeConfigOf(settings: Settings, machine: Machine): NodeConfig {
     insecureRegistries: (settings['insecure-registries'] as string[] | undefined) ?? [],
     registryMirrors: (settings['registry-mirrors'] as string[] | undefined) ?? [],
     ...(settings['metrics-addr'] === undefined ? {} : { metricsAddress: settings['metrics-addr'] as string }),
+    ...present('telemetryUrl', textOf(settings.redis)),
     ...present('proxies', proxiesOf(settings.proxies as Record<string, string> | undefined)),
     ...present('usernsRemap', textOf(settings['userns-remap']) || undefined),
     ...present('buildCache', buildCacheOf(settings.builder as BuilderSettings | undefined)),

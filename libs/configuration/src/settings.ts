@@ -204,6 +204,13 @@ export const settings = {
     rule('ADDRESS:PORT', (value) => isText(value) && /^(\[[\da-f:]+\]|[\w.-]*):\d{1,5}$/i.test(value)),
     'where Prometheus reads `/metrics`; nowhere',
   ),
+  redis: works(
+    rule(
+      'a redis:// or rediss:// URL, or the path of a socket',
+      (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value),
+    ),
+    'where managers keep [events and stats](metrics.md#redis), so that they survive a change of leader; in memory',
+  ),
   'log-driver': works(logDriver, 'for containers that name none; `json-file`', reloads),
   'log-opts': works(textsByName, 'for containers with that driver: `max-size`, `max-file`', reloads),
   dns: works(

@@ -13,17 +13,3 @@ export interface ClusterEvent {
   /** The node it happened on, for events of containers and images. */
   nodeId?: NodeId;
 }
-
-/** Stats sample of a container. */
-export interface StatsSample {
-  nodeId: NodeId;
-  containerId: string;
-  taskId?: string;
-  serviceId?: string;
-  atMs: number;
-  cpuNanoseconds: number;
-  memoryBytes: number;
-  pids: number;
-  networkReceivedBytes: number;
-  networkSentBytes: number;
-}

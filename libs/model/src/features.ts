@@ -12,6 +12,7 @@ import type { Node } from './objects.js';
 export const features = {
   'api-tokens': '0.3.0',
   'volume-locations': '0.3.0',
+  stats: '0.3.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -27,6 +27,7 @@ export * from './public-api.js';
 export * from './shown-spec.js';
 export * from './remembered.js';
 export * from './resolver-config.js';
+export * from './stats.js';
 export * from './swarm-counts.js';
 export * from './task-name.js';
 export * from './task-state.js';

@@ -1,16 +1,16 @@
-/** Telemetry within one process: enough for a cluster whose history may start anew with a new leader. */
+/** Telemetry within one process: enough for a cluster whose history may start again with a new leader. */
 import { randomBytes } from 'node:crypto';
-import type { ClusterEvent, StatsSample } from '#libs/model';
+import type { ClusterEvent, Usage } from '#libs/model';
 import type { TelemetryLimits } from './limits.js';
-import type { Telemetry } from './contract.js';
+import type { HistoryRange, Telemetry, TelemetryHealth, UsagePoint } from './contract.js';
 import { type EventRange, isInRange, type PublishedEvent } from './published.js';
 import { ReaderQueue } from './reader-queue.js';
 import { Ring } from './ring.js';
+import { UsageHistory } from './usage-history.js';
 
 export class MemoryTelemetry implements Telemetry {
   readonly #recent: Ring<PublishedEvent>;
-  /** In order of last use, so that the first is the one to go. */
-  readonly #samples = new Map<string, Ring<StatsSample>>();
+  readonly #usage: UsageHistory;
   readonly #readers = new Set<ReaderQueue<PublishedEvent>>();
   readonly #processMark = randomBytes(8).toString('hex');
   #published = 0;
@@ -18,6 +18,7 @@ export class MemoryTelemetry implements Telemetry {
 
   constructor(protected readonly limits: TelemetryLimits) {
     this.#recent = new Ring(limits.eventsMax);
+    this.#usage = new UsageHistory(limits.usageSubjectsMax);
   }
 
   start(): Promise<void> {
@@ -34,18 +35,13 @@ export class MemoryTelemetry implements Telemetry {
     this.deliver({ mark: `${this.#processMark}-${++this.#published}`, event });
   }
 
-  publishStats(sample: StatsSample): void {
-    const ring = this.#samples.get(sample.containerId) ?? new Ring(this.limits.statsPerContainerMax);
-    this.#samples.delete(sample.containerId);
-    this.#samples.set(sample.containerId, ring);
-    ring.add(sample);
-    if (this.#samples.size > this.limits.statsContainersMax) {
-      for (const oldest of this.#samples.keys()) {
-        this.#samples.delete(oldest);
-        break;
-      }
-    }
+  recordUsage(atMs: number, subjects: Iterable<readonly [string, Readonly<Usage>]>): void {
+    this.#usage.record(atMs, subjects, (subject, range, point) =>
+      this.pointCompleted?.(subject, range, point),
+    );
   }
+
+  protected pointCompleted?(subject: string, range: HistoryRange, point: UsagePoint): void;
 
   /**
    * History is given when a range is asked for, or when nothing is followed: like `docker events`, which without
@@ -84,21 +80,16 @@ export class MemoryTelemetry implements Telemetry {
     }
   }
 
-  stats(containerId: string, { sinceMs }: { sinceMs: number }): Promise<StatsSample[]> {
-    const samples = this.#samples.get(containerId)?.toArray() ?? [];
-    return Promise.resolve(samples.filter((sample) => sample.atMs >= sinceMs));
+  usageHistory(subject: string, range: HistoryRange, nowMs: number): Promise<UsagePoint[]> {
+    return Promise.resolve(this.#usage.read(subject, range, nowMs));
   }
 
-  health(): ReturnType<Telemetry['health']> {
+  health(): TelemetryHealth {
     return { kind: 'memory', connected: true, dropped: this.dropped };
   }
 
   protected history(range: EventRange): Promise<PublishedEvent[]> {
     return Promise.resolve(this.#recent.toArray().filter((published) => isInRange(published, range)));
-  }
-
-  protected isOwn(published: PublishedEvent): boolean {
-    return published.mark.startsWith(`${this.#processMark}-`);
   }
 
   protected deliver(published: PublishedEvent): void {

@@ -1,11 +1,11 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect } from 'chai';
-import type { ClusterEvent, NodeId } from '#libs/model';
+import type { ClusterEvent } from '#libs/model';
 import { createTelemetry } from './create-telemetry.js';
 import type { Telemetry } from './contract.js';
 
@@ -96,51 +96,48 @@ describe('telemetry: Redis', function () {
     expect(first.health()).to.deep.equal({ kind: 'redis', connected: true, dropped: 0 });
   });
 
-  it('passes live events on to other processes, and to its own readers once', async () => {
-    const [first, second] = [await open(), await open()];
-    const seen: Record<string, string[]> = { first: [], second: [] };
-    const abort = new AbortController();
-    const readers = Object.entries({ first, second }).map(async ([name, telemetry]) => {
-      for await (const each of telemetry.events({ follow: true, signal: abort.signal })) {
-        seen[name]?.push(each.Action);
-      }
-    });
-    // The second one's reader begins at the end of the stream as it was when it connected: ask until it hears.
-    await until('the second process listens', () => {
-      first.publishEvent(event('hello'));
-      return (seen['second'] ?? []).length > 0;
-    });
-    const before = seen['second']?.length ?? 0;
-    second.publishEvent(event('from-second'));
-    first.publishEvent(event('from-first'));
-    await until('both have both', () =>
-      Object.values(seen).every((list) => list.includes('from-first') && list.includes('from-second')),
-    );
-    abort.abort();
-    await Promise.all(readers);
-    expect(before).to.be.greaterThan(0);
-    for (const list of Object.values(seen)) {
-      expect(list.filter((action) => action.startsWith('from-'))).to.have.length(2);
-    }
+  it("keeps a former leader's stats for the next one", async () => {
+    const atMs = Math.floor(Date.now() / 60_000) * 60_000;
+    const first = await open();
+    for (let step = 0; step <= 6; step++)
+      first.recordUsage(atMs + step * 10_000, [['node/a', [step * 2, 1, 0, 0]]]);
+    const second = await open();
+    const nowMs = atMs + 70_000;
+    second.recordUsage(nowMs, [['node/a', [50, 1, 0, 0]]]);
+    const cpus = async (range: 'hour' | 'day'): Promise<number[]> =>
+      (await second.usageHistory('node/a', range, nowMs)).map(({ usage }) => usage[0]);
+    await until('the first minute is there', async () => (await cpus('day')).length === 2);
+    expect(await cpus('day')).to.deep.equal([5, 50]);
+    expect(await cpus('hour')).to.deep.equal([0, 2, 4, 6, 8, 10, 50]);
   });
 
-  it('stores samples per container', async () => {
-    const first = await open();
-    const sample = {
-      nodeId: 'n' as NodeId,
-      containerId: 'c1',
-      atMs: Date.now(),
-      cpuNanoseconds: 1,
-      memoryBytes: 2,
-      pids: 3,
-      networkReceivedBytes: 4,
-      networkSentBytes: 5,
-    };
-    first.publishStats(sample);
-    const second = await open();
-    await until('the sample is there', async () => (await second.stats('c1', { sinceMs: 0 })).length === 1);
-    expect(await second.stats('c1', { sinceMs: 0 })).to.deep.equal([sample]);
-    expect(await second.stats('c1', { sinceMs: sample.atMs + 1 })).to.deep.equal([]);
+  const refusals: [what: string, command: string[], undo: string[], problem: RegExp][] = [
+    ['is full', ['config', 'set', 'maxmemory', '1'], ['config', 'set', 'maxmemory', '0'], /^OOM/],
+    ['has become a replica', ['replicaof', '127.0.0.1', '0'], ['replicaof', 'no', 'one'], /^READONLY/],
+  ];
+  for (const [what, command, undo, problem] of refusals) {
+    it(`says so when Redis ${what}, and recovers`, async () => {
+      const telemetry = await open();
+      const writeUntil = (predicate: (problem: string) => boolean): Promise<void> =>
+        until('the problem changes', () => {
+          telemetry.publishEvent(event('more'));
+          return predicate(telemetry.health().problem ?? '');
+        });
+      execFileSync('redis-cli', ['-s', socket, ...command]);
+      await writeUntil((text) => problem.test(text));
+      expect(telemetry.health().dropped).to.be.above(0);
+      execFileSync('redis-cli', ['-s', socket, ...undo]);
+      await writeUntil((text) => text === '');
+    });
+  }
+
+  it('says so when Redis refuses the password', async () => {
+    await open();
+    execFileSync('redis-cli', ['-s', socket, 'config', 'set', 'requirepass', 'right']);
+    const telemetry = createTelemetry({ url: `${socket}?password=wrong` });
+    opened.push(telemetry);
+    await telemetry.start();
+    await until('the reason is known', () => (telemetry.health().problem ?? '').startsWith('WRONGPASS'));
   });
 
   it('goes on when Redis is killed, counts what is lost, and uses it again when it is back', async () => {
@@ -179,7 +176,7 @@ describe('telemetry: Redis', function () {
     opened.push(telemetry);
     await telemetry.start();
     for (let i = 0; i < 100; i++) telemetry.publishEvent(event(`e${i}`));
-    expect(telemetry.health()).to.deep.equal({ kind: 'redis', connected: false, dropped: 100 });
+    expect(telemetry.health()).to.deep.include({ kind: 'redis', connected: false, dropped: 100 });
     expect(await history(telemetry)).to.have.length(100);
   });
 });

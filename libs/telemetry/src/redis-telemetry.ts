@@ -1,226 +1,153 @@
 /**
- * Telemetry shared through Redis Streams: history outlives this process, and every process sees the events of all. Events
- * of this process also stay in its memory, which serves alone while Redis is away: Redis being down costs history, nothing
- * else.
+ * Telemetry that is also written to Redis streams, so that history outlives a leader. The process keeps its own copy and uses
+ * only that while Redis is down, full or refusing it: a failure of Redis costs older history and nothing else.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
-import type { ClusterEvent, StatsSample } from '#libs/model';
+import { describeError, type ClusterEvent } from '#libs/model';
+import { historyRanges, type HistoryRange, type TelemetryHealth, type UsagePoint } from './contract.js';
 import type { TelemetryLimits } from './limits.js';
 import { MemoryTelemetry } from './memory-telemetry.js';
-import type { Telemetry } from './contract.js';
 import { type EventRange, isInRange, type PublishedEvent } from './published.js';
 
 const pageEntries = 1000;
-const blockMs = 5000;
 const reconnectDelayMaxMs = 2000;
-const retryReadMs = 250;
 /** A stream's ids are the times of arrival; an event's own time may be earlier, and clocks differ. */
 const arrivalSlackMs = 60_000;
 
-type StreamEntry = [id: string, fields: string[]];
-
 export class RedisTelemetry extends MemoryTelemetry {
-  readonly #writer: Redis;
-  /** Apart, because a blocking read holds its connection. */
-  readonly #tail: Redis;
-  readonly #eventsKey: string;
-  #inFlight = 0;
-  readonly #closing = new AbortController();
-  #following: Promise<void> | undefined;
+  readonly #redis: Redis;
   readonly #keyPrefix: string;
+  #inFlight = 0;
+  #connectionProblem = 'not connected yet';
+  #writeProblem: string | undefined;
 
   constructor(url: string, keyPrefix: string, limits: TelemetryLimits) {
     super(limits);
     this.#keyPrefix = keyPrefix;
-
-    this.#eventsKey = `${keyPrefix}:events`;
-    const shared = {
+    this.#redis = new Redis(url, {
       lazyConnect: true,
       enableOfflineQueue: false,
       maxRetriesPerRequest: 0,
       connectTimeout: limits.redisTimeoutMs,
-      retryStrategy: (attempt: number) => Math.min(50 * 2 ** Math.min(attempt, 8), reconnectDelayMaxMs),
-    };
-    this.#writer = new Redis(url, { ...shared, commandTimeout: limits.redisTimeoutMs });
-    this.#tail = new Redis(url, { ...shared, blockingTimeout: blockMs });
-    // Without a listener the client prints. The state of the connection is in `health`, and every write is counted.
-    for (const client of [this.#writer, this.#tail]) client.on('error', () => undefined);
+      commandTimeout: limits.redisTimeoutMs,
+      retryStrategy: (attempt) => Math.min(50 * 2 ** Math.min(attempt, 8), reconnectDelayMaxMs),
+      // After a failover the name leads to the new primary, while this connection is still with the old one.
+      reconnectOnError: ({ message }) => message.startsWith('READONLY'),
+    });
+    this.#redis.on('error', (error) => (this.#connectionProblem = reasonOf(error)));
+    this.#redis.on('ready', () => (this.#connectionProblem = 'the connection was lost'));
   }
 
   /** Does not wait for Redis: it may come later, or never. */
   override start(): Promise<void> {
-    const later = (): void => {
-      // The client goes on trying by itself.
-    };
-    this.#writer.connect().catch(later);
-    this.#tail.connect().catch(later);
-    this.#following = this.#followOthers();
+    // The client keeps trying by itself, and its errors reach the listener above.
+    this.#redis.connect().catch(() => undefined);
     return Promise.resolve();
   }
 
-  override async close(): Promise<void> {
-    this.#closing.abort();
-    this.#writer.disconnect();
-    this.#tail.disconnect();
-    await super.close();
-    await this.#following;
+  override close(): Promise<void> {
+    this.#redis.disconnect();
+    return super.close();
   }
 
-  override publishStats(sample: StatsSample): void {
-    super.publishStats(sample);
-    const key = this.#statsKey(sample.containerId);
-    const { statsPerContainerMax, redisStatsKeptMs } = this.limits;
-    this.#write(() =>
-      this.#writer
-        .pipeline()
-        .xadd(key, 'MAXLEN', '~', statsPerContainerMax, '*', 'sample', JSON.stringify(sample))
-        .pexpire(key, redisStatsKeptMs)
-        .exec(),
-    );
+  override health(): TelemetryHealth {
+    const connected = this.#redis.status === 'ready';
+    const problem = connected ? this.#writeProblem : this.#connectionProblem;
+    return { kind: 'redis', connected, dropped: this.dropped, ...(problem === undefined ? {} : { problem }) };
   }
 
-  override async stats(containerId: string, options: { sinceMs: number }): Promise<StatsSample[]> {
-    const from = String(Math.max(0, options.sinceMs - arrivalSlackMs));
-    const entries = await this.#read(this.#statsKey(containerId), from, '+');
-    if (entries === undefined) return super.stats(containerId, options);
-    return entries
-      .map(([, fields]) => JSON.parse(fields[1] ?? 'null') as StatsSample)
-      .filter((sample) => sample.atMs >= options.sinceMs);
+  override async usageHistory(subject: string, range: HistoryRange, nowMs: number): Promise<UsagePoint[]> {
+    const { stepMs, points } = historyRanges[range];
+    const own = await super.usageHistory(subject, range, nowMs);
+    const stored = await this.#read(this.#usageKey(subject, range), '-', '+');
+    const byTime = new Map<number, UsagePoint>();
+    for (const point of [...stored.flatMap(({ point }) => parsed<UsagePoint>(point)), ...own])
+      if (point.atMs > nowMs - stepMs * points) byTime.set(point.atMs, point);
+    return [...byTime.values()].sort((a, b) => a.atMs - b.atMs);
   }
 
-  override health(): ReturnType<Telemetry['health']> {
-    return { kind: 'redis', connected: this.#isConnected(), dropped: this.dropped };
+  protected override pointCompleted(subject: string, range: HistoryRange, point: UsagePoint): void {
+    const { stepMs, points } = historyRanges[range];
+    const key = this.#usageKey(subject, range);
+    this.#write(async () => {
+      await this.#redis.xadd(key, 'MAXLEN', '~', points, '*', 'point', JSON.stringify(point));
+      await this.#redis.pexpire(key, stepMs * points);
+    });
   }
 
   protected override deliver(published: PublishedEvent): void {
     super.deliver(published);
-    if (!this.isOwn(published)) return;
-    const { mark, event } = published;
+    const fields = ['mark', published.mark, 'event', JSON.stringify(published.event)];
     this.#write(() =>
-      this.#writer.xadd(
-        this.#eventsKey,
-        'MAXLEN',
-        '~',
-        this.limits.eventsMax,
-        '*',
-        'mark',
-        mark,
-        'event',
-        JSON.stringify(event),
-      ),
+      this.#redis.xadd(this.#eventsKey(), 'MAXLEN', '~', this.limits.eventsMax, '*', ...fields),
     );
   }
 
   protected override async history(range: EventRange): Promise<PublishedEvent[]> {
     const slackMs = BigInt(arrivalSlackMs);
     const sinceMs = range.sinceNano === undefined ? 0n : range.sinceNano / 1_000_000n - slackMs;
-    const untilMs = range.untilNano === undefined ? undefined : range.untilNano / 1_000_000n + slackMs;
-    const entries = await this.#read(
-      this.#eventsKey,
-      String(sinceMs > 0n ? sinceMs : 0n),
-      untilMs === undefined ? '+' : String(untilMs),
-    );
-    const own = await super.history(range);
-    if (entries === undefined) return own;
-    const found = entries.map(([, fields]) => toPublished(fields)).filter((each) => isInRange(each, range));
-    // Events published while Redis was away are in this memory alone.
+    const until = range.untilNano === undefined ? '+' : String(range.untilNano / 1_000_000n + slackMs);
+    const stored = await this.#read(this.#eventsKey(), String(sinceMs > 0n ? sinceMs : 0n), until);
+    const found = stored
+      .flatMap(({ mark = '', event }) => parsed<ClusterEvent>(event).map((each) => ({ mark, event: each })))
+      .filter((each) => isInRange(each, range));
+    // Events published while Redis was away are only in this process.
     const known = new Set(found.map((each) => each.mark));
-    found.push(...own.filter((each) => !known.has(each.mark)));
+    found.push(...(await super.history(range)).filter((each) => !known.has(each.mark)));
     return found.sort((a, b) => a.event.timeNano - b.event.timeNano);
   }
 
-  /** Fire and forget; what does not arrive is counted. */
+  /** Does not wait; a write that fails is counted. */
   #write(send: () => Promise<unknown>): void {
-    if (!this.#isConnected() || this.#inFlight >= this.limits.redisWritesInFlightMax) {
+    if (this.#redis.status !== 'ready' || this.#inFlight >= this.limits.redisWritesInFlightMax) {
       this.dropped++;
       return;
     }
     this.#inFlight++;
-    send()
-      .catch(() => this.dropped++)
+    void send()
+      .then(
+        () => (this.#writeProblem = undefined),
+        (error: unknown) => {
+          this.dropped++;
+          this.#writeProblem = reasonOf(error);
+        },
+      )
       .finally(() => this.#inFlight--);
   }
 
-  /** Undefined when Redis does not answer. */
-  async #read(key: string, from: string, to: string): Promise<StreamEntry[] | undefined> {
-    if (!this.#isConnected()) return undefined;
-    const found: StreamEntry[] = [];
-    let start = from;
-    try {
-      for (;;) {
-        const page = await this.#writer.xrange(key, start, to, 'COUNT', pageEntries);
-        found.push(...page);
-        const last = page.at(-1);
-        if (last === undefined || page.length < pageEntries) return found;
-        start = `(${last[0]}`;
-      }
-    } catch {
-      // The memory of this process answers instead.
-      return undefined;
-    }
-  }
-
-  /** Reads what other processes publish and passes it on, for as long as this one lives. */
-  async #followOthers(): Promise<void> {
-    let lastId: string | undefined;
-    while (!this.#closing.signal.aborted) {
-      try {
-        if (this.#tail.status !== 'ready') {
-          await this.#tailReady();
-          continue;
-        }
-        // Not `$`: between two reads it would skip what arrives meanwhile.
-        lastId ??= (await this.#tail.xrevrange(this.#eventsKey, '+', '-', 'COUNT', 1))[0]?.[0] ?? '0-0';
-        const reply = await this.#tail.xread(
-          'COUNT',
-          pageEntries,
-          'BLOCK',
-          blockMs,
-          'STREAMS',
-          this.#eventsKey,
-          lastId,
+  /** The fields of each entry. Empty when Redis does not answer. */
+  async #read(key: string, from: string, to: string): Promise<Record<string, string | undefined>[]> {
+    const found: Record<string, string | undefined>[] = [];
+    for (let start = from; ; ) {
+      const page = await this.#redis.xrange(key, start, to, 'COUNT', pageEntries).catch(() => []);
+      for (const [, fields] of page)
+        found.push(
+          Object.fromEntries(fields.flatMap((name, at) => (at % 2 === 0 ? [[name, fields[at + 1]]] : []))),
         );
-        for (const [id, fields] of reply?.[0]?.[1] ?? []) {
-          lastId = id;
-          const published = toPublished(fields);
-          if (!this.isOwn(published)) this.deliver(published);
-        }
-      } catch {
-        // Redis went away in the middle, or refuses. A stream made anew begins with ids later than any seen, so the
-        // next read goes on from here.
-        await delay(retryReadMs, undefined, { signal: this.#closing.signal }).catch(() => undefined);
-      }
+      if (page.length < pageEntries) return found;
+      start = `(${page.at(-1)![0]}`;
     }
   }
 
-  async #tailReady(): Promise<void> {
-    if (this.#closing.signal.aborted || this.#tail.status === 'ready') return;
-    await new Promise<void>((resolve) => {
-      const done = (): void => {
-        this.#tail.off('ready', done);
-        this.#tail.off('end', done);
-        resolve();
-      };
-      this.#tail.on('ready', done);
-      this.#tail.on('end', done);
-    });
+  #eventsKey(): string {
+    return `${this.#keyPrefix}:events`;
   }
 
-  #isConnected(): boolean {
-    return this.#writer.status === 'ready';
-  }
-
-  #statsKey(containerId: string): string {
-    return `${this.#keyPrefix}:stats:${containerId}`;
+  #usageKey(subject: string, range: HistoryRange): string {
+    return `${this.#keyPrefix}:stats:${range}:${subject}`;
   }
 }
 
-function toPublished(fields: string[]): PublishedEvent {
-  const values = new Map<string, string>();
-  for (let i = 0; i + 1 < fields.length; i += 2) values.set(fields[i] ?? '', fields[i + 1] ?? '');
-  return {
-    mark: values.get('mark') ?? '',
-    event: JSON.parse(values.get('event') ?? '{}') as ClusterEvent,
-  };
+/** Empty for an entry that another program wrote. */
+function parsed<T>(text: string | undefined): T[] {
+  try {
+    return [JSON.parse(text ?? '') as T];
+  } catch {
+    return [];
+  }
+}
+
+/** A host with several addresses fails with one error for each, and no message of its own. */
+function reasonOf(error: unknown): string {
+  return describeError(error instanceof AggregateError ? error.errors[0] : error);
 }

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { ClusterEvent, NodeId, StatsSample } from '#libs/model';
+import type { ClusterEvent } from '#libs/model';
 import { createTelemetry } from './create-telemetry.js';
 import type { Telemetry } from './contract.js';
 
@@ -12,19 +12,6 @@ function event(action: string, atMs: number): ClusterEvent {
     scope: 'swarm',
     time: 1,
     timeNano,
-  };
-}
-
-function sample(containerId: string, atMs: number): StatsSample {
-  return {
-    nodeId: 'n' as NodeId,
-    containerId,
-    atMs,
-    cpuNanoseconds: 1,
-    memoryBytes: 2,
-    pids: 3,
-    networkReceivedBytes: 4,
-    networkSentBytes: 5,
   };
 }
 
@@ -89,18 +76,6 @@ describe('telemetry: in process', () => {
     const got = [(await first).value?.Action, (await iterator.next()).value?.Action];
     expect(got).to.deep.equal(['c', 'd']);
     expect(telemetry.health()).to.deep.equal({ kind: 'memory', connected: true, dropped: 2 });
-  });
-
-  it('bounds samples per container and containers', async () => {
-    const telemetry = createTelemetry({ limits: { statsPerContainerMax: 2, statsContainersMax: 2 } });
-    for (const at of [1, 2, 3]) telemetry.publishStats(sample('a', at));
-    expect((await telemetry.stats('a', { sinceMs: 0 })).map((each) => each.atMs)).to.deep.equal([2, 3]);
-    expect(await telemetry.stats('a', { sinceMs: 3 })).to.deep.equal([sample('a', 3)]);
-    telemetry.publishStats(sample('b', 4));
-    telemetry.publishStats(sample('a', 5));
-    telemetry.publishStats(sample('c', 6));
-    expect(await telemetry.stats('b', { sinceMs: 0 })).to.deep.equal([]);
-    expect(await telemetry.stats('a', { sinceMs: 0 })).to.have.length(2);
   });
 
   it('refuses an address that is none', () => {

@@ -1,76 +1,168 @@
-/** Samples the running tasks' containers every few seconds, for the cluster's history. */
-import type { NodeId, StatsSample } from '#libs/model';
-import type { ContainerRuntime } from '#libs/runtime';
+/** Measures the node and its containers, and reports the sums per service as often as the leader asks. */
+import { readFileSync } from 'node:fs';
+import { freemem, totalmem } from 'node:os';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Log } from '#libs/log';
+import {
+  addUsage,
+  noUsage,
+  statsPeriodMs,
+  type ServiceId,
+  type StatsReport,
+  type StatsRequestItem,
+  type TaskId,
+  type Usage,
+} from '#libs/model';
+import type { ContainerRuntime } from '#libs/runtime';
 
 export interface StatsSamplerOptions {
-  nodeId: NodeId;
   runtime: Pick<ContainerRuntime, 'list' | 'sample'>;
-  publish(samples: StatsSample[]): void;
+  publish(report: StatsReport): void;
   log: Log;
 }
 
-const intervalMs = 5_000;
-/** About a millisecond. */
+/** One reading. All but memory are totals since the start. */
+export interface Counters {
+  atMs: number;
+  cpuNanoseconds: number;
+  memoryBytes: number;
+  receivedBytes: number;
+  sentBytes: number;
+}
+
+export interface Measured {
+  labels: Readonly<Record<string, string>>;
+  usage: Usage;
+}
+
+/** Takes about a millisecond. */
 const samplesPerTurn = 10;
+/** /proc/stat counts in hundredths of a second. */
+const nanosecondsPerTick = 1e7;
+const machine = 'machine';
 
 export class StatsSampler {
   readonly #options: StatsSamplerOptions;
+  #request: StatsRequestItem | undefined;
+  #counters = new Map<string, Counters>();
+  #latest: { node: Usage; containers: Measured[] } | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(options: StatsSamplerOptions) {
     this.#options = options;
   }
 
   start(): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     this.#timer = setTimeout(() => {
       void this.#sample().finally(() => this.start());
-    }, intervalMs);
+    }, this.#request?.periodMs ?? statsPeriodMs);
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     clearTimeout(this.#timer);
   }
 
+  /** Undefined: the leader wants no stats. A new leader or a new watcher gets the last measurement without waiting a period. */
+  follow(request: StatsRequestItem | undefined): void {
+    this.#request = request;
+    this.#publish();
+  }
+
+  #publish(): void {
+    if (this.#request === undefined || this.#latest === undefined || this.#isStopped) return;
+    this.#options.publish(reportOf(this.#latest.node, this.#latest.containers, this.#request.watched));
+  }
+
   async #sample(): Promise<void> {
+    if (this.#request === undefined) return;
     const { runtime, log } = this.#options;
-    const samples: StatsSample[] = [];
+    const counters = new Map<string, Counters>();
+    const usageOf = (id: string, now: Counters): Usage => {
+      counters.set(id, now);
+      return usageBetween(this.#counters.get(id), now);
+    };
+    const containers: Measured[] = [];
     for (const { phase, config } of runtime.list()) {
       if (phase !== 'running') continue;
-      if (samples.length % samplesPerTurn === 0) await new Promise<void>((resolve) => setImmediate(resolve));
+      if (containers.length % samplesPerTurn === 0) await nextTurn();
       try {
-        samples.push(sampleOf(this.#options.nodeId, config.id, config.labels, runtime.sample(config.id)));
+        containers.push({
+          labels: config.labels,
+          usage: usageOf(config.id, countersOf(runtime.sample(config.id))),
+        });
       } catch (error) {
-        // A container that ends while it is read has no more to tell.
-        log('debug', 'no stats', { container: config.id, error });
+        // The container exited while it was being read.
+        log('debug', 'cannot read the stats of a container', { container: config.id, error });
       }
     }
-    if (!this.#stopped) this.#options.publish(samples);
+    this.#latest = { node: usageOf(machine, readMachine()), containers };
+    this.#counters = counters;
+    this.#publish();
   }
 }
 
-function sampleOf(
-  nodeId: NodeId,
-  containerId: string,
-  labels: Record<string, string>,
-  stats: ReturnType<ContainerRuntime['sample']>,
-): StatsSample {
-  const taskId = labels['com.docker.swarm.task.id'];
-  const serviceId = labels['com.docker.swarm.service.id'];
+function countersOf(stats: ReturnType<ContainerRuntime['sample']>): Counters {
   const networks = Object.values(stats.network);
   return {
-    nodeId,
-    containerId,
-    ...(taskId ? { taskId } : {}),
-    ...(serviceId ? { serviceId } : {}),
-    atMs: stats.atMs,
+    atMs: performance.now(),
     cpuNanoseconds: stats.cpuNanoseconds,
     memoryBytes: stats.memoryBytes,
-    pids: stats.pids,
-    networkReceivedBytes: networks.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0),
-    networkSentBytes: networks.reduce((sum, { sentBytes }) => sum + sentBytes, 0),
+    receivedBytes: networks.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0),
+    sentBytes: networks.reduce((sum, { sentBytes }) => sum + sentBytes, 0),
+  };
+}
+
+function readMachine(): Counters {
+  const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = readFileSync('/proc/stat', 'latin1')
+    .split(/\s+/, 8)
+    .slice(1)
+    .map(Number);
+  return {
+    atMs: performance.now(),
+    cpuNanoseconds: (user + nice + system + irq + softirq) * nanosecondsPerTick,
+    memoryBytes: totalmem() - freemem(),
+    receivedBytes: 0,
+    sentBytes: 0,
+  };
+}
+
+/** Rates are 0 for a first reading, and for a counter that started again because its container restarted. */
+export function usageBetween(before: Counters | undefined, now: Counters): Usage {
+  const perSecond = (name: keyof Counters): number =>
+    before === undefined || now.atMs <= before.atMs
+      ? 0
+      : (Math.max(0, now[name] - before[name]) * 1000) / (now.atMs - before.atMs);
+  return [
+    Math.round(perSecond('cpuNanoseconds') / 1e6),
+    now.memoryBytes,
+    Math.round(perSecond('receivedBytes')),
+    Math.round(perSecond('sentBytes')),
+  ];
+}
+
+export function reportOf(
+  [cpu, memory]: Usage,
+  containers: readonly Measured[],
+  watched: readonly ServiceId[],
+): StatsReport {
+  const total = noUsage();
+  const services = new Map<string, Usage>();
+  const tasks = new Map<string, Usage>();
+  for (const { labels, usage } of containers) {
+    addUsage(total, usage);
+    const serviceId = labels['com.docker.swarm.service.id'] as ServiceId | undefined;
+    const taskId = labels['com.docker.swarm.task.id'] as TaskId | undefined;
+    if (serviceId === undefined || taskId === undefined) continue;
+    if (!services.has(serviceId)) services.set(serviceId, noUsage());
+    addUsage(services.get(serviceId)!, usage);
+    if (watched.includes(serviceId)) tasks.set(taskId, usage);
+  }
+  return {
+    node: [cpu, memory, total[2], total[3]],
+    services: Object.fromEntries(services),
+    tasks: Object.fromEntries(tasks),
   };
 }

@@ -4,7 +4,7 @@
  */
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
-import type { EnxameError, FaultDomains, MachineStop, NodeConfig, NodeDescription } from '#libs/model';
+import type { EnxameError, FaultDomains, MachineStop, NodeConfig, NodeDescription, StatsRequestItem } from '#libs/model';
 import { readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
@@ -151,13 +151,17 @@ export class ClusterConnection {
         kinds: ['task', 'revision'],
         apply: ({ tables }) => this.#worker.assign({ tasks: tables.task, revisions: tables.revision }),
       },
+      {
+        name: 'stats',
+        kinds: ['stats/request'],
+        apply: (set) => this.#stats.follow(set.items<StatsRequestItem>('stats/request').get('request')),
+      },
     ];
     const applied = (generation: number): void => this.#session.applied(generation);
     this.#consumers = new Consumers({ set: this.#set, consumers, applied, log });
     this.#stats = new StatsSampler({
-      nodeId,
       runtime,
-      publish: (samples) => this.#session.publishStats(samples),
+      publish: (report) => this.#session.publishStats(report),
       log,
     });
   }

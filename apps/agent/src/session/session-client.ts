@@ -11,7 +11,7 @@ import {
   type HeldTls,
   type MachineStop,
   type NodeDescription,
-  type StatsSample,
+  type StatsReport,
   type TaskId,
   type TaskStatusReport,
 } from '#libs/model';
@@ -214,9 +214,8 @@ export class SessionClient implements LeaderSession {
     this.#outbox.event(event);
   }
 
-  publishStats(samples: readonly StatsSample[]): void {
-    if (!this.#registered || samples.length === 0) return;
-    this.#send({ $case: 'stats', stats: { samples: samples.map(json) } });
+  publishStats(report: StatsReport): void {
+    if (this.#registered) this.#send({ $case: 'stats', stats: { report: json(report) } });
   }
 
   /** Why a manager has refused this node, since its last session. */

@@ -23,6 +23,8 @@ export interface ClusterFacts {
   certificateLifeMs: number;
   rootEndsAtMs: number;
   backup?: BackupPlan;
+  /** Why the leader's Redis is not storing events and stats. */
+  redisProblem?: string;
   blocked: BlockedWay[];
   /** Of traffic between the nodes. */
   encryption: TrafficEncryption;

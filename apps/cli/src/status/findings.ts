@@ -1,6 +1,6 @@
 /** The checks of `enxame status`, in the order they are shown. Pure. */
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
-import { backupAge, rootCertificate } from './findings/cluster.js';
+import { backupAge, redis, rootCertificate } from './findings/cluster.js';
 import { forLogin, type Finding, type Found } from './findings/finding.js';
 import { localHealth, membership, noNode, warnings } from './findings/local-node.js';
 import { managerCount, quorum } from './findings/managers.js';
@@ -28,6 +28,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   replicasOnOneNode,
   rootCertificate,
   backupAge,
+  redis,
   warnings,
 ];
 

@@ -29,6 +29,8 @@ import type {
 /** Long: `enxame check` waits for ports that do not answer. */
 const answerWaitMs = 90_000;
 const firstAnswerWaitMs = 30_000;
+/** Answered by the leader, which is the manager that writes to Redis. */
+const statsPath = '/enxame/v1/stats?of=nodes&limit=1';
 const nodeCertificateLifeMs = 90 * 24 * 3_600_000;
 const unitFiles = ['/usr/lib/systemd/system/enxame.service', '/etc/systemd/system/enxame.service'];
 
@@ -161,6 +163,7 @@ async function readCluster(
   const nodes = hasLeader ? await ask<ShownNode[]>('/nodes') : undefined;
   const services = hasLeader ? await ask<ShownService[]>('/services?status=true') : undefined;
   const volumes = hasLeader ? await ask<VolumeLocations>('/enxame/v1/volume-locations') : undefined;
+  const stats = hasLeader ? await ask<{ redisProblem?: string }>(statsPath) : undefined;
   const isUp = new Set((nodes ?? []).flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
   const blockedIn = (health: ClusterHealth): BlockedWay[] =>
     blockedWays(health.nodes.filter(({ id }) => nodes === undefined || isUp.has(id)));
@@ -183,6 +186,7 @@ async function readCluster(
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,
     ...(backup === undefined ? {} : { backup }),
+    ...(stats?.redisProblem === undefined ? {} : { redisProblem: stats.redisProblem }),
     blocked,
     encryption,
     warnings: (info.Warnings ?? []).filter(

@@ -21,8 +21,8 @@ export class EventsController {
   @Permission('viewer')
   async stream(request: ApiRequest, response: ApiResponse): Promise<void> {
     const leader = this.leadership.leading ? undefined : this.leadership.leaderNode();
-    // Without Redis only the leader has the events.
-    if (leader !== undefined && this.telemetry.health().kind === 'memory') {
+    // Only the leader is sure to have every event: Redis may be down or full.
+    if (leader !== undefined) {
       const query = request.query.toString();
       const path = `${managerOfNode}/events${query === '' ? '' : `?${query}`}`;
       return proxyTo(this.client.target(leader.id), exchangeOf(request), { path });

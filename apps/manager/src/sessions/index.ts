@@ -1,3 +1,4 @@
 export { LeaderCall } from './leader-call.js';
 export * from './session-server.js';
 export { steadyClock } from './steady-clock.js';
+export type { ItemKind } from './item-kinds.js';

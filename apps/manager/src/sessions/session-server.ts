@@ -44,6 +44,7 @@ import { managerLinks } from './assignment-items.js';
 import { AttachmentWriter } from './attachment-writer.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
 import { ImageDirectory } from './image-directory.js';
+import type { ItemKind } from './item-kinds.js';
 import { networkAnswer } from './network-answer.js';
 import { NodeObserver } from './node-observer.js';
 import { missedPeriodsMax } from './node-states.js';
@@ -57,7 +58,6 @@ import {
   decodeEvent,
   decodeMachineStop,
   decodeReport,
-  decodeSample,
   decodeTls,
   encodeItem,
   text,
@@ -67,7 +67,9 @@ export interface SessionServerOptions {
   store: ClusterStore;
   membership: Pick<Membership, 'admit'>;
   leaders: Pick<Leaders, 'whenKnown'>;
-  telemetry: Telemetry;
+  telemetry: Pick<Telemetry, 'publishEvent'>;
+  featureKinds?: readonly ItemKind[];
+  onStats?(nodeId: NodeId, report: Buffer): void;
   /** Monotonic: see `steadyClock`. */
   clock: Clock;
   log: Log;
@@ -119,6 +121,7 @@ export class SessionServer {
       clock,
       log,
       gateWaitMsMax: () => missedPeriodsMax * heartbeatPeriodMs(),
+      featureKinds: options.featureKinds,
     });
     this.#attachments = new AttachmentWriter({ store, clock, log });
     this.#statuses = new StatusWriter({
@@ -357,9 +360,7 @@ export class SessionServer {
         }
         return;
       case 'stats':
-        for (const sample of body.stats.samples) {
-          telemetry.publishStats({ ...decodeSample(sample), nodeId: live.nodeId });
-        }
+        this.#options.onStats?.(live.nodeId, body.stats.report);
         return;
       case 'tls': {
         const tls = decodeTls(body.tls);

@@ -12,7 +12,6 @@ import {
   type HeldTls,
   type MachineStop,
   type NodeDescription,
-  type StatsSample,
   type TaskStatusReport,
 } from '#libs/model';
 import { containerIdOf, putField, type session } from '#libs/rpc';
@@ -238,13 +237,4 @@ export function decodeEvent(bytes: Buffer): ClusterEvent | undefined {
     throw new EnxameError('invalid-argument', 'event: Type and Actor.ID are required');
   }
   return value.scope === 'local' && !clusterEventTypes.has(value.Type) ? value : undefined;
-}
-
-export function decodeSample(bytes: Buffer): StatsSample {
-  if (bytes.length > documentBytesMax) throw protocolError(`stats sample: over ${documentBytesMax} bytes`);
-  const value = parse(bytes, 'stats sample') as unknown as StatsSample;
-  if (typeof value.containerId !== 'string' || typeof value.atMs !== 'number') {
-    throw new EnxameError('invalid-argument', 'stats sample: containerId and atMs are required');
-  }
-  return value;
 }

@@ -275,9 +275,9 @@ export interface EventBatch {
   events: Buffer[];
 }
 
-/** Each sample is a StatsSample, JSON. */
 export interface StatsBatch {
-  samples: Buffer[];
+  /** A StatsReport, JSON. */
+  report: Buffer;
 }
 
 /** Each claim is an AttachmentClaim, JSON: a container of this node that is to be on a network of the cluster. */
@@ -2795,13 +2795,13 @@ export const EventBatch: MessageFns<EventBatch> = {
 };
 
 function createBaseStatsBatch(): StatsBatch {
-  return { samples: [] };
+  return { report: Buffer.alloc(0) };
 }
 
 export const StatsBatch: MessageFns<StatsBatch> = {
   encode(message: StatsBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    for (const v of message.samples) {
-      writer.uint32(10).bytes(v!);
+    if (message.report.length !== 0) {
+      writer.uint32(18).bytes(message.report);
     }
     return writer;
   },
@@ -2819,12 +2819,12 @@ export const StatsBatch: MessageFns<StatsBatch> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
+          case 2: {
+            if (tag !== 18) {
               break;
             }
 
-            message.samples.push(Buffer.from(reader.bytes()));
+            message.report = Buffer.from(reader.bytes());
             continue;
           }
         }
@@ -2844,7 +2844,7 @@ export const StatsBatch: MessageFns<StatsBatch> = {
   },
   fromPartial<I extends Exact<DeepPartial<StatsBatch>, I>>(object: I): StatsBatch {
     const message = createBaseStatsBatch();
-    message.samples = object.samples?.map((e) => e) || [];
+    message.report = object.report ?? Buffer.alloc(0);
     return message;
   },
 };

@@ -1,4 +1,4 @@
-/** Checks of the cluster's root certificate and backups. */
+/** Checks of the cluster's root certificate, backups and Redis. */
 import { span } from '../amounts.js';
 import type { ClusterFacts } from '../facts.js';
 import { advice, problem, type Found } from './finding.js';
@@ -32,5 +32,15 @@ export function backupAge({ backup: plan, nowMs }: ClusterFacts): Found[] {
     plan.daily
       ? problem(`${old}, although daily backups are enabled.`, again)
       : advice(`${old}.`, `${again} --daily`),
+  ];
+}
+
+export function redis({ redisProblem }: ClusterFacts): Found[] {
+  if (redisProblem === undefined) return [];
+  return [
+    problem(
+      `Redis is not storing events and stats: ${redisProblem.replace(/\.$/, '')}. Services are not affected, but a new leader would start without that history.`,
+      'redis-cli -u URL info memory   # URL is "redis" in /etc/enxame/config.json on the leader',
+    ),
   ];
 }

@@ -13,6 +13,7 @@ import type {
 import type { Telemetry } from '#libs/telemetry';
 import type { Clock } from '../../clock.js';
 import type { Duty } from '../../leader-duties.js';
+import type { StatsCollector } from '../../stats/stats-collector.js';
 
 export const storeToken = Symbol('ClusterStore');
 /** The store for leader loops: it refuses a write that would commit after this manager's term as leader. */
@@ -56,6 +57,7 @@ export interface ApiDependencies {
   randomBytes: RandomBytes;
   leadership: Leadership;
   telemetry: Telemetry;
+  stats: Pick<StatsCollector, 'current' | 'watch'>;
   engines: EngineDirectory;
   log: Log;
   /** How long the manager's work took. */

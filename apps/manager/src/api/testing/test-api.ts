@@ -164,6 +164,7 @@ export async function openTestApi(
       current: () => Promise.resolve(),
     },
     telemetry,
+    stats: { current: () => undefined, watch: () => false },
     engines: engines ?? {
       engineAddress: () => undefined,
       tls: () => ({ keyPem: '', certificatePem: '', rootCertificatePem: '' }),

@@ -1,0 +1,40 @@
+import { features, managersWithout, type ClusterStore } from '#libs/model';
+import { Controller, Get, Inject } from '@nestjs/common';
+import { storeToken } from '../api/edge/providers.js';
+import { Field, Operation, Permission } from '../api/routing/index.js';
+
+export class FeatureDto {
+  @Field('string') name!: string;
+  @Field('string', { description: 'The first version of Enxame that has it' }) since!: string;
+  @Field('boolean', { description: 'It has stored data, so managers cannot go below that version' })
+  used!: boolean;
+  @Field(['string'], { description: 'Managers that must be upgraded before it can store anything' })
+  managersBehind!: string[];
+}
+
+export class FeatureListDto {
+  @Field([FeatureDto]) items!: FeatureDto[];
+}
+
+@Controller('enxame/v1/features')
+export class FeaturesController {
+  constructor(@Inject(storeToken) private readonly store: ClusterStore) {}
+
+  @Get()
+  @Permission('viewer', { scoped: true })
+  @Operation({
+    summary: 'List the features that depend on the version of the managers',
+    response: FeatureListDto,
+  })
+  listFeatures(): FeatureListDto {
+    const view = this.store.view();
+    const used = view.cluster?.features ?? {};
+    const items = Object.entries<string>({ ...features, ...used }).map(([name, since]) => ({
+      name,
+      since,
+      used: Object.hasOwn(used, name),
+      managersBehind: managersWithout(view, name).map(({ description }) => description.hostname),
+    }));
+    return { items };
+  }
+}
