@@ -100,6 +100,20 @@ function refusal(file: string, imported: string): string | undefined {
   return isAllowed ? undefined : 'libraries import #libs/model, and what the table says';
 }
 
+/** Each cycle as the files on it. Imports of types count: they tie files together for the reader just as much. */
+function cyclesIn(imports: ReadonlyMap<string, readonly string[]>): string[] {
+  const cycles: string[] = [];
+  const visited = new Set<string>();
+  const visit = (file: string, path: readonly string[]): void => {
+    if (path.includes(file)) cycles.push([...path.slice(path.indexOf(file)), file].join(' -> '));
+    if (visited.has(file)) return;
+    visited.add(file);
+    for (const target of new Set(imports.get(file))) visit(target, [...path, file]);
+  };
+  for (const file of imports.keys()) visit(file, []);
+  return cycles;
+}
+
 describe('imports', () => {
   const files = execFileSync('git', ['ls-files', '--', 'apps/*.ts', 'libs/*.ts'], {
     cwd: root,
@@ -116,6 +130,19 @@ describe('imports', () => {
       }),
     );
     expect(found).to.deep.equal([]);
+  });
+
+  it('form no cycles between files', () => {
+    const targetsOf = (file: string): string[] =>
+      importsOf(file)
+        .filter((imported) => imported.startsWith('.'))
+        .map((imported) => normalize(join(dirname(file), imported)).replace(/\.js$/, '.ts'));
+    // The simulation's actors and their world refer to each other's types on purpose.
+    const product = files.filter((file) => !forTests.test(file) && !file.startsWith('libs/sim/'));
+    expect(cyclesIn(new Map(product.map((file) => [file, targetsOf(file)])))).to.deep.equal([]);
+    expect(cyclesIn(new Map(Object.entries({ a: ['b'], b: ['c'], c: ['b'] })))).to.deep.equal([
+      'b -> c -> b',
+    ]);
   });
 
   it('are refused where they go another way', () => {

@@ -14,7 +14,6 @@ import type {
   ServiceId,
   TaskId,
 } from './ids.js';
-import type { ItemChange } from './item-change.js';
 import type { RegistryAuth, ServiceEndpoint, TaskNetwork, TaskStatus } from './objects.js';
 import type { DesiredState } from './task-state.js';
 
@@ -193,16 +192,6 @@ export type AssignmentItem =
   | SettingsItem
   | PayloadItem;
 export type AssignmentKind = AssignmentItem['kind'];
-
-export interface AssignmentDelta {
-  generation: number;
-  /** True: this is the whole set and replaces all the node had. */
-  complete: boolean;
-  put: AssignmentItem[];
-  /** Of items that the node has or that `put` brings. To be made after it, in their order. */
-  changes: ItemChange[];
-  remove: { kind: AssignmentKind; id: string }[];
-}
 
 /** A status an agent reports. Batched; the newest per task wins. */
 export interface TaskStatusReport {

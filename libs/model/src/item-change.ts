@@ -2,7 +2,7 @@
  * What changed of an item with a long list: a node that has the item is told the entries that are new or gone, and not the thousands
  * that stay. To make a change twice is to make it once.
  */
-import type { AssignmentItem, BalanceItem, EndpointItem, NetworkItem } from './assignment.js';
+import type { AssignmentItem, AssignmentKind, BalanceItem, EndpointItem, NetworkItem } from './assignment.js';
 import { EnxameError } from './errors.js';
 import type { NetworkId, NodeId, ServiceId, TaskId } from './ids.js';
 
@@ -63,4 +63,14 @@ function changeOfBlocks(before: NetworkItem, after: NetworkItem): ItemChange | u
   );
   if (isMostOf(put.length + remove.length, entries.length)) return undefined;
   return { kind: 'network', id: after.id, put: Object.fromEntries(put), remove };
+}
+
+export interface AssignmentDelta {
+  generation: number;
+  /** True: this is the whole set and replaces all the node had. */
+  complete: boolean;
+  put: AssignmentItem[];
+  /** Of items that the node has or that `put` brings. To be made after it, in their order. */
+  changes: ItemChange[];
+  remove: { kind: AssignmentKind; id: string }[];
 }

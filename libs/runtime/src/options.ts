@@ -1,5 +1,5 @@
 import type { FaultDomains } from '#libs/model';
-import type { LauncherClientOptions } from './launcher/client.js';
+import type { LauncherClientOptions } from './launcher/start-launcher.js';
 import type { NodePlugins } from './plugins/node-plugins.js';
 import type { UserNamespace } from './sandbox/user-namespace.js';
 

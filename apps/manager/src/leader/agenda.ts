@@ -16,16 +16,7 @@ import { isActiveMove, StoppingWriters, volumeLocations, volumeMoves } from '#li
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
 import { isUneventful } from './uneventful.js';
-
-export interface Scope {
-  /** Ids in ascending order, with those of removed services. */
-  services: readonly ServiceId[];
-  /** Nodes may have left that had something of the cluster's networks. */
-  nodesHaveLeft: boolean;
-  /** The load of every node in the view that is planned on. */
-  loads: NodeLoads;
-  stoppingWriters: StoppingWriters;
-}
+import type { Scope } from './loops.js';
 
 export class Agenda {
   readonly #loads = new NodeLoads();

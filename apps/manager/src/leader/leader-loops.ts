@@ -13,7 +13,8 @@ import {
 } from '#libs/model';
 import type { Clock } from '../clock.js';
 import { deriveInParts, type Derivation } from '../derive-in-parts.js';
-import { Agenda, type Scope } from './agenda.js';
+import { Agenda } from './agenda.js';
+import type { Scope } from './loops.js';
 import { leaderLoops, type LeaderLoop } from './loops.js';
 import { neighbouringIds } from './neighbouring-ids.js';
 import { planPass, type PassPlan } from './pass.js';

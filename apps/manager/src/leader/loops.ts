@@ -15,9 +15,8 @@ import type {
   TaskStatus,
 } from '#libs/model';
 import { allocateAttachments, allocateTaskAddresses, planNetworkAllocation } from '#libs/network';
-import { dataPlacementOf, planOrchestration, planVolumeLocations } from '#libs/orchestrator';
-import { fitsInPlaceOf, schedule } from '#libs/scheduler';
-import type { Scope } from './agenda.js';
+import { dataPlacementOf, planOrchestration, planVolumeLocations, type StoppingWriters } from '#libs/orchestrator';
+import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 
 export interface LoopInput {
   view: ClusterView;
@@ -110,4 +109,14 @@ function placedFields(
     ? 'scheduler assigned task to node'
     : 'scheduler confirmed task can run on preassigned node';
   return { nodeId, networks, status: { state: 'assigned', atMs: nowMs, message } };
+}
+
+export interface Scope {
+  /** Ids in ascending order, with those of removed services. */
+  services: readonly ServiceId[];
+  /** Nodes may have left that had something of the cluster's networks. */
+  nodesHaveLeft: boolean;
+  /** The load of every node in the view that is planned on. */
+  loads: NodeLoads;
+  stoppingWriters: StoppingWriters;
 }

@@ -2,6 +2,7 @@
 import { connect, isIP } from 'node:net';
 import { headerBytes, isFailure, isTruncated, messageBytesMax, sameQuestion } from './message.js';
 import { QuestionSockets } from './question-sockets.js';
+import type { Upstream } from './question-sockets.js';
 
 const upstreamTimeoutMsDefault = 2000;
 /** Further questions are refused at once instead of growing a queue nobody waits for. */
@@ -9,11 +10,6 @@ const inFlightMax = 1024;
 /** Leaves room for the others beside a container that asks without end. */
 const inFlightOfOneMax = 256;
 const dnsPort = 53;
-
-export interface Upstream {
-  host: string;
-  port: number;
-}
 
 /** An address, with `:port` behind an IPv4 one. */
 export function parseUpstream(text: string): Upstream {

@@ -6,7 +6,6 @@
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
-import type { Upstream } from './forwarder.js';
 import { sameQuestion, withId } from './message.js';
 
 const questionsPerSocketMax = 64;
@@ -91,4 +90,9 @@ export class QuestionSockets {
     for (const socket of [...this.#free.values()].flat()) socket.fail();
     this.#free.clear();
   }
+}
+
+export interface Upstream {
+  host: string;
+  port: number;
 }

@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto';
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, isIPv4, type Server, type Socket } from 'node:net';
 import { parseIpv4 } from '../ipv4.js';
-import type { Upstream } from './forwarder.js';
+import type { Upstream } from './question-sockets.js';
 import { headerBytes, sameQuestion, withId } from './message.js';
 import type { Asker, Responder } from './responder.js';
 import { containStream, serveQuestions } from './stream-questions.js';

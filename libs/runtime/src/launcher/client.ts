@@ -9,25 +9,7 @@ import type { LaunchOutcome } from './outcome.js';
 import { encodeLaunchPlan } from './plan-codec.js';
 import { startLauncher } from './start-launcher.js';
 import { frameTypes, PayloadReader, text, u32, type Frame } from './wire.js';
-
-export interface LauncherClientOptions {
-  /** The C program. */
-  binaryPath: string;
-  /** Unix socket of this node's launcher, 107 bytes at most. */
-  socketPath: string;
-  /** Log of the launcher itself, which writes only when something is wrong. */
-  logPath: string;
-  /** Descriptor for its output instead of the file: systemd's journal. */
-  output?: number;
-  /** How long a launcher may take to answer after it was started. Default 5000. */
-  startMsMax?: number;
-  /** Wraps the command line that starts the launcher, e.g. `['nsenter', '--net=/run/netns/NAME']`. */
-  commandPrefix?: readonly string[];
-  /** v1 cgroups for the launcher. Its children inherit them unless they join others. */
-  homes?(): readonly string[];
-  /** The connection is opened outside of the domain of the container that needs it first. */
-  faults?: Pick<FaultDomains, 'outside'>;
-}
+import type { LauncherClientOptions } from './start-launcher.js';
 
 /**
  * The agent's end of the launcher's socket. Connects on first use, starts a launcher when none of its own build answers,

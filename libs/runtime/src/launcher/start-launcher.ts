@@ -3,8 +3,7 @@ import { closeSync, openSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { EnxameError } from '#libs/model';
-import type { LauncherClientOptions } from './client.js';
+import { EnxameError, type FaultDomains } from '#libs/model';
 
 const pollMs = 5;
 
@@ -51,4 +50,23 @@ export async function startLauncher<C>(
     }
     await delay(pollMs);
   }
+}
+
+export interface LauncherClientOptions {
+  /** The C program. */
+  binaryPath: string;
+  /** Unix socket of this node's launcher, 107 bytes at most. */
+  socketPath: string;
+  /** Log of the launcher itself, which writes only when something is wrong. */
+  logPath: string;
+  /** Descriptor for its output instead of the file: systemd's journal. */
+  output?: number;
+  /** How long a launcher may take to answer after it was started. Default 5000. */
+  startMsMax?: number;
+  /** Wraps the command line that starts the launcher, e.g. `['nsenter', '--net=/run/netns/NAME']`. */
+  commandPrefix?: readonly string[];
+  /** v1 cgroups for the launcher. Its children inherit them unless they join others. */
+  homes?(): readonly string[];
+  /** The connection is opened outside of the domain of the container that needs it first. */
+  faults?: Pick<FaultDomains, 'outside'>;
 }

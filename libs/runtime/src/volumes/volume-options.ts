@@ -2,7 +2,6 @@
 import { EnxameError } from '#libs/model';
 import { flagOfOption } from '../launcher/mount-flags.js';
 import type { ContainerMount } from '../contract.js';
-import type { LocalVolume } from './volume-store.js';
 
 const known = new Set(['type', 'o', 'device', 'size']);
 
@@ -67,4 +66,21 @@ export function volumeSource(
       options: options.filter((option) => flagOfOption[option] === undefined),
     },
   };
+}
+
+export interface LocalVolume {
+  name: string;
+  /** Folder that is mounted. */
+  source: string;
+  labels: Record<string, string>;
+  createdAtMs: number;
+  /** Made without a name of its own, for one container. */
+  anonymous: boolean;
+  /** `type`, `o`, `device`: what is mounted there. Absent: the folder itself is the volume. */
+  options?: Record<string, string>;
+  /** Plugin that has it, and whether all nodes have the same there. Absent: the node's own. */
+  driver?: string;
+  scope?: 'global' | 'local';
+  /** The move that copied it here from another node. */
+  moveId?: string;
 }

@@ -10,23 +10,7 @@ import { isMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
 import { VolumePlugins, type PluginVolume } from './volume-plugins.js';
 import { checkVolumeOptions, sameOrConflict } from './volume-options.js';
-
-export interface LocalVolume {
-  name: string;
-  /** Folder that is mounted. */
-  source: string;
-  labels: Record<string, string>;
-  createdAtMs: number;
-  /** Made without a name of its own, for one container. */
-  anonymous: boolean;
-  /** `type`, `o`, `device`: what is mounted there. Absent: the folder itself is the volume. */
-  options?: Record<string, string>;
-  /** Plugin that has it, and whether all nodes have the same there. Absent: the node's own. */
-  driver?: string;
-  scope?: 'global' | 'local';
-  /** The move that copied it here from another node. */
-  moveId?: string;
-}
+import type { LocalVolume } from './volume-options.js';
 
 export interface VolumeRequest {
   name: string;

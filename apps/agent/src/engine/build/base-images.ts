@@ -12,7 +12,7 @@ import {
 } from '#libs/images';
 import { EnxameError, imageRefusal } from '#libs/model';
 import type { BuildClient, BuildContext } from './build-client.js';
-import type { BuildParts } from './build.js';
+import type { BuildParts } from './build-parts.js';
 import type { BuildDependencies } from './dependencies.js';
 
 type BaseImageParts = Pick<BuildParts, 'request' | 'client' | 'output' | 'signal' | 'work' | 'onImage'>;

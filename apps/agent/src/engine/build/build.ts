@@ -31,24 +31,7 @@ import { prepareRun } from './run-instruction.js';
 import type { SourceStep } from './cache-sources.js';
 import { StepCache, stepKey, type DoneStep, type GivenCaches } from './step-cache.js';
 import { StepPlans } from './step-plans.js';
-
-export interface BuildParts {
-  request: BuildRequest;
-  client: BuildClient;
-  work: ImageWork;
-  context: BuildContext;
-  output: BuildOutput;
-  signal: AbortSignal;
-  caches?: GivenCaches;
-  /** Told of each step, for caches that the build writes. */
-  onStep?(step: DoneStep): void;
-  /** The build takes steps from caches elsewhere, or gives its own to them. */
-  hasCaches?: boolean;
-  /** Told of each image that the build is made of. */
-  onImage?(name: string, image: Image): void;
-  /** Told of what comes from git and other servers. */
-  onSource?(source: FetchedSource): void;
-}
+import type { BuildParts } from './build-parts.js';
 
 /** https://reproducible-builds.org/specs/source-date-epoch */
 function epochIn({ buildArgs }: BuildRequest): string | undefined {

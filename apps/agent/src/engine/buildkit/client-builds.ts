@@ -20,7 +20,8 @@ import { checkCacheExport, exportCache, withStepsInside } from './cache-exports.
 import type { CacheEntry } from './cache-imports.js';
 import { filesOfGraph } from './client-graph.js';
 import type { ClientSessions } from './client-sessions.js';
-import { checkExporter, exportResult, type Exporter } from './exporters.js';
+import { checkExporter, exportResult } from './exporters.js';
+import type { Exporter } from './image-content.js';
 import { buildDockerfile, describedDockerfile, type FrontendInput } from './frontend.js';
 import type { BuildResult } from './image-content.js';
 import { referenceOf } from './image-graph.js';

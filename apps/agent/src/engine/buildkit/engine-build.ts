@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { argsOf, extraHostsOf, isRecord, jsonOf, listOf, mapOf } from '../build/build-request.js';
 import type { ClientBuild, ClientBuilds } from './client-builds.js';
 import type { ContextUploads } from './context-uploads.js';
-import type { Exporter } from './exporters.js';
+import type { Exporter } from './image-content.js';
 import { uploadedContext } from './frontend.js';
 import { cacheImportsOf, type FrontendOptions } from './frontend-options.js';
 

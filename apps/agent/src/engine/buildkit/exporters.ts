@@ -24,23 +24,8 @@ import {
   type ImageContent,
 } from './image-content.js';
 import { filesOfResult } from './result-files.js';
-
-export interface Exporter {
-  type: string;
-  attrs: Readonly<Record<string, string>>;
-}
-
-export interface ExportParts {
-  images: ImageStore;
-  result: BuildResult;
-  session: ClientSession;
-  work: ImageWork;
-  progress: BuildProgress;
-  signal: AbortSignal;
-  nowMs(): number;
-  /** Number of the output among those that the client asked for. */
-  output: number;
-}
+import type { ExportParts } from './export-parts.js';
+import type { Exporter } from './image-content.js';
 
 type Export = (parts: ExportParts, exporter: Exporter) => Promise<Record<string, string>>;
 

@@ -14,7 +14,8 @@ import {
   type SourceTree,
 } from '#libs/images';
 import { describeError, EnxameError, type ImageId } from '#libs/model';
-import { Build, type BuildParts } from '../build/build.js';
+import { Build } from '../build/build.js';
+import type { BuildParts } from '../build/build-parts.js';
 import type { BuildClient, BuildContext } from '../build/build-client.js';
 import { findDockerfile, ignoreFile, planOf, textOf, type BuildPlan } from '../build/build-plan.js';
 import type { BuildRequest } from '../build/build-request.js';

@@ -15,7 +15,6 @@ import {
   type Statement,
 } from '#libs/images';
 import type { Digest, ImageId } from '#libs/model';
-import type { Exporter } from './exporters.js';
 import { isOn } from './frontend-options.js';
 import { packageUrl } from './provenance.js';
 
@@ -152,4 +151,9 @@ export function wantsDockerTypes(attrs: Exporter['attrs']): boolean {
 
 export function hasAnnotations(attrs: Exporter['attrs']): boolean {
   return Object.keys(attrs).some((name) => name.startsWith('annotation'));
+}
+
+export interface Exporter {
+  type: string;
+  attrs: Readonly<Record<string, string>>;
 }

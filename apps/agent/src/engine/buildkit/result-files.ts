@@ -8,7 +8,8 @@ import {
   type SourceMember,
   type SourceTree,
 } from '#libs/images';
-import type { ExportParts, Exporter } from './exporters.js';
+import type { Exporter } from './image-content.js';
+import type { ExportParts } from './export-parts.js';
 import type { BuiltImage } from './image-content.js';
 
 const membersMax = 4_000_000;

@@ -18,7 +18,8 @@ import {
   type Task,
 } from '#libs/model';
 import { applyChanges } from '#libs/store';
-import { Agenda, type Scope } from '../agenda.js';
+import { Agenda } from '../agenda.js';
+import type { Scope } from '../loops.js';
 import { leaderLoops } from '../loops.js';
 import { planPass, type PassPlan } from '../pass.js';
 import { Agents, type AgentTimes } from './agents.js';
