@@ -51,6 +51,7 @@ export function nodeConfigOf(settings: Settings, machine: Machine): NodeConfig {
     registryMirrors: (settings['registry-mirrors'] as string[] | undefined) ?? [],
     ...(settings['metrics-addr'] === undefined ? {} : { metricsAddress: settings['metrics-addr'] as string }),
     ...present('telemetryUrl', textOf(settings.redis)),
+    ...present('imageCleanupThreshold', settings['image-cleanup-threshold'] as number | undefined),
     ...present('proxies', proxiesOf(settings.proxies as Record<string, string> | undefined)),
     ...present('usernsRemap', textOf(settings['userns-remap']) || undefined),
     ...present('buildCache', buildCacheOf(settings.builder as BuilderSettings | undefined)),

@@ -204,13 +204,6 @@ export const settings = {
     rule('ADDRESS:PORT', (value) => isText(value) && /^(\[[\da-f:]+\]|[\w.-]*):\d{1,5}$/i.test(value)),
     'where Prometheus reads `/metrics`; nowhere',
   ),
-  redis: works(
-    rule(
-      'a redis:// or rediss:// URL, or the path of a socket',
-      (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value),
-    ),
-    'where managers keep [events and stats](metrics.md#redis), so that they survive a change of leader; in memory',
-  ),
   'log-driver': works(logDriver, 'for containers that name none; `json-file`', reloads),
   'log-opts': works(textsByName, 'for containers with that driver: `max-size`, `max-file`', reloads),
   dns: works(
@@ -238,6 +231,16 @@ export const settings = {
     text,
     'whose ids containers have: `default`, `user`, `user:group`, or `auto`: each its own',
   ),
+  'image-cleanup-threshold': {
+    state: 'own',
+    rule: rule('a percentage from 0 to 100', (value) => typeof value === 'number' && value >= 0 && value <= 100),
+    meaning: 'disk use above which [unused images are removed](images.md#cleaning-up), 100 for never; 85',
+  },
+  redis: {
+    state: 'own',
+    rule: rule('a redis:// or rediss:// URL, or the path of a socket', (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value)),
+    meaning: 'where managers keep [events and stats](metrics.md#redis), so that they survive a change of leader; in memory',
+  },
   encryption: {
     rule: oneOf(...trafficEncryptions),
     state: 'own',

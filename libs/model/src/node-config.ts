@@ -148,6 +148,8 @@ export interface NodeConfig {
   buildCache?: BuildCacheLimit[];
   /** Of traffic between the nodes of a cluster that this node begins. Absent: `auto`. */
   encryption?: TrafficEncryption;
+  /** Percent of the disk above which unused images of tasks are removed. Absent: 85. */
+  imageCleanupThreshold?: number;
   /** `redis://...`; absent: in process. */
   telemetryUrl?: string;
   logLevel: 'debug' | 'info' | 'warn' | 'error';

@@ -13,6 +13,7 @@ import type { NodeDefaults } from './containers/request/node-defaults.js';
 import type { EnginePlaces } from './containers/request/engine-places.js';
 import { buildRoutes, CacheFolders, CacheLimits } from './build/index.js';
 import { buildkitRoutes } from './buildkit/index.js';
+import { defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
 import { distributionRoutes, imageRoutes, loginRoute } from './images/index.js';
 import type { DatagramRelay } from '../log-drivers/datagram-relay.js';
 import { LogForwarder } from '../log-drivers/log-forwarder.js';
@@ -29,7 +30,7 @@ import type { NodeCounts } from '../node/node-status.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
 
 export interface EngineOptions extends EnginePlaces {
-  node: NodeDefaults & Pick<NodeConfig, 'buildCache' | 'network'>;
+  node: NodeDefaults & Pick<NodeConfig, 'buildCache' | 'network' | 'stateDir' | 'imageCleanupThreshold'>;
   runtime: ContainerRuntime;
   plugins: NodePlugins;
   images: ImageStore;
@@ -160,6 +161,14 @@ export function createEngine(options: EngineOptions): Engine {
     nowMs,
     log: logWarning,
   });
+  const imageCleanup = new ImageCleanup({
+    images,
+    inUse,
+    cluster: options.cluster,
+    threshold: options.node.imageCleanupThreshold ?? defaultThreshold,
+    usedPercent: () => usedPercentOf(options.node.stateDir),
+    log,
+  });
   const building = {
     images,
     runtime,
@@ -216,12 +225,14 @@ export function createEngine(options: EngineOptions): Engine {
       stopEvents.push(watchNetworkUse('die', runtime, options.predefined, options.notify));
       logs.start();
       containers.start();
+      imageCleanup.start();
     },
     stop() {
       managed.close();
       logs.stop();
       buildkit.close();
       cacheLimits.stop();
+      imageCleanup.stop();
       maker.stop();
       containerNetworks.stop();
       clusterNetworks.stop();

@@ -1,6 +1,7 @@
 /** The way to the cluster's leader, for parts of the agent that are there before the node has a cluster. */
 import type { ClusterImages, LocatedImage } from '#libs/images';
 import type { ClusterHistory, NodeLocalNetwork } from '#libs/model';
+import type { session } from '#libs/rpc';
 
 /** A network of the cluster, as the leader knows it. */
 export interface FoundNetwork {
@@ -25,6 +26,8 @@ export interface LeaderSession extends ClusterImages {
   findNetwork(reference: string): Promise<FoundNetwork | undefined>;
   /** `references`: the names of a private image. Undefined when no leader can be asked. */
   imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined>;
+  /** Ids of the images that the cluster can do without on this node. None when no leader answers. */
+  removableImages(images: session.UnusedImage[]): Promise<string[]>;
   /** Other containers than before are to be on networks of the cluster. */
   claimsChanged(): void;
   /** A manager says that it leads now. */
@@ -49,6 +52,10 @@ export class ClusterAccess
 
   async imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined> {
     return this.session?.imageAccess(nodeId, references);
+  }
+
+  async removableImages(images: session.UnusedImage[]): Promise<string[]> {
+    return (await this.session?.removableImages(images)) ?? [];
   }
 
   claimsChanged(): void {

@@ -74,7 +74,15 @@ export class ImageQueries {
     return access;
   }
 
-  async #ask<T extends session.ImageLocations | session.ImageAccess>(
+  async removable(images: session.UnusedImage[]): Promise<string[]> {
+    const answer = await this.#ask<session.ImageCleanup>((queryId) => ({
+      $case: 'imageCleanupQuery',
+      imageCleanupQuery: { queryId, images },
+    }));
+    return answer?.removableIds ?? [];
+  }
+
+  async #ask<T extends session.ImageLocations | session.ImageCleanup | session.ImageAccess>(
     query: (queryId: number) => AgentBody,
   ): Promise<T | undefined> {
     const { questions, send, sessionAgeMs } = this.#options;

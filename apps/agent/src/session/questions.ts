@@ -1,7 +1,7 @@
 /** Questions that wait for the leader's answer. */
 import type { session } from '#libs/rpc';
 
-type Answer = session.ImageLocations | session.ImageAccess | session.NetworkAnswer;
+type Answer = session.ImageLocations | session.ImageAccess | session.ImageCleanup | session.NetworkAnswer;
 
 const answerWaitMs = 3_000;
 

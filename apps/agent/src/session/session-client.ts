@@ -266,6 +266,10 @@ export class SessionClient implements LeaderSession {
     return this.#images.locate(reference, options);
   }
 
+  removableImages(images: session.UnusedImage[]): Promise<string[]> {
+    return this.#images.removable(images);
+  }
+
   imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined> {
     return this.#images.access(nodeId, references);
   }
@@ -387,6 +391,9 @@ export class SessionClient implements LeaderSession {
           break;
         case 'imageLocations':
           this.#questions.answered(body.imageLocations);
+          break;
+        case 'imageCleanup':
+          this.#questions.answered(body.imageCleanup);
           break;
         case 'imageAccess':
           this.#questions.answered(body.imageAccess);

@@ -3,6 +3,7 @@ import type { ClusterStore, ClusterView, NodeId, Task } from '#libs/model';
 import type { session } from '#libs/rpc';
 import { comparableReference, ImageLocations } from './image-locations.js';
 import { ImageTags } from './image-tags.js';
+import { removableImages } from './removable-images.js';
 
 export interface ImageDirectoryOptions {
   store: Pick<ClusterStore, 'view'>;
@@ -66,6 +67,10 @@ export class ImageDirectory {
         manager?.reachability !== 'unreachable' && !this.#tags.has(id) && !this.#locations.has(id),
     );
     return { queryId, locations, tags: this.#tags.claims(reference, asker, managerIds), awaitsManagers };
+  }
+
+  cleanup(asker: NodeId, { queryId, images }: session.ImageCleanupQuery): session.ImageCleanup {
+    return { queryId, removableIds: removableImages(this.#options.store.view(), this.#locations, asker, images) };
   }
 
   access({ queryId, nodeId, references }: session.ImageAccessQuery): session.ImageAccess {

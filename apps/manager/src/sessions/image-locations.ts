@@ -55,6 +55,10 @@ export class ImageLocations {
     return this.#byNode.get(nodeId)?.has(comparableReference(reference)) === true;
   }
 
+  allHolders(reference: string): Iterable<NodeId> {
+    return this.#byName.get(comparableReference(reference)) ?? [];
+  }
+
   /** Nodes that hold the image, in ascending order of id. Where many do they take turns: else one would serve the whole cluster. */
   holders(reference: string): NodeId[] {
     const holders = this.#byName.get(comparableReference(reference)) ?? new Set<NodeId>();

@@ -405,6 +405,9 @@ export class SessionServer {
           imageLocations: this.#images.locate(live.nodeId, body.imageQuery),
         });
         return;
+      case 'imageCleanupQuery':
+        live.stream.send({ $case: 'imageCleanup', imageCleanup: this.#images.cleanup(live.nodeId, body.imageCleanupQuery) });
+        return;
       case 'imageAccessQuery':
         live.stream.send({ $case: 'imageAccess', imageAccess: this.#images.access(body.imageAccessQuery) });
         return;

@@ -56,6 +56,7 @@ export interface AgentMessage {
     { $case: "described"; described: Described }
     | { $case: "imageAccessQuery"; imageAccessQuery: ImageAccessQuery }
     | { $case: "stopping"; stopping: Stopping }
+    | { $case: "imageCleanupQuery"; imageCleanupQuery: ImageCleanupQuery }
     | undefined;
 }
 
@@ -72,6 +73,7 @@ export interface LeaderMessage {
     | { $case: "redirect"; redirect: Redirect }
     | { $case: "networkAnswer"; networkAnswer: NetworkAnswer }
     | { $case: "imageAccess"; imageAccess: ImageAccess }
+    | { $case: "imageCleanup"; imageCleanup: ImageCleanup }
     | undefined;
 }
 
@@ -351,6 +353,24 @@ export interface ImageAccess {
   hasTask: boolean;
 }
 
+/** The node's disk is nearly full, and no container there uses these images. */
+export interface ImageCleanupQuery {
+  queryId: number;
+  images: UnusedImage[];
+}
+
+export interface UnusedImage {
+  id: string;
+  references: string[];
+  /** It came from a registry, so it can be pulled again. */
+  isInRegistry: boolean;
+}
+
+export interface ImageCleanup {
+  queryId: number;
+  removableIds: string[];
+}
+
 function createBaseAgentMessage(): AgentMessage {
   return { body: undefined };
 }
@@ -411,6 +431,9 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         break;
       case "stopping":
         Stopping.encode(message.body.stopping, writer.uint32(162).fork()).join();
+        break;
+      case "imageCleanupQuery":
+        ImageCleanupQuery.encode(message.body.imageCleanupQuery, writer.uint32(146).fork()).join();
         break;
     }
     return writer;
@@ -576,6 +599,17 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             message.body = { $case: "stopping", stopping: Stopping.decode(reader, reader.uint32()) };
             continue;
           }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.body = {
+              $case: "imageCleanupQuery",
+              imageCleanupQuery: ImageCleanupQuery.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -705,6 +739,15 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         }
         break;
       }
+      case "imageCleanupQuery": {
+        if (object.body?.imageCleanupQuery !== undefined && object.body?.imageCleanupQuery !== null) {
+          message.body = {
+            $case: "imageCleanupQuery",
+            imageCleanupQuery: ImageCleanupQuery.fromPartial(object.body.imageCleanupQuery),
+          };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -743,6 +786,9 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
         break;
       case "imageAccess":
         ImageAccess.encode(message.body.imageAccess, writer.uint32(74).fork()).join();
+        break;
+      case "imageCleanup":
+        ImageCleanup.encode(message.body.imageCleanup, writer.uint32(82).fork()).join();
         break;
     }
     return writer;
@@ -833,6 +879,14 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
             message.body = { $case: "imageAccess", imageAccess: ImageAccess.decode(reader, reader.uint32()) };
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.body = { $case: "imageCleanup", imageCleanup: ImageCleanup.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -908,6 +962,12 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
       case "imageAccess": {
         if (object.body?.imageAccess !== undefined && object.body?.imageAccess !== null) {
           message.body = { $case: "imageAccess", imageAccess: ImageAccess.fromPartial(object.body.imageAccess) };
+        }
+        break;
+      }
+      case "imageCleanup": {
+        if (object.body?.imageCleanup !== undefined && object.body?.imageCleanup !== null) {
+          message.body = { $case: "imageCleanup", imageCleanup: ImageCleanup.fromPartial(object.body.imageCleanup) };
         }
         break;
       }
@@ -3604,6 +3664,219 @@ export const ImageAccess: MessageFns<ImageAccess> = {
     message.queryId = object.queryId ?? 0;
     message.isMember = object.isMember ?? false;
     message.hasTask = object.hasTask ?? false;
+    return message;
+  },
+};
+
+function createBaseImageCleanupQuery(): ImageCleanupQuery {
+  return { queryId: 0, images: [] };
+}
+
+export const ImageCleanupQuery: MessageFns<ImageCleanupQuery> = {
+  encode(message: ImageCleanupQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    for (const v of message.images) {
+      UnusedImage.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImageCleanupQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImageCleanupQuery();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.images.push(UnusedImage.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ImageCleanupQuery>, I>>(base?: I): ImageCleanupQuery {
+    return ImageCleanupQuery.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageCleanupQuery>, I>>(object: I): ImageCleanupQuery {
+    const message = createBaseImageCleanupQuery();
+    message.queryId = object.queryId ?? 0;
+    message.images = object.images?.map((e) => UnusedImage.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseUnusedImage(): UnusedImage {
+  return { id: "", references: [], isInRegistry: false };
+}
+
+export const UnusedImage: MessageFns<UnusedImage> = {
+  encode(message: UnusedImage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    for (const v of message.references) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.isInRegistry !== false) {
+      writer.uint32(24).bool(message.isInRegistry);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UnusedImage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnusedImage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.references.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isInRegistry = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<UnusedImage>, I>>(base?: I): UnusedImage {
+    return UnusedImage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<UnusedImage>, I>>(object: I): UnusedImage {
+    const message = createBaseUnusedImage();
+    message.id = object.id ?? "";
+    message.references = object.references?.map((e) => e) || [];
+    message.isInRegistry = object.isInRegistry ?? false;
+    return message;
+  },
+};
+
+function createBaseImageCleanup(): ImageCleanup {
+  return { queryId: 0, removableIds: [] };
+}
+
+export const ImageCleanup: MessageFns<ImageCleanup> = {
+  encode(message: ImageCleanup, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    for (const v of message.removableIds) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImageCleanup {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImageCleanup();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.removableIds.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ImageCleanup>, I>>(base?: I): ImageCleanup {
+    return ImageCleanup.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageCleanup>, I>>(object: I): ImageCleanup {
+    const message = createBaseImageCleanup();
+    message.queryId = object.queryId ?? 0;
+    message.removableIds = object.removableIds?.map((e) => e) || [];
     return message;
   },
 };

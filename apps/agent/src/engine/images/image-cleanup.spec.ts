@@ -1,0 +1,53 @@
+import { expect } from 'chai';
+import type { Image } from '#libs/images';
+import type { ImageId } from '#libs/model';
+import { ImageCleanup } from './image-cleanup.js';
+
+describe('cleaning up images', () => {
+  /** Every image takes 10 % of the disk. The leader allows all but `kept`. */
+  async function left(names: string[], threshold: number, whileAsking = (_held: Map<string, Image>) => {}) {
+    const held = new Map<string, Image>();
+    for (const [age, id] of names.entries()) {
+      const origin = id === 'built' ? {} : { isFetchedForTask: true };
+      held.set(id, { id, createdAtMs: -age, tags: [], repoDigests: [], ...origin } as unknown as Image);
+    }
+    await new ImageCleanup({
+      images: {
+        list: () => [...held.values()],
+        find: (id) => held.get(id),
+        resolve: () => undefined,
+        childrenOf: (id) => (id === ('base' as ImageId) ? ['built' as ImageId] : []),
+        remove: (id) => Promise.resolve(held.delete(id) ? [] : []),
+        watch: () => () => undefined,
+      },
+      inUse: (id) => (id === ('stopped' as ImageId) ? { container: 'c' as never, running: false, references: [] } : undefined),
+      cluster: {
+        removableImages(images) {
+          whileAsking(held);
+          return Promise.resolve(images.map(({ id }) => id).filter((id) => id !== 'kept'));
+        },
+      },
+      threshold,
+      usedPercent: () => Promise.resolve(held.size * 10),
+      log: () => undefined,
+    }).run();
+    return [...held.keys()];
+  }
+
+  it('removes nothing up to the threshold', async () => {
+    expect(await left(['a', 'b', 'c'], 30)).to.deep.equal(['a', 'b', 'c']);
+  });
+
+  it('removes the oldest first, and stops a little below the threshold', async () => {
+    expect(await left(['new', 'newer', 'old', 'oldest'], 30)).to.deep.equal(['new', 'newer']);
+  });
+
+  it("keeps users' images, their bases, those of containers and those the leader wants", async () => {
+    expect(await left(['built', 'base', 'stopped', 'kept', 'old'], 0)).to.deep.equal(['built', 'base', 'stopped', 'kept']);
+  });
+
+  it('keeps an image that a user tags in the meantime', async () => {
+    const tag = (held: Map<string, Image>): void => void held.set('a', { ...held.get('a')!, isFetchedForTask: undefined });
+    expect(await left(['a', 'b'], 0, tag)).to.deep.equal(['a']);
+  });
+});

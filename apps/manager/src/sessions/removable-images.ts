@@ -1,0 +1,27 @@
+/** Decides which of a node's unused images it may remove to free disk space. Pure. */
+import type { ClusterView, NodeId } from '#libs/model';
+import type { session } from '#libs/rpc';
+import { comparableReference, type ImageLocations } from './image-locations.js';
+
+export function removableImages(
+  view: ClusterView,
+  locations: Pick<ImageLocations, 'allHolders'>,
+  asker: NodeId,
+  images: readonly session.UnusedImage[],
+): string[] {
+  const needed = new Set<string>();
+  for (const { taskTemplate } of view.revisions.all()) {
+    const { Image = '', Mounts = [] } = taskTemplate.ContainerSpec ?? {};
+    needed.add(comparableReference(Image));
+    for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
+  }
+  // A node may drop its copy only if a node before it in this order has one. So the first never does, and nodes that clean up at
+  // the same moment cannot remove the last copy between them. Managers come first, because that is where users build.
+  const placeOf = (id: NodeId): string => `${view.nodes.get(id)?.manager === undefined ? 1 : 0}${id}`;
+  const hasOtherCopy = (id: string): boolean =>
+    [...locations.allHolders(id)].some((holder) => placeOf(holder) < placeOf(asker));
+  return images
+    .filter(({ id, references }) => ![id, ...references].some((name) => needed.has(comparableReference(name))))
+    .filter(({ id, isInRegistry }) => isInRegistry || hasOtherCopy(id))
+    .map(({ id }) => id);
+}
