@@ -78,3 +78,19 @@ function hasTarget({ version, packageSum }: MachineFacts, target: Target, sum: s
 export function releaseOf(version: string | undefined): string | undefined {
   return version?.replace(/\+.*/, '');
 }
+
+/** Why managers must not go to this version: they would exit on data that the cluster has stored. */
+export function downgradeProblems(
+  features: readonly { name: string; since: string; used: boolean }[],
+  version: string,
+): string[] {
+  const isOlder = (since: string): boolean =>
+    version.replace(/[^\d.].*/, '').localeCompare(since, 'en', { numeric: true }) < 0;
+  const problems = features
+    .filter(({ used, since }) => used && isOlder(since))
+    .map(
+      ({ name, since }) =>
+        `cannot downgrade to ${version}: this cluster has stored data of the feature ${name}, which needs Enxame ${since} or newer`,
+    );
+  return [...new Set(problems)];
+}

@@ -9,17 +9,20 @@ import { isManager } from './growth-plan.js';
 import { sshUrlOf } from './docker-context.js';
 import { clusterEndpoint, inspect, inspectAll, managerAt } from './find-cluster.js';
 import { type MachineFacts } from './machine-facts.js';
-import { machineAt, userPrefixOf } from './machine.js';
+import { callNode, machineAt, userPrefixOf, type Machine } from './machine.js';
 import { packageFinder, packageVersion, versionOfPackage } from './package-file.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import {
   byName,
+  downgradeProblems,
   planUpgrade,
   releaseOf,
   type Member,
   type Target,
   type UpgradePlan,
 } from './upgrade-plan.js';
+
+type Features = Parameters<typeof downgradeProblems>[0];
 
 export interface UpgradeOptions {
   name?: string;
@@ -33,17 +36,26 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const members = await membersOf(hosts, options.name);
   const { problems, steps } = planUpgrade(members, target);
   console.log(`${table(members).join('\n')}\n`);
-  if (problems.length > 0) throw refusal(problems);
-  if (steps.length === 0) return console.log(`Every node already runs Enxame ${target.version}.`);
   const managers = members.flatMap(({ node, machine }) =>
     node.isManager && typeof machine !== 'string' ? [machineAt(machine.host)] : [],
   );
+  problems.unshift(...downgradeProblems(await featuresOf(managers), target.version));
+  if (problems.length > 0) throw refusal(problems);
+  if (steps.length === 0) return console.log(`Every node already runs Enxame ${target.version}.`);
   const judge = new ClusterJudge(managers);
   const wrong = await judge.begin();
   if (wrong.length > 0) console.log(`Existing problems, which the upgrade ignores\n${wrong.join('\n')}\n`);
   await confirm(steps, options);
   for (const step of steps) await upgradeNode(step, judge, rollbackHint(step, options));
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
+}
+
+/** Asks every manager, because one of 0.2.0 has no such route and a broken one does not answer. */
+async function featuresOf(managers: readonly Machine[]): Promise<Features> {
+  const ask = (manager: Machine): Promise<{ items: Features }> =>
+    callNode(manager, 'GET', '/enxame/v1/features');
+  const answers = await Promise.allSettled(managers.map(ask));
+  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value.items : []));
 }
 
 function targetOf({ package: given, to }: UpgradeOptions): Target {
