@@ -13,6 +13,7 @@ import { benchRaftRestart } from './raft/restart.js';
 import { benchRestart } from './restart.js';
 import { benchRollout } from './rollout.js';
 import { benchScale } from './scale/scale.js';
+import { benchSoak } from './soak.js';
 import { benchStart } from './start.js';
 
 const isQuick = process.argv.includes('--quick');
@@ -30,6 +31,7 @@ const benches: Record<string, () => Promise<void>> = {
   place: benchPlace,
   scale: benchScale,
   restart: benchRestart,
+  soak: benchSoak,
 };
 
 process.env.PATH = `${join(fileURLToPath(new URL('../../..', import.meta.url)), 'build/tools/bin')}${delimiter}${process.env.PATH}${delimiter}/usr/sbin:/sbin`;

@@ -1,0 +1,160 @@
+/**
+ * `npm run bench -- soak`: three managers on test machines take random updates, scaling, drains and kills while a client outside
+ * requests a published port on each. Reports failed requests, whether all converged, and what has grown.
+ * ENXAME_SOAK_SEED (1) picks the actions and ENXAME_SOAK_SECONDS (900) the duration.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SeededRandom } from '#libs/sim';
+import { demoImages } from '../harness/cluster.js';
+import { MachineCluster } from '../machines/cluster.js';
+
+const port = 8090;
+const machines = [1, 2, 3];
+const sideServices = [0, 1, 2, 3];
+const settleMs = 180_000;
+const create = 'docker service create -d --no-resolve-image';
+const update = 'docker service update -d --no-resolve-image';
+
+const pidOf = {
+  agent: '$(systemctl show -p MainPID --value enxame)',
+  manager: `$(ps -eo pid=,args= | awk '/[m]anager\\.js|[e]nxame-manager/ {print $1; exit}')`,
+  launcher: `$(ps -eo pid=,comm= | awk '$2 == "enxame-launcher" {print $1; exit}')`,
+};
+
+const measures = {
+  'agent MB': `awk '/VmRSS/ {print int($2 / 1024)}' /proc/${pidOf.agent}/status`,
+  'manager MB': `awk '/VmRSS/ {print int($2 / 1024)}' /proc/${pidOf.manager}/status`,
+  'agent files': `ls /proc/${pidOf.agent}/fd | wc -l`,
+  'manager files': `ls /proc/${pidOf.manager}/fd | wc -l`,
+  'state KB': 'du -sxk /var/lib/enxame | cut -f1',
+  containers: 'docker ps -q | wc -l',
+  links: 'ip -o link | wc -l',
+  routes: 'ip route show table all | wc -l',
+  'nft lines': 'nft list ruleset | wc -l',
+  mounts: 'wc -l < /proc/1/mountinfo',
+  cgroups: 'find /sys/fs/cgroup/ -type d -path "*enxame*" | wc -l',
+};
+
+const isConverged = `docker service ls --format '{{.Replicas}}' | awk -F/ '$1 != $2 + 0 {bad = 1} END {exit bad || !NR}' &&
+  ! docker service inspect --format '{{with .UpdateStatus}}{{.State}}{{end}}' $(docker service ls -q) | grep -qE 'updating|started'`;
+
+/** An endless sequence of shell commands that depends on the seed alone. */
+function* actionsOf(seed: number): Generator<{ machine: number; command: string; pauseMs: number }, never> {
+  const random = new SeededRandom(seed);
+  const below = (count: number): number => Math.floor(random.fraction() * count);
+  const existing = new Set<number>();
+  let drained: string | undefined;
+  const updateWeb = (): string =>
+    `${update} --image enxame/demo:${below(2) + 1} --env-add TURN=${below(1e6)} web`;
+  const scaleWeb = (): string => `docker service scale -d web=${below(5) + 2}`;
+  const toggleSide = (): string => {
+    const side = below(sideServices.length);
+    if (existing.delete(side))
+      return `docker service rm side-${side} && sleep 2 && docker network rm side-${side}`;
+    existing.add(side);
+    const options = `--replicas ${below(3) + 1} --network side-${side} -p ${9100 + side}:8080 --mount type=volume,dst=/data`;
+    return `docker network create -d overlay side-${side}; ${create} --name side-${side} ${options} enxame/demo:1`;
+  };
+  const toggleDrain = (): string => {
+    const node = drained ?? `machine-${below(3) + 1}`;
+    drained = drained === undefined ? node : undefined;
+    return `docker node update --availability ${drained === undefined ? 'active' : 'drain'} ${node}`;
+  };
+  const kill = (): string => `pid=${Object.values(pidOf)[below(3)]}; [ "\${pid:-0}" -gt 1 ] && kill -9 $pid`;
+  const weighted = [
+    updateWeb,
+    updateWeb,
+    scaleWeb,
+    scaleWeb,
+    toggleSide,
+    toggleSide,
+    toggleSide,
+    toggleDrain,
+    kill,
+    kill,
+  ];
+  for (;;)
+    yield {
+      command: weighted[below(weighted.length)]!(),
+      machine: below(3) + 1,
+      pauseMs: (below(4) + 1) * 1000,
+    };
+}
+
+async function measure(cluster: MachineCluster): Promise<Record<string, string>> {
+  const figures: Record<string, string> = {};
+  for (const [name, command] of Object.entries(measures)) {
+    const values = await Promise.all(machines.map((number) => cluster.machine(number).sh(command)));
+    figures[name] = values.map((value) => value.trim()).join(' ');
+  }
+  return figures;
+}
+
+async function soak(cluster: MachineCluster, seed: number, seconds: number): Promise<void> {
+  const first = cluster.machine(1);
+  for (const version of [1, 2])
+    await cluster.load(readFileSync(join(demoImages, `enxame-demo-${version}.tar`)));
+  await first.sh(`${create} --name web --replicas 3 -p ${port}:8080 enxame/demo:1`);
+  await first.until(isConverged, settleMs);
+  await sleep(10_000);
+  const before = await measure(cluster);
+
+  const clients = machines.map((number) =>
+    cluster.segment.askAll(`http://${cluster.machine(number).address}:${port}/`),
+  );
+  const counts = { actions: 0, kills: 0, refused: 0 };
+  const untilMs = performance.now() + seconds * 1000;
+  for (const { machine, command, pauseMs } of actionsOf(seed)) {
+    if (performance.now() > untilMs) break;
+    const { code } = await cluster.machine(machine).trySh(command, 60_000);
+    counts.actions++;
+    if (command.includes('kill -9')) counts.kills++;
+    if (code !== 0) counts.refused++;
+    await sleep(pauseMs);
+  }
+  const settled = first
+    .until('docker node ls -q | xargs -rn1 docker node update --availability active', settleMs)
+    .then(() => first.until(isConverged, settleMs));
+  const outcome = await settled.then(
+    () => 'converged',
+    (error: unknown) => `NOT converged: ${String(error)}`,
+  );
+  const results = await Promise.all(clients.map((client) => client.stop()));
+
+  const sides = sideServices.map((side) => `side-${side}`).join(' ');
+  await first.trySh(
+    `docker service rm ${sides}; docker service scale -d web=3; sleep 15; docker network rm ${sides}`,
+  );
+  await sleep(30_000);
+  const after = await measure(cluster);
+  const failures = results.flatMap((result) => result.failures);
+  console.log(
+    `${counts.actions} actions, ${counts.kills} of them kills, ${counts.refused} refused; ${outcome}`,
+  );
+  console.log(`${failures.length} of ${results.reduce((sum, { sent }) => sum + sent, 0)} requests failed`);
+  for (const failure of new Set(failures)) console.log(`  ${failure}`);
+  console.table(
+    Object.fromEntries(
+      Object.keys(measures).map((name) => [name, { before: before[name], after: after[name] }]),
+    ),
+  );
+  if (failures.length > 0 || outcome !== 'converged') process.exitCode = 1;
+}
+
+export async function benchSoak(): Promise<void> {
+  const seed = Number(process.env.ENXAME_SOAK_SEED ?? 1);
+  const seconds = Number(process.env.ENXAME_SOAK_SECONDS ?? 900);
+  if (!Number.isInteger(seed) || !(seconds > 0))
+    throw new Error('ENXAME_SOAK_SEED and ENXAME_SOAK_SECONDS must be numbers');
+  console.log(`Soak with seed ${seed} for ${seconds} s`);
+  const cluster = MachineCluster.ofThisRun('soak');
+  try {
+    await cluster.boot(machines.length);
+    await cluster.form();
+    await soak(cluster, seed, seconds);
+  } finally {
+    await cluster.end();
+  }
+}
