@@ -1,6 +1,6 @@
 /**
- * What `npm test` runs after set-up: static checks, unit and simulation tests, then the end-to-end tests on real
- * clusters. The last line is `N passed, N failed`. Arguments choose parts: `node dist/e2e/run.js unit`.
+ * Runs a suite of `suites.ts`, or single parts: `node dist/e2e/run.js quick`, `node dist/e2e/run.js unit`. The last line is
+ * `N passed, N failed`.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,6 +8,15 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
+import {
+  aloneFiles,
+  emulatedFiles,
+  filesToRepeat,
+  longFiles,
+  mainFiles,
+  suites,
+  type Suite,
+} from './suites.js';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const node = process.execPath;
@@ -21,30 +30,27 @@ interface Totals {
 interface FileTotals extends Totals {
   /** Title and first line of the error. */
   firstFailure?: string;
+  hasFailedAssertion?: true;
   ms: number;
 }
 
-const filesRunAgainMax = 3;
 let mochaRuns = 0;
-/** Files that needed their second run, with what had failed. */
-const unsteady: string[] = [];
+/** Files that ran twice, with their first failure. */
+const repeated: string[] = [];
 /** What failed for good. Repeated at the end: a log is often read from there, or cut. */
 const failures: string[] = [];
 
 type Output = 'shown' | 'shown at the end';
 
-/** They measure what they do, or look at the whole machine: nothing runs beside them. */
-const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'].map((name) => `dist/e2e/${name}.e2e.js`);
 /** A cluster waits as well as works: three keep two processors busy. */
-const filesBesideEachOther = 3;
-/** They take minutes and begin first, so that none of them is the last one running. */
-const longFiles = ['machines', 'up', 'upgrade', 'migrate', 'clients', 'buildkit', 'engine', 'package'].map(
-  (name) => `dist/e2e/${name}.e2e.js`,
-);
+const filesInParallel = 3;
 
-/** In emulated machines of their own, with a kernel of their own. */
-const containersOnV2 = 'dist/e2e/cgroup-v2.e2e.js';
-const clusterOnV2 = 'dist/e2e/cluster-v2.e2e.js';
+const pathOf = (name: string): string => `dist/e2e/${name}.e2e.js`;
+const nameOf = (path: string): string => basename(path, '.e2e.js');
+
+function endToEnd(names: readonly string[], output: Output): Promise<Totals> {
+  return mocha({ files: names.map(pathOf), timeoutMs: 120_000, output, isEndToEnd: true });
+}
 
 /** Raft in simulated worlds, which take a minute. */
 const simulation = 'dist/libs/sim/src/simulation.spec.js';
@@ -63,15 +69,20 @@ const parts: Record<string, (output: Output) => Promise<Totals>> = {
     }),
   simulation: (output) =>
     mocha({ files: [simulation], timeoutMs: 20_000, output, environment: simulationSeed() }),
-  v2: (output) => mocha({ files: [containersOnV2], timeoutMs: 120_000, output }),
-  'v2-cluster': (output) => mocha({ files: [clusterOnV2], timeoutMs: 120_000, output }),
-  e2e: (output) => {
-    const names = readdirSync(join(root, 'dist/e2e')).filter((file) => file.endsWith('.e2e.js'));
-    const files = names
-      .map((file) => `dist/e2e/${file}`)
-      .filter((file) => ![containersOnV2, clusterOnV2].includes(file));
-    return mocha({ files, timeoutMs: 120_000, output, alone: aloneFiles });
+  'e2e-main': (output) => endToEnd(mainFiles, output),
+  'e2e-rest': (output) => {
+    const elsewhere = [...mainFiles, ...Object.values(emulatedFiles)];
+    const names = readdirSync(join(root, 'dist/e2e'))
+      .filter((file) => file.endsWith('.e2e.js'))
+      .map(nameOf);
+    return endToEnd(
+      names.filter((name) => !elsewhere.includes(name)),
+      output,
+    );
   },
+  ...Object.fromEntries(
+    Object.entries(emulatedFiles).map(([part, name]) => [part, (output: Output) => endToEnd([name], output)]),
+  ),
 };
 
 const typesCommand = [
@@ -81,19 +92,6 @@ const typesCommand = [
   '--noEmit',
   '--incremental',
   'false',
-];
-
-/**
- * Stages, each of lanes beside each other, each of parts one after the other. A lane takes one processor: an emulated machine has
- * one, and so have unit tests and the simulation.
- */
-const wholeRun: readonly (readonly (readonly string[])[])[] = [
-  [['types'], ['lint', 'script-types'], ['format']],
-  [
-    ['unit', 'simulation'],
-    ['v2', 'v2-cluster'],
-  ],
-  [['e2e']],
 ];
 
 /** The exit code. */
@@ -144,8 +142,8 @@ interface MochaRun {
   files: readonly string[];
   /** A file that another part runs. */
   except?: string;
-  /** The others are run beside each other, each in a process of its own. Absent: all in one process. */
-  alone?: readonly string[];
+  /** Each file gets its own process, and may be repeated. Otherwise all run in one process, once. */
+  isEndToEnd?: true;
   timeoutMs: number;
   output: Output;
   environment?: Record<string, string>;
@@ -166,15 +164,13 @@ async function runMocha(run: MochaRun): Promise<Record<string, FileTotals> | und
   return totals;
 }
 
-/** Each file by itself, some at a time; what one said is shown when it has ended. */
-async function runBesideEachOther(
-  run: MochaRun,
-  alone: readonly string[],
-): Promise<Record<string, FileTotals> | undefined> {
+/** One process for each file, several at a time. A file's output is shown when it has finished. */
+async function runInParallel(run: MochaRun): Promise<Record<string, FileTotals> | undefined> {
   const byFile: Record<string, FileTotals> = {};
+  const [alone, long] = [aloneFiles.map(pathOf), longFiles.map(pathOf)];
   const waiting = [
-    ...longFiles.filter((file) => run.files.includes(file)),
-    ...run.files.filter((file) => ![...alone, ...longFiles].includes(file)),
+    ...long.filter((file) => run.files.includes(file) && !alone.includes(file)),
+    ...run.files.filter((file) => ![...alone, ...long].includes(file)),
   ];
   let hasDied = false;
   const take = async (files: string[], output: Output): Promise<void> => {
@@ -184,7 +180,7 @@ async function runBesideEachOther(
       Object.assign(byFile, totals);
     }
   };
-  await Promise.all(Array.from({ length: filesBesideEachOther }, () => take(waiting, 'shown at the end')));
+  await Promise.all(Array.from({ length: filesInParallel }, () => take(waiting, 'shown at the end')));
   await take(
     run.files.filter((file) => alone.includes(file)),
     run.output,
@@ -192,27 +188,25 @@ async function runBesideEachOther(
   return hasDied ? undefined : byFile;
 }
 
-/**
- * These tests drive a real kernel and real clusters on a machine whose speed nobody promises. So a file with a failure
- * is run once more by itself, and that run counts; what had failed is told at the end. More than a few such files are no
- * accident, and none of them gets that chance. Nor does the simulation: a world that failed once fails always.
- */
+/** End-to-end tests depend on the machine's speed, so some files get a second run by themselves, and that run counts. */
 async function mocha(run: MochaRun): Promise<Totals> {
-  const byFile = run.alone === undefined ? await runMocha(run) : await runBesideEachOther(run, run.alone);
+  const byFile = run.isEndToEnd ? await runInParallel(run) : await runMocha(run);
   if (!byFile) {
     failures.push(`a process of ${run.files.join(', ')} died`);
     return { passes: 0, failures: 1, pending: 0 };
   }
-  const failed = Object.entries(byFile).filter(([, totals]) => totals.failures > 0);
-  const isSimulated = failed.some(([file]) => file.startsWith('dist/libs/sim/'));
-  if (failed.length <= filesRunAgainMax && !isSimulated) {
-    for (const [file, { firstFailure }] of failed) {
-      console.log(`\n== once more: ${file}`);
-      const again = (await runMocha({ ...run, files: [file] }))?.[file];
-      if (!again) continue;
-      byFile[file] = again;
-      if (again.failures === 0) unsteady.push(`${file}: ${firstFailure}`);
-    }
+  const failed = Object.entries(byFile)
+    .filter(([, totals]) => totals.failures > 0)
+    .map(([file, totals]) => ({
+      ...totals,
+      file,
+      name: nameOf(file),
+      hasFailedAssertion: totals.hasFailedAssertion === true,
+    }));
+  for (const { file, firstFailure } of run.isEndToEnd ? filesToRepeat(failed) : []) {
+    console.log(`\n== second run: ${file}`);
+    repeated.push(`${file}: ${firstFailure}`);
+    byFile[file] = (await runMocha({ ...run, files: [file] }))?.[file] ?? byFile[file]!;
   }
   printSlowest(byFile);
   const sum: Totals = { passes: 0, failures: 0, pending: 0 };
@@ -225,7 +219,7 @@ async function mocha(run: MochaRun): Promise<Totals> {
 
 function printSlowest(byFile: Record<string, FileTotals>): void {
   const slowest = Object.entries(byFile).sort(([, a], [, b]) => b.ms - a.ms);
-  const shown = slowest.slice(0, 8).map(([file, { ms }]) => `${basename(file)} ${(ms / 1000).toFixed(0)} s`);
+  const shown = slowest.slice(0, 16).map(([file, { ms }]) => `${basename(file)} ${(ms / 1000).toFixed(0)} s`);
   if (slowest.length > 1) console.log(`slowest: ${shown.join(', ')}`);
 }
 
@@ -256,15 +250,19 @@ async function runStage(lanes: readonly (readonly string[])[]): Promise<void> {
 }
 
 const names = process.argv.slice(2);
-const unknown = names.find((name) => !(name in parts));
-if (unknown !== undefined) {
-  console.error(`unknown part "${unknown}"; parts are ${Object.keys(parts).join(', ')}`);
+const unknown = names.find((name) => !(name in parts) && !(name in suites));
+if (unknown !== undefined || names.length === 0) {
+  console.error(`usage: node dist/e2e/run.js ${[...Object.keys(suites), ...Object.keys(parts)].join(' | ')}`);
   process.exit(2);
 }
 const sum: Totals = { passes: 0, failures: 0, pending: 0 };
-for (const stage of names.length > 0 ? names.map((name) => [[name]]) : wholeRun) await runStage(stage);
-tell('UNSTEADY: failed, and passed when run once more', unsteady);
+const stages = names.flatMap(
+  (name): Suite => (name in suites ? suites[name as keyof typeof suites] : [[[name]]]),
+);
+for (const stage of stages) await runStage(stage);
+tell('REPEATED after this failure', repeated);
 tell('FAILED', failures);
+console.log(`${repeated.length} ${repeated.length === 1 ? 'file' : 'files'} repeated`);
 if (sum.pending > 0) console.log(`${sum.pending} skipped (each says why above)`);
 console.log(`${sum.passes} passed, ${sum.failures} failed`);
 process.exit(sum.failures === 0 && sum.passes > 0 ? 0 : 1);

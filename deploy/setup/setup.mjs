@@ -41,13 +41,15 @@ const toolsBin = join(buildDir, 'tools', 'bin');
 const forBench = process.argv.includes('--for-bench');
 const forPackage = process.argv.includes('--for-package');
 const forTests = forBench || process.argv.includes('--for-tests');
+// The quick tests need no test machines and no other clients, which take minutes to set up.
+const forQuickTests = forTests || process.argv.includes('--for-quick-tests');
 const packages = [
   ...runtimePackages,
-  ...(forTests ? testPackages : []),
+  ...(forQuickTests ? testPackages : []),
   ...(forBench ? benchPackages : []),
   ...(forPackage ? packagingPackages : []),
 ];
-const tools = [...(forTests ? testTools : []), ...(forBench ? benchTools : [])];
+const tools = [...(forQuickTests ? testTools : []), ...(forBench ? benchTools : [])];
 /** @type {[major: number, minor: number]} */
 const nodeVersionMin = [20, 19];
 /** @type {[name: string, program: string][]} */

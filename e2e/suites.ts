@@ -1,0 +1,45 @@
+/** Which tests `npm test` and `npm run test:slow` run, in what order, and which of them may be repeated. */
+
+/** Stages run one after the other. The lanes of a stage run in parallel, and each takes about one processor. */
+export type Suite = readonly (readonly (readonly string[])[])[];
+
+export const suites: Record<'quick' | 'slow', Suite> = {
+  quick: [[['types'], ['lint', 'script-types', 'format']], [['unit'], ['simulation']], [['e2e-main']]],
+  slow: [[['stock-server'], ['v2', 'v2-cluster']], [['e2e-rest']]],
+};
+
+/** The paths that every user takes. */
+export const mainFiles = ['first-use', 'images', 'managers', 'traffic'];
+
+/** They boot an emulated machine, and are parts of their own. */
+export const emulatedFiles = { 'stock-server': 'stock-server', v2: 'cgroup-v2', 'v2-cluster': 'cluster-v2' };
+
+/** They measure time or look at the whole machine, so nothing runs beside them. */
+export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
+
+/** They take minutes and start first, so that none of them is the last one running. */
+export const longFiles = ['machines', 'up', 'upgrade', 'migrate', 'clients', 'buildkit', 'engine', 'package'];
+
+/** They exist to find lost requests and lost data, which may show only once. */
+const neverRepeated = ['damaged-log', 'failover', 'formats', 'survival', 'traffic'];
+
+/** They check for lost requests or data among other things: only a failure that is not a failed assertion is repeated. */
+const repeatedUnlessAsserted = ['connections', 'machines', 'migrate', 'stock-server', 'up', 'upgrade'];
+
+/** More failing files than this are no accident of a slow machine. */
+const repeatedFilesMax = 3;
+
+export interface FailedFile {
+  /** Without directory and extension: `first-use`. */
+  name: string;
+  hasFailedAssertion: boolean;
+}
+
+/** The end-to-end files that get a second run. Unit tests and the simulation never do. */
+export function filesToRepeat<File extends FailedFile>(failed: readonly File[]): File[] {
+  if (failed.length > repeatedFilesMax) return [];
+  return failed.filter(
+    ({ name, hasFailedAssertion }) =>
+      !neverRepeated.includes(name) && !(hasFailedAssertion && repeatedUnlessAsserted.includes(name)),
+  );
+}
