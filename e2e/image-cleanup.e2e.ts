@@ -8,14 +8,19 @@ describe('cleaning up images', function () {
   const cluster = new TestCluster('e2e-image-cleanup', 1);
   const nameOf = (version: number): string => `127.0.0.1:1/shop:${version}`;
   const imagesOn = async (node: number): Promise<string[]> =>
-    (await cluster.docker(['images', '--format', '{{.Tag}}', '127.0.0.1:1/shop'], { node })).split('\n').sort();
+    (await cluster.docker(['images', '--format', '{{.Tag}}', '127.0.0.1:1/shop'], { node }))
+      .split('\n')
+      .sort();
 
   before(async () => {
     await cluster.up();
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')]);
     await cluster.docker(['swarm', 'update', '--task-history-limit', '1']);
     const file = `${cluster.stateDir}/node-2/config.json`;
-    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), imageCleanupThreshold: 0 }));
+    writeFileSync(
+      file,
+      JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), imageCleanupThreshold: 0 }),
+    );
     const pid = cluster.agentPid(2);
     process.kill(pid, 'SIGTERM');
     await eventually('a new agent', 60_000, async () => cluster.agentPid(2) !== pid && (await imagesOn(2)));
@@ -33,7 +38,15 @@ describe('cleaning up images', function () {
     const options = ['--detach', '--no-resolve-image'];
     for (const version of [1, 2, 3]) {
       await cluster.docker(['commit', '--change', `LABEL version=${version}`, 'source', nameOf(version)]);
-      const create = ['create', ...options, '--name', 'shop', '--constraint', 'node.role==worker', nameOf(version)];
+      const create = [
+        'create',
+        ...options,
+        '--name',
+        'shop',
+        '--constraint',
+        'node.role==worker',
+        nameOf(version),
+      ];
       const update = ['update', ...options, '--image', nameOf(version), 'shop'];
       await cluster.docker(['service', ...(version === 1 ? create : update)]);
       await eventually(`version ${version}`, 60_000, async () =>

@@ -18,10 +18,22 @@ export const emulatedFiles = { 'stock-server': 'stock-server', v2: 'cgroup-v2', 
 export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
 
 /** They take minutes and start first, so that none of them is the last one running. */
-export const longFiles = ['machines', 'up', 'upgrade', 'migrate', 'clients', 'buildkit', 'engine', 'package'];
+export const longFiles = [
+  'readme',
+  'volumes',
+  'shutdown',
+  'machines',
+  'up',
+  'upgrade',
+  'migrate',
+  'clients',
+  'buildkit',
+  'engine',
+  'package',
+];
 
 /** They exist to find lost requests and lost data, which may show only once. */
-const neverRepeated = ['damaged-log', 'failover', 'formats', 'survival', 'traffic'];
+const neverRepeated = ['shutdown', 'volumes', 'damaged-log', 'failover', 'formats', 'survival', 'traffic'];
 
 /** They check for lost requests or data among other things: only a failure that is not a failed assertion is repeated. */
 const repeatedUnlessAsserted = ['connections', 'machines', 'migrate', 'stock-server', 'up', 'upgrade'];

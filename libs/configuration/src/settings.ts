@@ -233,13 +233,20 @@ export const settings = {
   ),
   'image-cleanup-threshold': {
     state: 'own',
-    rule: rule('a percentage from 0 to 100', (value) => typeof value === 'number' && value >= 0 && value <= 100),
+    rule: rule(
+      'a percentage from 0 to 100',
+      (value) => typeof value === 'number' && value >= 0 && value <= 100,
+    ),
     meaning: 'disk use above which [unused images are removed](images.md#cleaning-up), 100 for never; 85',
   },
   redis: {
     state: 'own',
-    rule: rule('a redis:// or rediss:// URL, or the path of a socket', (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value)),
-    meaning: 'where managers keep [events and stats](metrics.md#redis), so that they survive a change of leader; in memory',
+    rule: rule(
+      'a redis:// or rediss:// URL, or the path of a socket',
+      (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value),
+    ),
+    meaning:
+      'where managers keep [events and stats](metrics.md#redis), so that they survive a change of leader; in memory',
   },
   encryption: {
     rule: oneOf(...trafficEncryptions),

@@ -3,7 +3,6 @@
  * memory is bytes, CPU is billionths of a core. A spec is the user's document: it is stored as it came, so that
  * a client that reads it, changes one field and sends it back loses nothing. Source: Engine API 1.52.
  */
-import type { TrafficEncryption } from './traffic-encryption.js';
 
 export interface ServiceSpec {
   Name: string;
@@ -262,7 +261,7 @@ export interface SwarmSpec {
   Dispatcher?: { HeartbeatPeriod?: number };
   CAConfig?: { NodeCertExpiry?: number; ExternalCAs?: ExternalCa[]; ForceRotate?: number };
   /** `DataPath`: of the overlays' packets between nodes; absent: only of networks that ask for it. */
-  EncryptionConfig?: { AutoLockManagers?: boolean; DataPath?: TrafficEncryption };
+  EncryptionConfig?: { AutoLockManagers?: boolean; DataPath?: 'on' | 'off' | 'auto' };
   TaskDefaults?: { LogDriver?: { Name?: string; Options?: Record<string, string> } };
 }
 

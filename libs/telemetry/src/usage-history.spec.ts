@@ -21,7 +21,7 @@ describe('usage history', () => {
   });
 
   it('leaves out steps without data, and what is older than the range', () => {
-    const history = new UsageHistory(1);
+    const history = new UsageHistory(2);
     for (const step of [0, 1, 300, 361]) history.record(start + step * 10_000, [['a', cpu(step)]]);
     expect(cpus(history.read('a', 'hour', start + 3_610_000))).to.deep.equal([300, 361]);
     expect(cpus(history.read('a', 'hour', start + 7_000_000))).to.deep.equal([361]);

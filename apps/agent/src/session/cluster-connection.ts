@@ -4,7 +4,14 @@
  */
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
-import type { EnxameError, FaultDomains, MachineStop, NodeConfig, NodeDescription, StatsRequestItem } from '#libs/model';
+import type {
+  EnxameError,
+  FaultDomains,
+  MachineStop,
+  NodeConfig,
+  NodeDescription,
+  StatsRequestItem,
+} from '#libs/model';
 import { readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';

@@ -15,7 +15,12 @@ import type {
   TaskStatus,
 } from '#libs/model';
 import { allocateAttachments, allocateTaskAddresses, planNetworkAllocation } from '#libs/network';
-import { dataPlacementOf, planOrchestration, planVolumeLocations, type StoppingWriters } from '#libs/orchestrator';
+import {
+  dataPlacementOf,
+  planOrchestration,
+  planVolumeLocations,
+  type StoppingWriters,
+} from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 
 export interface LoopInput {

@@ -70,7 +70,10 @@ export class ImageDirectory {
   }
 
   cleanup(asker: NodeId, { queryId, images }: session.ImageCleanupQuery): session.ImageCleanup {
-    return { queryId, removableIds: removableImages(this.#options.store.view(), this.#locations, asker, images) };
+    return {
+      queryId,
+      removableIds: removableImages(this.#options.store.view(), this.#locations, asker, images),
+    };
   }
 
   access({ queryId, nodeId, references }: session.ImageAccessQuery): session.ImageAccess {

@@ -10,14 +10,21 @@ describe('images that a node may remove', () => {
     ({ id, serviceId: 'web', taskTemplate: { ContainerSpec } }) as Revision;
   const view = viewOf({
     revisions: [
-      revision('current', { Image: 'docker.io/library/shop:3', Mounts: [{ Type: 'image', Source: 'assets' }] }),
+      revision('current', {
+        Image: 'docker.io/library/shop:3',
+        Mounts: [{ Type: 'image', Source: 'assets' }],
+      }),
       revision('previous', { Image: `shop:2@${digest('2')}` }),
     ],
   });
 
   it('are those that no kept revision names', () => {
     const names = [['shop:1'], [`shop@${digest('2')}`], ['shop:3'], ['assets:latest']];
-    const images = names.map((references, at) => ({ id: digest(String(at + 5)), references, isInRegistry: true }));
+    const images = names.map((references, at) => ({
+      id: digest(String(at + 5)),
+      references,
+      isInRegistry: true,
+    }));
     expect(removableImages(view, new ImageLocations(), 'a' as NodeId, images)).to.deep.equal([digest('5')]);
   });
 
@@ -26,6 +33,8 @@ describe('images that a node may remove', () => {
     const locations = new ImageLocations();
     const holders = ['b', 'a', 'c'] as NodeId[];
     for (const id of holders) locations.set(id, [image]);
-    expect(holders.filter((id) => removableImages(view, locations, id, [image]).length === 0)).to.deep.equal(['a']);
+    expect(holders.filter((id) => removableImages(view, locations, id, [image]).length === 0)).to.deep.equal([
+      'a',
+    ]);
   });
 });

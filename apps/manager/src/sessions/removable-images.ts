@@ -21,7 +21,9 @@ export function removableImages(
   const hasOtherCopy = (id: string): boolean =>
     [...locations.allHolders(id)].some((holder) => placeOf(holder) < placeOf(asker));
   return images
-    .filter(({ id, references }) => ![id, ...references].some((name) => needed.has(comparableReference(name))))
+    .filter(
+      ({ id, references }) => ![id, ...references].some((name) => needed.has(comparableReference(name))),
+    )
     .filter(({ id, isInRegistry }) => isInRegistry || hasOtherCopy(id))
     .map(({ id }) => id);
 }

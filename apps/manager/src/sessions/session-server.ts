@@ -406,7 +406,10 @@ export class SessionServer {
         });
         return;
       case 'imageCleanupQuery':
-        live.stream.send({ $case: 'imageCleanup', imageCleanup: this.#images.cleanup(live.nodeId, body.imageCleanupQuery) });
+        live.stream.send({
+          $case: 'imageCleanup',
+          imageCleanup: this.#images.cleanup(live.nodeId, body.imageCleanupQuery),
+        });
         return;
       case 'imageAccessQuery':
         live.stream.send({ $case: 'imageAccess', imageAccess: this.#images.access(body.imageAccessQuery) });

@@ -81,6 +81,20 @@ export interface CreatedToken {
   warnings: Array<string>;
 }
 
+export interface Feature {
+  name: string;
+  /** The first version of Enxame that has it */
+  since: string;
+  /** It has stored data, so managers cannot go below that version */
+  used: boolean;
+  /** Managers that must be upgraded before it can store anything */
+  managersBehind: Array<string>;
+}
+
+export interface FeatureList {
+  items: Array<Feature>;
+}
+
 export interface Identity {
   /** The token's name. Absent on a node's own socket */
   name?: string;
@@ -160,6 +174,23 @@ export interface ServiceSummary {
   updatedAt: string;
 }
 
+export interface Stats {
+  id: string;
+  name: string;
+  /** Absent if no node has reported it lately */
+  current?: Usage;
+  /** Oldest first. Steps without data are left out */
+  history?: Array<UsagePoint>;
+}
+
+export interface StatsPage {
+  /** Pass as `after` for the next page. Absent on the last page */
+  next?: string;
+  items: Array<Stats>;
+  /** Why the configured Redis is not storing history */
+  redisProblem?: string;
+}
+
 export interface TaskPage {
   /** Pass as `after` for the next page. Absent on the last page */
   next?: string;
@@ -202,6 +233,24 @@ export interface TokenList {
 export interface UnreachableNode {
   node: string;
   reason: string;
+}
+
+export interface Usage {
+  /** 1 is one fully used CPU */
+  cpus: number;
+  memoryBytes: number;
+  receivedBytesPerSecond: number;
+  sentBytesPerSecond: number;
+}
+
+export interface UsagePoint {
+  /** 1 is one fully used CPU */
+  cpus: number;
+  memoryBytes: number;
+  receivedBytesPerSecond: number;
+  sentBytesPerSecond: number;
+  /** Start of the step, in ISO 8601 */
+  time: string;
 }
 
 export interface Volume {
@@ -270,6 +319,11 @@ export interface Operations {
     };
     line: ChangeBatch;
   };
+  /** List the features that depend on the version of the managers */
+  listFeatures: {
+    request: object;
+    response: FeatureList;
+  };
   /** List nodes, ordered by id */
   listNodes: {
     request: {
@@ -311,6 +365,28 @@ export interface Operations {
       };
     };
     response: ServicePage;
+  };
+  /** Get the CPU, memory and network use of nodes, services or tasks */
+  getStats: {
+    request: {
+      query?: {
+        /** Page size. Default: 100 */
+        limit?: number;
+        /** `next` of the previous page */
+        after?: string;
+        /** Default: services */
+        of?: 'nodes' | 'services' | 'tasks';
+        /** Only the node, service or task with this name or id */
+        id?: string;
+        /** Name or id of a service. Listing tasks needs this or `id` */
+        service?: string;
+        /** Only services and tasks of these stacks */
+        stack?: Array<string>;
+        /** Add the last hour in steps of 10 s, or the last day in steps of a minute. Needs `id` */
+        history?: 'hour' | 'day';
+      };
+    };
+    response: StatsPage;
   };
   /** List tasks, ordered by id */
   listTasks: {
@@ -409,9 +485,11 @@ export interface Operations {
 export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
   watchChanges: ['GET', '/enxame/v1/changes'],
+  listFeatures: ['GET', '/enxame/v1/features'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   listServices: ['GET', '/enxame/v1/services'],
+  getStats: ['GET', '/enxame/v1/stats'],
   listTasks: ['GET', '/enxame/v1/tasks'],
   removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],
   listTokens: ['GET', '/enxame/v1/tokens'],

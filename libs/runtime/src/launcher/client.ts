@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { buildOf, LogLimiter } from '#libs/files';
-import { EnxameError, undivided, type FaultDomains } from '#libs/model';
+import { EnxameError, undivided } from '#libs/model';
 import { readFailed, readStarted } from './answers.js';
 import { FrameConnection } from './connection.js';
 import { endLauncherOfOtherBuild, readHello } from './end-other-build.js';

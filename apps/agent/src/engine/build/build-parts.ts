@@ -1,10 +1,11 @@
 /** What one build is given. */
 import type { Image, ImageWork } from '#libs/images';
+import type { Digest, ImageId } from '#libs/model';
 import type { BuildClient, BuildContext } from './build-client.js';
 import type { BuildOutput } from './build-output.js';
 import type { BuildRequest } from './build-request.js';
+import type { SourceStep } from './cache-sources.js';
 import type { FetchedSource } from './remote-context.js';
-import type { DoneStep, GivenCaches } from './step-cache.js';
 
 export interface BuildParts {
   request: BuildRequest;
@@ -22,4 +23,20 @@ export interface BuildParts {
   onImage?(name: string, image: Image): void;
   /** Told of what comes from git and other servers. */
   onSource?(source: FetchedSource): void;
+}
+
+/** Caches from elsewhere. */
+export interface GivenCaches {
+  /** `layers`: how many there are before the step. */
+  find(key: Digest, layers: number): Promise<SourceStep | undefined>;
+  /** Images among what was named as caches. */
+  images(): Promise<readonly string[]>;
+}
+
+/** A step that is done, for caches that the build writes. */
+export interface DoneStep {
+  /** Stands for the step and all before it, on any node. */
+  key: Digest;
+  before: Digest;
+  image: ImageId;
 }

@@ -9,16 +9,13 @@ import {
   readTrigger,
   stagesNamedBy,
   substitute,
-  type Image,
-  type ImageWork,
   type Stage,
   type StageInstruction,
   type StoredLayer,
 } from '#libs/images';
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { BaseImages } from './base-images.js';
-import type { BuildClient, BuildContext } from './build-client.js';
-import type { BuildOutput } from './build-output.js';
+import type { BuildContext } from './build-client.js';
 import type { BuildPlan } from './build-plan.js';
 import type { BuildRequest } from './build-request.js';
 import { classicRules } from './build-rules.js';
@@ -26,10 +23,9 @@ import { beginStage, buildKey, noOperation, variablesIn, type StageState } from 
 import { copyInWords, prepareCopy, type CopyStep } from './copy-step.js';
 import type { BuildDependencies } from './dependencies.js';
 import { ownerOf } from './ownership.js';
-import type { FetchedSource } from './remote-context.js';
 import { prepareRun } from './run-instruction.js';
 import type { SourceStep } from './cache-sources.js';
-import { StepCache, stepKey, type DoneStep, type GivenCaches } from './step-cache.js';
+import { StepCache, stepKey } from './step-cache.js';
 import { StepPlans } from './step-plans.js';
 import type { BuildParts } from './build-parts.js';
 

@@ -5,22 +5,7 @@ import type { BaseImages } from './base-images.js';
 import type { BuildRequest } from './build-request.js';
 import { findInSources, isMadeOf, type SourceStep, type WantedStep } from './cache-sources.js';
 import type { BuildDependencies } from './dependencies.js';
-
-/** Caches from elsewhere. */
-export interface GivenCaches {
-  /** `layers`: how many there are before the step. */
-  find(key: Digest, layers: number): Promise<SourceStep | undefined>;
-  /** Images among what was named as caches. */
-  images(): Promise<readonly string[]>;
-}
-
-/** A step that is done, for caches that the build writes. */
-export interface DoneStep {
-  /** Stands for the step and all before it, on any node. */
-  key: Digest;
-  before: Digest;
-  image: ImageId;
-}
+import type { GivenCaches } from './build-parts.js';
 
 /** Key of a stage's beginning (its image's id), or of a step after another one. */
 export function stepKey(...parts: readonly string[]): Digest {

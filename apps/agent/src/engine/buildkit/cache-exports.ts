@@ -16,7 +16,7 @@ import {
 } from '#libs/images';
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
-import type { DoneStep } from '../build/step-cache.js';
+import type { DoneStep } from '../build/build-parts.js';
 import type { CacheEntry, CacheParts } from './cache-imports.js';
 import { isOn } from './frontend-options.js';
 import type { BuildResult, BuiltImage } from './image-content.js';

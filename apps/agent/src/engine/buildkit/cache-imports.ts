@@ -19,7 +19,7 @@ import {
 import { EnxameError, type Digest } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
 import type { SourceStep } from '../build/cache-sources.js';
-import type { GivenCaches } from '../build/step-cache.js';
+import type { GivenCaches } from '../build/build-parts.js';
 import type { BuildProgress } from './build-progress.js';
 import type { ClientSession } from './client-sessions.js';
 

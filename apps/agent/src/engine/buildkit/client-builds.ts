@@ -14,7 +14,7 @@ import {
 } from '#libs/images';
 import { buffer } from 'node:stream/consumers';
 import type { BuildDependencies } from '../build/dependencies.js';
-import type { DoneStep } from '../build/step-cache.js';
+import type { DoneStep } from '../build/build-parts.js';
 import { BuildProgress } from './build-progress.js';
 import { checkCacheExport, exportCache, withStepsInside } from './cache-exports.js';
 import type { CacheEntry } from './cache-imports.js';

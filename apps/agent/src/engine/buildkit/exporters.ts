@@ -6,11 +6,9 @@ import {
   itemOf,
   parseReference,
   type ImageStore,
-  type ImageWork,
 } from '#libs/images';
 import { EnxameError } from '#libs/model';
-import type { BuildProgress, ProgressStep } from './build-progress.js';
-import type { ClientSession } from './client-sessions.js';
+import type { ProgressStep } from './build-progress.js';
 import { sendFolder } from './file-packets.js';
 import { isOn, tagsOf } from './frontend-options.js';
 import { archiveOf } from './image-archive.js';
@@ -20,7 +18,6 @@ import {
   needsIndex,
   ownImage,
   wantsDockerTypes,
-  type BuildResult,
   type ImageContent,
 } from './image-content.js';
 import { filesOfResult } from './result-files.js';

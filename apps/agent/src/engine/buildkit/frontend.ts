@@ -22,7 +22,7 @@ import type { BuildRequest } from '../build/build-request.js';
 import type { BuildDependencies } from '../build/dependencies.js';
 import { fetchContext, type FetchedSource, type RemoteContext } from '../build/remote-context.js';
 import { CommandFailure } from '../build/run-step.js';
-import type { DoneStep } from '../build/step-cache.js';
+import type { DoneStep } from '../build/build-parts.js';
 import type { BuildProgress } from './build-progress.js';
 import { CacheImports, type CacheEntry } from './cache-imports.js';
 import { ClientFolder, type LoadFolder } from './client-folder.js';

@@ -20,7 +20,10 @@ describe('cleaning up images', () => {
         remove: (id) => Promise.resolve(held.delete(id) ? [] : []),
         watch: () => () => undefined,
       },
-      inUse: (id) => (id === ('stopped' as ImageId) ? { container: 'c' as never, running: false, references: [] } : undefined),
+      inUse: (id) =>
+        id === ('stopped' as ImageId)
+          ? { container: 'c' as never, running: false, references: [] }
+          : undefined,
       cluster: {
         removableImages(images) {
           whileAsking(held);
@@ -43,11 +46,17 @@ describe('cleaning up images', () => {
   });
 
   it("keeps users' images, their bases, those of containers and those the leader wants", async () => {
-    expect(await left(['built', 'base', 'stopped', 'kept', 'old'], 0)).to.deep.equal(['built', 'base', 'stopped', 'kept']);
+    expect(await left(['built', 'base', 'stopped', 'kept', 'old'], 0)).to.deep.equal([
+      'built',
+      'base',
+      'stopped',
+      'kept',
+    ]);
   });
 
   it('keeps an image that a user tags in the meantime', async () => {
-    const tag = (held: Map<string, Image>): void => void held.set('a', { ...held.get('a')!, isFetchedForTask: undefined });
+    const tag = (held: Map<string, Image>): void =>
+      void held.set('a', { ...held.get('a')!, isFetchedForTask: undefined });
     expect(await left(['a', 'b'], 0, tag)).to.deep.equal(['a']);
   });
 });

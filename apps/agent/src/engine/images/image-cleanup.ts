@@ -54,7 +54,9 @@ export class ImageCleanup {
   async run(): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    await this.#clean().catch((error: unknown) => this.#options.log('warn', 'cannot remove unused images', { error }));
+    await this.#clean().catch((error: unknown) =>
+      this.#options.log('warn', 'cannot remove unused images', { error }),
+    );
     this.#isRunning = false;
   }
 
@@ -83,6 +85,10 @@ export class ImageCleanup {
 
   #isUnused(image: Image | undefined): boolean {
     const { images, inUse } = this.#options;
-    return image?.isFetchedForTask === true && inUse(image.id) === undefined && images.childrenOf(image.id).length === 0;
+    return (
+      image?.isFetchedForTask === true &&
+      inUse(image.id) === undefined &&
+      images.childrenOf(image.id).length === 0
+    );
   }
 }
