@@ -41,12 +41,18 @@ export class TokenGate {
   }
 
   async #answerOthers(exchange: Exchange, access: Access): Promise<void> {
-    if ((await this.node.answer(exchange, access)) || (await this.router.answer(exchange, access))) return;
+    if (await this.node.answer(exchange, access)) return;
+    if (!exchange.path.startsWith(privatePrefix) && (await this.router.answer(exchange, access))) return;
     if (exchange.path.startsWith(publicPrefix)) throw new EnxameError('not-found', 'page not found');
-    const hint = ['/grpc', '/session'].includes(exchange.path) ? '. Build with DOCKER_BUILDKIT=0' : '';
+    const hint = needsBuildkit(exchange) ? '. Build with DOCKER_BUILDKIT=0' : '';
     throw forbidden(
       access,
       `may not call ${exchange.request.method} ${exchange.path}: it needs the role admin${hint}`,
     );
   }
+}
+
+/** When `/grpc` is refused, buildx tries to run BuildKit in a container, and the user sees only the error of that pull. */
+function needsBuildkit({ path, query }: Exchange): boolean {
+  return path === '/grpc' || path === '/session' || (query.get('fromImage') ?? '').endsWith('moby/buildkit');
 }
