@@ -43,6 +43,18 @@ const namesOfPackageFiles = {
   },
 };
 
+/**
+ * class-validator loads 400 kB of telephone number rules at every start, for `@IsPhoneNumber()`, which no DTO has.
+ * @type {import('esbuild').Plugin}
+ */
+const withoutPhoneNumbers = {
+  name: 'without-phone-numbers',
+  setup(bundle) {
+    bundle.onResolve({ filter: /^libphonenumber-js/ }, ({ path }) => ({ path, namespace: 'empty' }));
+    bundle.onLoad({ filter: /./, namespace: 'empty' }, () => ({ contents: 'module.exports = {};' }));
+  },
+};
+
 export async function bundlePrograms(root) {
   const folder = join(root, 'dist', 'programs');
   const inputsFile = join(folder, 'inputs.json');
@@ -85,10 +97,10 @@ export async function bundlePrograms(root) {
     minifyWhitespace: true,
     sourcemap: 'linked',
     sourcesContent: false,
-    plugins: [namesOfPackageFiles],
+    plugins: [namesOfPackageFiles, withoutPhoneNumbers],
   });
   const inputs = [...Object.keys(metafile.inputs), ...Object.keys(small.metafile.inputs)];
-  const own = [...new Set(inputs)].filter((input) => !input.includes('node_modules/'));
+  const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^empty:/.test(input));
   writeFileSync(
     inputsFile,
     JSON.stringify([...own, 'package-lock.json', 'deploy/setup/bundle-programs.mjs']),

@@ -2,7 +2,7 @@
  * `TaskTemplate.PluginSpec`: a service of the runtime `plugin` installs a plugin on its nodes. Docker's Go clients write its members in small
  * letters, its documentation in capitals; both are read.
  */
-import { parseReference } from '#libs/images';
+import { parseReference } from '#libs/images/reference';
 import { describeError, invalidArgument, type PluginSpec, type ServiceSpec } from '#libs/model';
 
 export const pluginRuntime = 'plugin';

@@ -5,7 +5,7 @@
  * services of a stack come up.
  * Source: SwarmKit `manager/controlapi/service.go`.
  */
-import { parseReference } from '#libs/images';
+import { parseReference } from '#libs/images/reference';
 import {
   constraintWarning,
   describeError,

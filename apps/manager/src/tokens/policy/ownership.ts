@@ -2,7 +2,7 @@
  * Which volumes and images a token may use. They live on the nodes and have only their names to go by: `shop_data` and
  * `registry.example.com/shop_web` belong to the stack `shop`. Pure.
  */
-import { parseReference } from '#libs/images';
+import { parseReference } from '#libs/images/reference';
 import {
   imageBaseName,
   imageRefusal,

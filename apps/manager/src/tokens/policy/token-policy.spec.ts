@@ -293,7 +293,10 @@ describe('what a token may write', function () {
       ['t=shop_web&t=nginx', 'does not start with'],
     ] as const)
       expectRefusal(await api.call(ofShop, `POST /build?${encodeURI(query)}`), reason);
-    expectRefusal(await api.call(ofShop, 'POST /images/create?fromImage=docker.io/moby/buildkit'), 'DOCKER_BUILDKIT=0');
+    expectRefusal(
+      await api.call(ofShop, 'POST /images/create?fromImage=docker.io/moby/buildkit'),
+      'DOCKER_BUILDKIT=0',
+    );
     await api.call(ofShop, 'POST /v1.41/build?t=shop_web:1&enxame-confined=&cgroupparent=');
     const confinement = '{"token":"deployer-2","scope":{"own":["shop"],"known":["shop"]}}';
     expect(api.atAgent.map(decodeURIComponent)).to.deep.equal([
