@@ -1,14 +1,15 @@
 /** The demo of `npm start`: loads the demo image through the Docker API and declares a service of three replicas. */
 import { createReadStream, existsSync, readdirSync } from 'node:fs';
-import { request } from 'node:http';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { socketClient } from './api.js';
 import { callEngine, readEngine, waitFor } from './dev/engine-client.js';
 
 const projectRoot = fileURLToPath(new URL('../../', import.meta.url));
 const imageFolder = join(projectRoot, 'build/demo');
 export const demoPort = 8080;
 const replicas = 3;
+const loadTimeoutMs = 300_000;
 const runningTimeoutMs = 30_000;
 
 const demoService = {
@@ -59,27 +60,12 @@ function demoArchives(): string[] {
     .map((name) => join(imageFolder, name));
 }
 
-function loadImage(socketPath: string, file: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const call = request(
-      {
-        socketPath,
-        method: 'POST',
-        path: '/images/load?quiet=1',
-        agent: false,
-        headers: { 'content-type': 'application/x-tar' },
-      },
-      (response) => {
-        const chunks: Buffer[] = [];
-        response.on('data', (chunk: Buffer) => chunks.push(chunk));
-        response.on('end', () => {
-          const text = Buffer.concat(chunks).toString();
-          if (response.statusCode === 200 && !text.includes('"error"')) resolve();
-          else reject(new Error(`cannot load ${file}: ${text.trim()}`));
-        });
-      },
-    );
-    call.on('error', reject);
-    createReadStream(file).on('error', reject).pipe(call);
-  });
+async function loadImage(socketPath: string, file: string): Promise<void> {
+  const archive = { upload: createReadStream(file), headers: { 'content-type': 'application/x-tar' } };
+  const { status, body } = await socketClient(socketPath, loadTimeoutMs).text(
+    'POST',
+    '/images/load?quiet=1',
+    archive,
+  );
+  if (status !== 200 || body.includes('"error"')) throw new Error(`cannot load ${file}: ${body.trim()}`);
 }

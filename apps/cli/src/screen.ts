@@ -1,15 +1,9 @@
 /** The short screen a started cluster ends on. */
+import type { DockerNode } from '#libs/api-client';
 import { demoPort } from './demo.js';
 import { readEngine } from './dev/engine-client.js';
 import type { DevLayout } from './dev/layout.js';
 import { readyMark } from './dev/up.js';
-
-interface NodeAnswer {
-  ID: string;
-  Description: { Hostname: string };
-  Status: { State: string; Addr: string };
-  ManagerStatus?: { Leader?: boolean };
-}
 
 interface TaskAnswer {
   Slot: number;
@@ -23,7 +17,7 @@ export async function printScreen(
   options: { demo: boolean; foreground: boolean },
 ): Promise<void> {
   const socketPath = layout.nodes[0]!.config.apiSocket;
-  const nodes = await readEngine<NodeAnswer[]>(socketPath, '/nodes');
+  const nodes = await readEngine<DockerNode[]>(socketPath, '/nodes');
   nodes.sort((a, b) => a.Description.Hostname.localeCompare(b.Description.Hostname, 'en', { numeric: true }));
   console.log(`\nCluster "${layout.name}" is up.\n\nNodes`);
   for (const node of nodes) {
@@ -64,7 +58,7 @@ export function printBareScreen(layout: DevLayout): void {
   console.log(`\n${readyMark} npx enxame dev down --name ${layout.name}`);
 }
 
-async function printDemo(socketPath: string, nodes: NodeAnswer[]): Promise<void> {
+async function printDemo(socketPath: string, nodes: DockerNode[]): Promise<void> {
   const filters = encodeURIComponent('{"service":["demo"],"desired-state":["running"]}');
   const tasks = await readEngine<TaskAnswer[]>(socketPath, `/tasks?filters=${filters}`);
   const names = new Map(nodes.map((node) => [node.ID, node.Description.Hostname]));

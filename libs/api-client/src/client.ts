@@ -20,8 +20,15 @@ export interface RequestOptions {
   query?: Record<string, QueryValue | readonly QueryValue[] | undefined>;
   /** Sent as JSON. */
   body?: unknown;
+  /** Sent as it is, instead of `body`: an archive, for example. */
+  upload?: AsyncIterable<Uint8Array>;
   headers?: Record<string, string>;
   signal?: AbortSignal;
+}
+
+export interface TextResponse {
+  status: number;
+  body: string;
 }
 
 type NamesWith<Key extends string> = {
@@ -70,19 +77,29 @@ export class ApiClient {
 
   /** Calls any route and leaves reading the body to the caller. Throws `ApiError` for a status from 400 up. */
   async open(method: string, path: string, options: RequestOptions = {}): Promise<TransportResponse> {
-    const { body, headers, query = {}, signal } = options;
-    const response = await this.#transport({
-      method,
-      path: path + queryString(query),
-      headers: { ...(body === undefined ? {} : { 'content-type': 'application/json' }), ...headers },
-      body: body === undefined ? undefined : JSON.stringify(body),
-      signal,
-    });
+    const response = await this.#send(method, path, options);
     if (response.status < 400) return response;
     throw new ApiError(
       response.status,
       messageOf(await textOf(response)) || `HTTP status ${response.status}`,
     );
+  }
+
+  /** For a caller that acts on the status itself: an error status does not throw. */
+  async text(method: string, path: string, options: RequestOptions = {}): Promise<TextResponse> {
+    const response = await this.#send(method, path, options);
+    return { status: response.status, body: await textOf(response) };
+  }
+
+  #send(method: string, path: string, options: RequestOptions): Promise<TransportResponse> {
+    const { body, upload, headers, query = {}, signal } = options;
+    return this.#transport({
+      method,
+      path: path + queryString(query),
+      headers: { ...(body === undefined ? {} : { 'content-type': 'application/json' }), ...headers },
+      body: body === undefined ? upload : JSON.stringify(body),
+      signal,
+    });
   }
 
   #operation(name: keyof Operations, input: object): Promise<TransportResponse> {
@@ -102,7 +119,7 @@ function queryString(query: NonNullable<RequestOptions['query']>): string {
   return pairs.length === 0 ? '' : `?${new URLSearchParams(pairs).toString()}`;
 }
 
-export async function textOf({ body }: TransportResponse): Promise<string> {
+async function textOf({ body }: TransportResponse): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   for await (const chunk of body) text += decoder.decode(chunk, { stream: true });
@@ -114,7 +131,8 @@ async function jsonOf<T>(response: TransportResponse): Promise<T> {
   return (text.trim() === '' ? undefined : JSON.parse(text)) as T;
 }
 
-function messageOf(text: string): string {
+/** The message in the body of an error response. */
+export function messageOf(text: string): string {
   try {
     return String((JSON.parse(text) as { message?: unknown }).message ?? text);
   } catch {

@@ -1,3 +1,4 @@
 export * from './client.js';
+export type * from './docker.js';
 export type * from './generated/operations.js';
 export * from './transport.js';

@@ -4,7 +4,7 @@ export interface TransportRequest {
   /** With the query string. */
   path: string;
   headers: Record<string, string>;
-  body?: string;
+  body?: string | AsyncIterable<Uint8Array>;
   signal?: AbortSignal;
 }
 

@@ -1,11 +1,7 @@
 /** A few calls of a node's own Docker API, for showing and ending a local cluster. */
-import { request } from 'node:http';
+import type { TextResponse } from '#libs/api-client';
+import { socketClient } from '../api.js';
 import { UserError } from '../user-error.js';
-
-export interface EngineAnswer {
-  status: number;
-  body: string;
-}
 
 export function callEngine(options: {
   socketPath: string;
@@ -13,39 +9,13 @@ export function callEngine(options: {
   path: string;
   body?: unknown;
   timeoutMs: number;
-}): Promise<EngineAnswer> {
-  return new Promise((resolve, reject) => {
-    const payload = options.body === undefined ? undefined : JSON.stringify(options.body);
-    const call = request(
-      {
-        socketPath: options.socketPath,
-        method: options.method,
-        path: options.path,
-        timeout: options.timeoutMs,
-        agent: false,
-        headers: payload
-          ? { 'content-type': 'application/json', 'content-length': Buffer.byteLength(payload) }
-          : {},
-      },
-      (response) => {
-        const chunks: Buffer[] = [];
-        response.on('data', (chunk: Buffer) => chunks.push(chunk));
-        response.on('end', () =>
-          resolve({ status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString() }),
-        );
-        response.on('error', reject);
-      },
-    );
-    call.on('timeout', () => call.destroy(new Error(`no answer within ${options.timeoutMs} ms`)));
-    call.on('error', reject);
-    call.end(payload);
-  });
+}): Promise<TextResponse> {
+  const { socketPath, method, path, body, timeoutMs } = options;
+  return socketClient(socketPath, timeoutMs).text(method, path, { body });
 }
 
-export async function readEngine<T>(socketPath: string, path: string): Promise<T> {
-  const answer = await callEngine({ socketPath, method: 'GET', path, timeoutMs: 10_000 });
-  if (answer.status >= 300) throw new Error(`GET ${path}: ${answer.status} ${answer.body}`);
-  return JSON.parse(answer.body) as T;
+export function readEngine<T>(socketPath: string, path: string): Promise<T> {
+  return socketClient(socketPath).json<T>('GET', path);
 }
 
 /** Asks until the answer satisfies, or says what the last try gave. A `UserError` of the probe ends it at once. */

@@ -1,4 +1,5 @@
 /** The process behind a local cluster: makes its machines, keeps their daemons running, and ends them in order. */
+import type { DockerNode } from '#libs/api-client';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -122,7 +123,7 @@ export class Supervisor {
       `${wanted.join(', ')} to join (logs: ${this.layout.stateDir}/*/daemon.log)`,
       joinTimeoutMs,
       async () => {
-        const nodes = (await this.#read<NodeAnswer[]>(manager, '/nodes')) ?? [];
+        const nodes = (await this.#read<DockerNode[]>(manager, '/nodes')) ?? [];
         const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus?.Reachability === 'reachable');
         const ready = new Set(
           nodes.filter((node) => node.Status.State === 'ready').map((node) => node.Description.Hostname),
@@ -146,12 +147,6 @@ export class Supervisor {
     })();
     return this.#stopped;
   }
-}
-
-interface NodeAnswer {
-  Description: { Hostname: string };
-  Status: { State: string };
-  ManagerStatus?: { Reachability: string };
 }
 
 /** The node has an identity: it comes back by what is in its state folder. */

@@ -1,11 +1,10 @@
 /** One JSON request to an endpoint. */
+import { ApiClient, type TextResponse } from '#libs/api-client';
 import { describeError } from '#libs/model';
-import { once } from 'node:events';
-import { request, type IncomingMessage } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { UserError } from '../user-error.js';
-import { connect, type Endpoint } from './endpoint.js';
+import type { Endpoint } from './endpoint.js';
 import { otherManagersHint } from './managers-of-context.js';
+import { transportTo } from './transport.js';
 
 export interface EndpointCall {
   method: 'GET' | 'POST';
@@ -13,25 +12,11 @@ export interface EndpointCall {
   timeoutMs: number;
 }
 
-export async function callEndpoint(
+export function callEndpoint(
   endpoint: Endpoint,
   { method, path, timeoutMs }: EndpointCall,
-): Promise<{ status: number; body: string }> {
-  const connection = await connect(endpoint);
-  const call = request({ method, path, createConnection: () => connection });
-  const timer = setTimeout(
-    () => call.destroy(new Error(`no response within ${timeoutMs / 1000} s`)),
-    timeoutMs,
-  );
-  try {
-    const [response] = (await once(call.end(), 'response')) as [IncomingMessage];
-    // From here on, the response reports errors.
-    call.on('error', () => undefined);
-    return { status: response.statusCode ?? 0, body: await text(response) };
-  } finally {
-    clearTimeout(timer);
-    connection.destroy();
-  }
+): Promise<TextResponse> {
+  return new ApiClient(transportTo(endpoint, timeoutMs)).text(method, path);
 }
 
 export function unreachable(endpoint: Endpoint, cause: unknown): UserError {

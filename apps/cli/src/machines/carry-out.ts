@@ -1,4 +1,5 @@
 /** Runs one step of a plan: with a shell on the machine, or through a manager's API. */
+import type { DockerNode } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
@@ -67,13 +68,6 @@ rmdir /etc/enxame 2> /dev/null || true`;
 const removal = `set -e
 export DEBIAN_FRONTEND=noninteractive
 apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > /dev/null`;
-
-interface ShownNode {
-  ID: string;
-  Version: { Index: number };
-  Spec: { Role: string; Availability: string };
-  ManagerStatus?: { Reachability: string };
-}
 
 interface Task {
   Status: { State: string };
@@ -186,7 +180,7 @@ async function encrypt(manager: Machine, DataPath: TrafficEncryption): Promise<v
 }
 
 async function changeNode(manager: Machine, id: string, fields: object): Promise<void> {
-  const { Spec, Version } = await callNode<ShownNode>(manager, 'GET', `/nodes/${id}`);
+  const { Spec, Version } = await callNode<DockerNode>(manager, 'GET', `/nodes/${id}`);
   await callNode(manager, 'POST', `/nodes/${id}/update?version=${Version.Index}`, { ...Spec, ...fields });
 }
 
@@ -194,10 +188,10 @@ async function untilNode(
   manager: Machine,
   id: string,
   what: string,
-  isSo: (node: ShownNode) => boolean,
+  isSo: (node: DockerNode) => boolean,
 ): Promise<void> {
   await waitFor(what, roleWaitMs, async () =>
-    isSo(await callNode<ShownNode>(manager, 'GET', `/nodes/${id}`)) ? true : undefined,
+    isSo(await callNode<DockerNode>(manager, 'GET', `/nodes/${id}`)) ? true : undefined,
   );
 }
 

@@ -1,4 +1,5 @@
 /** Facts about a machine, collected before anything is changed on it. */
+import type { DockerNode } from '#libs/api-client';
 import { trafficEncryptionOf, type SwarmSpec, type TrafficEncryption } from '#libs/model';
 import type { Machine } from './machine.js';
 import { listFirewalls, manualFirewallIn, type ManualFirewall } from './manual-firewall.js';
@@ -129,14 +130,6 @@ interface Info {
   };
 }
 
-interface ShownNode {
-  ID: string;
-  Spec: { Availability: string };
-  Description: { Hostname: string };
-  Status: { State: string; Addr: string };
-  ManagerStatus?: { Leader?: boolean; Reachability: string };
-}
-
 /** `answer`: what the question prints. */
 export function factsIn(host: string, answer: string): MachineFacts {
   const values = new Map(
@@ -156,7 +149,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
   const [packageOf, packageSum] = value('package').split(' ');
   const kept = words('kept');
   const info = value('info') === '' ? undefined : (JSON.parse(value('info')) as Info);
-  const nodes = value('nodes') === '' ? undefined : (JSON.parse(value('nodes')) as ShownNode[]);
+  const nodes = value('nodes') === '' ? undefined : (JSON.parse(value('nodes')) as DockerNode[]);
   return {
     host,
     name: value('name'),
@@ -198,7 +191,7 @@ function nodeIn({ ContainersRunning, Swarm }: Info): NodeFacts {
   };
 }
 
-function clusterNode({ ID, Spec, Description, Status, ManagerStatus }: ShownNode): ClusterNode {
+function clusterNode({ ID, Spec, Description, Status, ManagerStatus }: DockerNode): ClusterNode {
   const isUp = Status.State === 'ready' && ManagerStatus?.Reachability !== 'unreachable';
   return {
     id: ID,

@@ -1,4 +1,5 @@
 /** `enxame up HOST...`: joins these machines into one cluster. Running it again does only what is missing. */
+import type { DockerNode } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { waitFor } from '../dev/engine-client.js';
 import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
@@ -20,12 +21,6 @@ export interface UpOptions {
   package?: string;
   encryption?: TrafficEncryption;
   yes: boolean;
-}
-
-interface ShownNode {
-  Description: { Hostname: string };
-  Status: { State: string; Addr: string };
-  ManagerStatus?: object;
 }
 
 const readyWaitMs = 180_000;
@@ -91,9 +86,9 @@ async function prepareAll(steps: readonly Step[], reach: Reach): Promise<void> {
   if (failed) throw failed.reason;
 }
 
-function waitUntilReady(manager: Machine): Promise<ShownNode[]> {
+function waitUntilReady(manager: Machine): Promise<DockerNode[]> {
   return waitFor('all nodes to be ready', readyWaitMs, async () => {
-    const all = await callNode<ShownNode[]>(manager, 'GET', '/nodes');
+    const all = await callNode<DockerNode[]>(manager, 'GET', '/nodes');
     const late = all.filter(({ Status }) => Status.State !== 'ready');
     if (late.length === 0) return all;
     throw new Error(late.map((node) => `${node.Description.Hostname} is ${node.Status.State}`).join(', '));
@@ -108,7 +103,7 @@ function waitUntilReady(manager: Machine): Promise<ShownNode[]> {
  * For the context: the logins of all managers, starting with `first`. A manager that was not named keeps the login that the
  * context has for it; otherwise it is assumed to accept the same user at its cluster address.
  */
-function managerLogins(nodes: ShownNode[], named: MachineFacts[], first: string, context: string): string[] {
+function managerLogins(nodes: DockerNode[], named: MachineFacts[], first: string, context: string): string[] {
   const listed = managersIn(readContext(context)?.description ?? '') ?? [];
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
   const logins = managers.map(
@@ -120,7 +115,7 @@ function managerLogins(nodes: ShownNode[], named: MachineFacts[], first: string,
   return [first, ...logins];
 }
 
-function summaryOf(nodes: readonly ShownNode[]): string {
+function summaryOf(nodes: readonly DockerNode[]): string {
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined).length;
   const spare = Math.ceil(managers / 2) - 1;
   const tolerance = spare === 0 ? '' : `; it tolerates the loss of ${counted(spare, 'manager')}`;

@@ -1,12 +1,13 @@
 /** Calls of one engine's Docker API: dockerd's or Enxame's, on a unix socket. */
-import { request } from 'node:http';
-import { text } from 'node:stream/consumers';
-import { pipeline } from 'node:stream/promises';
+import { ApiError, messageOf } from '#libs/api-client';
+import { socketClient } from '../api.js';
 import { callEngine } from '../dev/engine-client.js';
 import { UserError } from '../user-error.js';
 
 /** Sizes of volumes are counted file by file. */
 const answerWaitMs = 600_000;
+/** dockerd exports all images before it sends the first byte. */
+const transferWaitMs = 6 * 3_600_000;
 
 export class Engine {
   constructor(
@@ -38,7 +39,7 @@ export class Engine {
       timeoutMs: answerWaitMs,
       ...(body === undefined ? {} : { body }),
     });
-    if (answer.status >= 400) throw new UserError(`${this.name}: ${messageIn(answer.body)}`);
+    if (answer.status >= 400) throw new UserError(`${this.name}: ${messageOf(answer.body)}`);
     return (
       answer.status === 200 || answer.status === 201 ? JSON.parse(answer.body || 'null') : undefined
     ) as T;
@@ -46,44 +47,17 @@ export class Engine {
 
   /** `docker save | docker load`. Resolves with what the other engine says of it. */
   async sendImages(names: readonly string[], to: Engine): Promise<string> {
-    const query = names.map((name) => `names=${encodeURIComponent(name)}`).join('&');
-    return new Promise((resolve, reject) => {
-      const save = request(
-        { socketPath: this.socket, path: `/images/get?${query}`, agent: false },
-        (archive) => {
-          if (archive.statusCode !== 200) {
-            text(archive).then((body) => reject(new UserError(`${this.name}: ${messageIn(body)}`)), reject);
-            return;
-          }
-          const load = request(
-            {
-              socketPath: to.socket,
-              method: 'POST',
-              path: '/images/load',
-              agent: false,
-              headers: { 'content-type': 'application/x-tar' },
-            },
-            (response) => {
-              text(response).then((said) => {
-                const fault = /"error":"((?:[^"\\]|\\.)*)"/.exec(said)?.[1];
-                if (response.statusCode === 200 && fault === undefined) resolve(said);
-                else reject(new UserError(`${to.name}: ${fault ?? messageIn(said)}`));
-              }, reject);
-            },
-          );
-          pipeline(archive, load).catch(reject);
-        },
-      );
-      save.on('error', reject);
-      save.end();
+    const archive = await socketClient(this.socket, transferWaitMs)
+      .open('GET', '/images/get', { query: { names } })
+      .catch((error: unknown) => {
+        throw error instanceof ApiError ? new UserError(`${this.name}: ${error.message}`) : error;
+      });
+    const { status, body } = await socketClient(to.socket, transferWaitMs).text('POST', '/images/load', {
+      upload: archive.body,
+      headers: { 'content-type': 'application/x-tar' },
     });
-  }
-}
-
-function messageIn(body: string): string {
-  try {
-    return (JSON.parse(body) as { message: string }).message;
-  } catch {
-    return body.trim();
+    const fault = /"error":"((?:[^"\\]|\\.)*)"/.exec(body)?.[1];
+    if (status !== 200 || fault !== undefined) throw new UserError(`${to.name}: ${fault ?? messageOf(body)}`);
+    return body;
   }
 }

@@ -1,4 +1,5 @@
 /** Asks a node, and through it the cluster, for all that `enxame status` judges. */
+import type { DockerNode } from '#libs/api-client';
 import { nodeSocket, productName } from '#libs/configuration';
 import {
   clusterHealth,
@@ -45,14 +46,6 @@ interface Info {
     RemoteManagers: { Addr: string }[] | null;
     Cluster?: { Spec: { CAConfig?: { NodeCertExpiry?: number } } };
   };
-}
-
-interface ShownNode {
-  ID: string;
-  Spec: { Availability: string };
-  Description: { Hostname: string; Engine: { EngineVersion: string } };
-  Status: { State: string; Message?: string; Addr: string };
-  ManagerStatus?: { Leader?: boolean; Reachability: string };
 }
 
 interface ShownService {
@@ -160,7 +153,7 @@ async function readCluster(
 ): Promise<ClusterFacts> {
   const { Error: leaderFault, Cluster } = info.Swarm;
   const hasLeader = leaderFault === '';
-  const nodes = hasLeader ? await ask<ShownNode[]>('/nodes') : undefined;
+  const nodes = hasLeader ? await ask<DockerNode[]>('/nodes') : undefined;
   const services = hasLeader ? await ask<ShownService[]>('/services?status=true') : undefined;
   const volumes = hasLeader ? await ask<VolumeLocations>('/enxame/v1/volume-locations') : undefined;
   const stats = hasLeader ? await ask<{ redisProblem?: string }>(statsPath) : undefined;
@@ -196,7 +189,7 @@ async function readCluster(
   };
 }
 
-function nodeFacts(node: ShownNode, gathered: GatheredHealth | undefined): NodeFacts {
+function nodeFacts(node: DockerNode, gathered: GatheredHealth | undefined): NodeFacts {
   const { Spec, Description, Status, ManagerStatus } = node;
   return {
     name: Description.Hostname,
