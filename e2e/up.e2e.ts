@@ -93,7 +93,7 @@ describe('machines over ssh', function () {
 
   it('makes a cluster of bare machines, with a docker command that works here and there', async () => {
     const first = await laptop.sh('enxame up --yes --name prod ana@10.0.1.11 root@10.0.1.12');
-    expect(first).to.contain('machine-2   open 2377/tcp, 2378/tcp, 2378/udp, 4789/udp in ufw');
+    expect(first).to.contain('machine-2   open 2377/tcp, 2378/tcp, 2378/udp, 4789/udp, 7443/tcp in ufw');
     expect(first).to.match(/Cluster "prod" is up: 2 machines, 1 manager\.\n {2}docker context use prod\n/);
     expect(await logins(2)).to.equal(1);
     await laptop.sh('docker context use prod');

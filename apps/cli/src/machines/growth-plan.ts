@@ -1,7 +1,7 @@
 /** `enxame up`: plans the steps that join these machines into one cluster. Pure. */
 import { isPublicAddress, type TrafficEncryption } from '#libs/model';
 import { chooseAddressPool, overlap, parsePrefix } from '#libs/network';
-import { clusterPorts, type ClusterNode, type MachineFacts } from './machine-facts.js';
+import { apiPort, clusterPorts, type ClusterNode, type MachineFacts } from './machine-facts.js';
 import { closedPortsProblem } from './manual-firewall.js';
 import type { Step } from './step.js';
 
@@ -75,10 +75,16 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
     );
   });
   if (blocked.length > 0) return { problems: blocked, steps: [] };
+  const willManage = (machine: MachineFacts): boolean =>
+    isMember(machine)
+      ? isManager(machine) || roles.promoted.some(({ id }) => id === machine.node?.id)
+      : !workers.includes(machine);
   return {
     problems: [],
     steps: [
-      ...machines.flatMap((machine) => prepare(machine, request, portsOf(machine, wanted))),
+      ...machines.flatMap((machine) =>
+        prepare(machine, request, portsOf(machine, wanted, willManage(machine))),
+      ),
       ...begins,
       ...others.map(({ host, name }, place): Step => {
         return { do: 'join', host, name, as: place < roles.joiningManagers ? 'manager' : 'worker' };
@@ -165,8 +171,14 @@ function neededPorts(
   return isEncrypted ? ['2378/udp', ...(host === door ? ['2377/tcp'] : [])] : clusterPorts;
 }
 
-function portsOf(machine: MachineFacts, cluster: Parameters<typeof neededPorts>[1]): string[] {
-  const needed = neededPorts(machine, cluster);
+function portsOf(
+  machine: MachineFacts,
+  cluster: Parameters<typeof neededPorts>[1],
+  manages: boolean,
+): string[] {
+  const ofCluster = neededPorts(machine, cluster);
+  // Like 2377/tcp it is opened on workers too, which may be promoted later, unless they expose only WireGuard.
+  const needed = manages || ofCluster === clusterPorts ? [...ofCluster, apiPort] : ofCluster;
   return (machine.firewall?.closedPorts ?? []).filter((port) => needed.includes(port));
 }
 

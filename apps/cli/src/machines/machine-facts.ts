@@ -1,11 +1,13 @@
 /** Facts about a machine, collected before anything is changed on it. */
 import type { DockerNode } from '#libs/api-client';
-import { trafficEncryptionOf, type SwarmSpec, type TrafficEncryption } from '#libs/model';
+import { publicApiPort, trafficEncryptionOf, type SwarmSpec, type TrafficEncryption } from '#libs/model';
 import type { Machine } from './machine.js';
 import { listFirewalls, manualFirewallIn, type ManualFirewall } from './manual-firewall.js';
 
 /** Ports at which the nodes of a cluster reach each other. What is encrypted comes by 2378/udp, whatever it is. */
 export const clusterPorts = ['2377/tcp', '2378/tcp', '2378/udp', '4789/udp'] as const;
+/** Where managers accept API tokens. Nothing listens there until the first token exists. */
+export const apiPort = `${publicApiPort}/tcp`;
 
 /** Where machines keep the packages that they were installed from. */
 export const packageFolder = '/var/cache/enxame';
@@ -94,12 +96,12 @@ say taken "$(ss -Hlntp 2> /dev/null | sed -n 's/.*:\\(2377\\|2378\\) .*users:(("
 closed=
 if has ufw && ufw status | grep -q '^Status: active'; then
   say firewall ufw
-  for port in ${clusterPorts.join(' ')}; do
+  for port in ${clusterPorts.join(' ')} ${apiPort}; do
     ufw status | grep -q "^$port  *ALLOW.*Anywhere" || closed="$closed $port"
   done
 elif has firewall-cmd && firewall-cmd -q --state; then
   say firewall firewalld
-  for port in ${clusterPorts.join(' ')}; do firewall-cmd -q --query-port="$port" || closed="$closed $port"; done
+  for port in ${clusterPorts.join(' ')} ${apiPort}; do firewall-cmd -q --query-port="$port" || closed="$closed $port"; done
 else
   ${listFirewalls}
 fi

@@ -80,6 +80,15 @@ describe('plans for machines', () => {
     ]);
   });
 
+  it('opens the port for API tokens everywhere, but only on managers where all traffic is encrypted', () => {
+    const firewall = { kind: 'ufw' as const, closedPorts: ['7443/tcp'] };
+    const machines = [1, 2].map((number) => fresh(number, { ...installed, firewall }));
+    const opened = (encryption: TrafficEncryption): string[] =>
+      grow(machines, undefined, encryption).lines.filter((line) => line.includes('7443'));
+    expect(opened('off')).to.deep.equal(['  m1   open 7443/tcp in ufw', '  m2   open 7443/tcp in ufw']);
+    expect(opened('on')).to.deep.equal(['  m1   open 7443/tcp in ufw']);
+  });
+
   const three = nodesOf(3, 3);
   const cases: [what: string, machines: MachineFacts[], known: MachineFacts | undefined, lines: string[]][] =
     [
