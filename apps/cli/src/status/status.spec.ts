@@ -136,6 +136,19 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ],
     ],
   ],
+  [
+    'the same on the only manager, which is not a lost quorum',
+    { ...withNodes(silent(manager(1, { silence: 'clock' }))), leaderFault: 'wrong clock' },
+    [
+      ['! The cluster has no leader at the moment: wrong clock'],
+      [
+        `! The certificate of m1 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
+          "Either that is behind, or a manager's clock was ahead when it issued the certificate. The node renews it once the clocks are right.",
+        'timedatectl set-ntp true   # on every manager',
+        'ssh root@10.0.1.11 timedatectl set-ntp true',
+      ],
+    ],
+  ],
   ['one machine alone', withNodes(manager(1)), []],
   [
     'traffic that crosses public addresses in plain',

@@ -43,7 +43,7 @@ describe('the meaning of a tag', () => {
       'registry, M registry 2',
     ],
     ['an own build stays against older pulls', 'W user 2', ['M registry 1'], 'registry, W user 2'],
-    ['another architecture is passed over', 'W user 1', ['M user 2 arm64'], 'registry, W user 1'],
+    ['another architecture is skipped', 'W user 1', ['M user 2 arm64'], 'registry, W user 1'],
     ['unless there is nothing else', '', ['M user 2 arm64'], 'M user 2 arm64'],
     ['without a leader a copy stays', 'W manager 1', undefined, 'W manager 1'],
     ['without a leader a pulled tag is checked', 'W registry 1', undefined, 'registry, W registry 1'],
