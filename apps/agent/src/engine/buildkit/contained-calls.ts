@@ -1,6 +1,6 @@
 /**
- * gRPC handlers in a fault domain per call. Node starts the callbacks of an incoming HTTP/2 stream without any asynchronous
- * context, so the domain of the request that opened the connection does not cover them.
+ * gRPC handlers in a fault domain per call. grpc-js runs them from the `data` and `end` events of an incoming HTTP/2 stream, which
+ * Node emits without any asynchronous context, so the domain of the request that opened the connection does not cover them.
  */
 import type { FaultDomains } from '#libs/model';
 import { toServiceError } from '#libs/rpc';
