@@ -179,7 +179,8 @@ describe('kinds of networks', function () {
     expect(await onNode('ip', '-br', 'link'))
       .to.include('lan0')
       .and.not.match(/^dm-/m);
-    expect(await onNode('nft', 'list', 'tables')).to.not.include('ip6');
+    // The routing guard stays for as long as IPv6 forwarding is on.
+    expect(await onNode('nft', 'list', 'tables')).to.not.match(/^table ip6 (?!.*-routing$)/m);
     expect(await onNode('ip', '-6', 'route')).to.not.include('fd07::/64');
     await docker('network', 'create', '--ipv6', '--subnet', 'fd07::/64', '--subnet', '10.7.0.0/24', 'six');
   });
