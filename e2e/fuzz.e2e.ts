@@ -199,7 +199,9 @@ describe(`mistyped input (seed ${seed})`, function () {
     expect(processes(), 'agents and manager').to.deep.equal(started);
     for (const node of [1, 2]) {
       const log = readFileSync(`${cluster.stateDir}/node-${node}/daemon.log`, 'utf8');
-      expect(log.split('\n').filter((line) => /a fault ended|cannot go on/.test(line))).to.deep.equal([]);
+      expect(
+        log.split('\n').filter((line) => /an internal error aborted|fatal error/.test(line)),
+      ).to.deep.equal([]);
     }
   });
   after(() => cluster.end());

@@ -74,7 +74,7 @@ describe('docker swarm and docker node', function () {
     expect(await words(first, 'network', 'rm', 'nosuch')).to.contain('network nosuch not found');
     const copied = `${cluster.stateDir}/node-${first}/raft`;
     mkdirSync(copied);
-    expect(await words(first, 'swarm', 'init')).to.contain('what belongs to a node of a cluster (raft)');
+    expect(await words(first, 'swarm', 'init')).to.contain('contains cluster data (raft)');
     rmdirSync(copied);
     expect(await cluster.docker(['info', '--format', '{{.Swarm.LocalNodeState}}'])).to.equal('inactive');
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')], { node: worker });

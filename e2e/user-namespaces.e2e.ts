@@ -80,7 +80,9 @@ describe('a node that gives containers users of their own', function () {
         expect(stdout).to.match(/^-rw\S+ +5\/6 +12 /);
       }
       const intoMemory = await cluster.tryDocker(['cp', file, 'files:/memory/']);
-      expect(intoMemory.stderr).to.contain('cannot write to a tmpfs of a container with a user namespace');
+      expect(intoMemory.stderr).to.contain(
+        'cannot write to a tmpfs of a container that uses a user namespace',
+      );
       expect(await docker('diff', 'files')).to.contain('A /etc/of-root');
     } finally {
       await docker('rm', '-f', '-v', 'files');

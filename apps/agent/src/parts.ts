@@ -78,7 +78,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
         address: config.address,
         resolverSocket: parts.resolverSocket,
         ports: { binaryPath: parts.portsPath, socketPath: join(config.runDir, 'ports.sock') },
-        warn: (reason) => log('warn', 'the network of this node lacks something', { reason }),
+        warn: (reason) => log('warn', "this node's network is only partly configured", { reason }),
       }),
     ),
     volumes: createVolumeStore({

@@ -31,7 +31,7 @@ function certificateRoute({ membership, leaders, isRemoved, refusal }: AgentRout
           'invalid requestPem: must be a certificate request in PEM form',
         );
       }
-      if (isRemoved()) throw new EnxameError('forbidden', 'this manager was removed from the group');
+      if (isRemoved()) throw new EnxameError('forbidden', 'this manager was removed from the Raft group');
       // An old picture may hold a root that nobody trusts any more.
       await leaders.current().catch((error: unknown) => {
         throw refusal() ?? error;

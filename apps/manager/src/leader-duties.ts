@@ -85,7 +85,7 @@ export class LeaderDuties {
   leaveGroup(): void {
     this.#removed = true;
     this.#lost.abort();
-    this.#options.log('info', 'this manager was removed from the group');
+    this.#options.log('info', 'this manager was removed from the Raft group');
     void this.#turns.take(() => this.#take(false));
   }
 
@@ -99,7 +99,7 @@ export class LeaderDuties {
     const { raft, log } = this.#options;
     if (this.#leads && raft.members().length > 1) {
       await raft.transferLeadership().catch((error: unknown) => {
-        log('info', 'nobody took over the leadership', { error });
+        log('info', 'no other manager took over the leadership', { error });
       });
     }
     await this.#turns.idle();
@@ -149,7 +149,7 @@ export class LeaderDuties {
         if (corrections.length > 0) await store.propose(corrections, { ifTerm: term });
         return role === 'leader';
       } catch (error) {
-        log('info', 'a new leader cannot begin yet', { error });
+        log('info', "cannot start the leader's loops yet", { error });
         await sleep(readAgainMs);
       }
     }

@@ -41,12 +41,12 @@ async function main(): Promise<void> {
   const config = readConfig();
   const log = createLog('manager', config);
   const fail = (error: unknown): void => {
-    log('error', 'the manager cannot go on', { error });
+    log('error', 'fatal error; the manager is exiting', { error });
     leaveFailure(config, error);
     process.exit(1);
   };
   const faults = new ProcessFaults((error, { kind, name }) =>
-    log('error', 'a fault ended one part of this manager, which goes on', { part: kind, name, error }),
+    log('error', 'an internal error aborted one request; the manager continues', { part: kind, name, error }),
   );
   // Only API requests have domains: after a fault in the store or a control loop the state in memory cannot be trusted.
   const take = (error: unknown): void => {

@@ -107,7 +107,7 @@ describe('configuration of the machine`s node', () => {
       expect(warnings.map((words) => words.slice(file.length + 1))).to.deep.equal([
         '1:2: data_root has no effect in Enxame; did you mean data-root?',
         '1:21: live-restore cannot be turned off',
-        '2:1: exec-opts asks for systemd, and cgroups are made without it',
+        '2:1: exec-opts requests the systemd cgroup driver, but Enxame manages cgroups itself',
       ]);
     });
 

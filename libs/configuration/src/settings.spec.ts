@@ -11,9 +11,9 @@ function repositoryRoot(): string {
 }
 
 const titles: Record<Setting['state'], string> = {
-  works: 'have the effect that Docker gives them',
+  works: 'work as in Docker',
   own: "are Enxame's own",
-  always: 'are so in any case',
+  always: 'are accepted, but Enxame always behaves this way',
 };
 
 function tableOf(state: Setting['state']): string {
@@ -29,7 +29,7 @@ function tableOf(state: Setting['state']): string {
 }
 
 describe('settings of a node', () => {
-  // ENXAME_REWRITE=1 writes the tables anew.
+  // ENXAME_REWRITE=1 regenerates the tables.
   it('are in docs/configuration.md as they are here', () => {
     const file = join(repositoryRoot(), 'docs/configuration.md');
     const [begin, end] = ['<!-- fields -->\n', '<!-- end of fields -->'];

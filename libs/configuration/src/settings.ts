@@ -50,7 +50,7 @@ const isIpv6Cidr = (text: string): boolean => {
 };
 
 const flag = rule('true or false', (value) => typeof value === 'boolean');
-const text = rule('a text', isText);
+const text = rule('a string', isText);
 const texts = listOf('texts', () => true);
 const path = rule('an absolute path', (value) => isText(value) && value.startsWith('/'));
 const count = rule('a non-negative integer', (value) => Number.isInteger(value) && (value as number) >= 0);
@@ -162,74 +162,90 @@ const exclusive = { exclusive: true } as const;
 export const settings = {
   'data-root': works(
     path,
-    'where images, containers, volumes and cluster state are; `/var/lib/enxame`',
+    'Directory for images, containers, volumes and cluster state. Default: `/var/lib/enxame`',
     exclusive,
   ),
   'exec-root': works(
     path,
-    'where sockets and pid files of the running node are; `/run/enxame/node`',
+    "Directory for the node's sockets and pid files. Default: `/run/enxame/node`",
     exclusive,
   ),
-  hosts: works(hosts, 'where the API answers; `unix:///run/docker.sock`', exclusive),
-  group: works(text, 'who may use the unix sockets, beside root; `docker`'),
+  hosts: works(hosts, 'Addresses of the Docker API. Default: `unix:///run/docker.sock`', exclusive),
+  group: works(text, 'Group that may use the unix sockets, besides root. Default: `docker`'),
   tls: works(
     flag,
-    'TLS with client certificates on `tcp://`; false allows a plain port beyond loopback',
+    'TLS with client certificates on `tcp://`. False allows an unencrypted port on addresses other than loopback',
     exclusive,
   ),
   tlsverify: works(
     flag,
-    'turns TLS on; true requires a client certificate signed by `tlscacert`, false admits anyone',
+    'Turns TLS on. True requires a client certificate signed by `tlscacert`; false admits anyone',
     exclusive,
   ),
-  tlscacert: works(path, 'the authority of clients; `/etc/docker/ca.pem`', exclusive),
-  tlscert: works(path, "the API's certificate; `/etc/docker/cert.pem`", exclusive),
-  tlskey: works(path, 'and its key; `/etc/docker/key.pem`', exclusive),
+  tlscacert: works(path, 'CA that signs client certificates. Default: `/etc/docker/ca.pem`', exclusive),
+  tlscert: works(path, "The API's certificate. Default: `/etc/docker/cert.pem`", exclusive),
+  tlskey: works(path, 'The key of `tlscert`. Default: `/etc/docker/key.pem`', exclusive),
   'swarm-default-advertise-addr': works(
     text,
-    "this machine's address for other nodes, or the interface that has it; that of the default route",
+    'Address or interface that other nodes use to reach this one. Default: that of the default route',
   ),
-  debug: works(flag, 'the same as `log-level` debug', reloads),
-  'log-level': works(oneOf('debug', 'info', 'warn', 'error', 'fatal'), 'what the log has; `info`', reloads),
-  labels: works(labels, 'for constraints on `engine.labels`, and in `docker info`', reloads),
+  debug: works(flag, 'Same as `log-level` debug', reloads),
+  'log-level': works(
+    oneOf('debug', 'info', 'warn', 'error', 'fatal'),
+    'Lowest level that is logged. Default: `info`',
+    reloads,
+  ),
+  labels: works(labels, 'Labels for `engine.labels` constraints, also shown in `docker info`', reloads),
   'node-generic-resources': works(
     genericResources,
-    'what `docker service create --generic-resource` reserves',
+    'Resources that `docker service create --generic-resource` can reserve',
     reloads,
   ),
-  'insecure-registries': works(texts, 'registries without TLS: `host:port`, or CIDRs', reloads),
-  'registry-mirrors': works(urls, 'asked before Docker Hub', reloads),
-  proxies: works(proxies, 'the way to registries'),
+  'insecure-registries': works(texts, 'Registries without TLS, as `host:port` or CIDRs', reloads),
+  'registry-mirrors': works(urls, 'Mirrors to try before Docker Hub', reloads),
+  proxies: works(proxies, 'Proxies for reaching registries'),
   'metrics-addr': works(
     rule('ADDRESS:PORT', (value) => isText(value) && /^(\[[\da-f:]+\]|[\w.-]*):\d{1,5}$/i.test(value)),
-    'where Prometheus reads `/metrics`; nowhere',
+    'Address that serves `/metrics` for Prometheus. Default: none',
   ),
-  'log-driver': works(logDriver, 'for containers that name none; `json-file`', reloads),
-  'log-opts': works(textsByName, 'for containers with that driver: `max-size`, `max-file`', reloads),
+  'log-driver': works(logDriver, 'Log driver of containers. Default: `json-file`', reloads),
+  'log-opts': works(
+    textsByName,
+    'Options of the default log driver, such as `max-size` and `max-file`',
+    reloads,
+  ),
   dns: works(
     listOf('IP addresses', (value) => isIP(value) !== 0),
-    'name servers of containers that name none',
+    'Default DNS servers of containers',
     reloads,
   ),
-  'dns-search': works(texts, 'search domains of containers that name none', reloads),
-  'dns-opts': works(texts, 'resolver options of containers that name none', reloads),
-  init: works(flag, 'an init process in containers that do not say', reloads),
-  ip: works(address, 'where ports are published that name no address; all', reloads),
-  'default-runtime': works(text, 'for containers that name none; `enxame`', reloads),
-  'default-shm-size': works(size, 'of `/dev/shm`; 64M', reloads),
-  'default-ulimits': works(ulimits, 'for containers that do not set the same', reloads),
+  'dns-search': works(texts, 'Default DNS search domains of containers', reloads),
+  'dns-opts': works(texts, 'Default resolver options of containers', reloads),
+  init: works(flag, 'Run an init process in containers by default', reloads),
+  ip: works(address, 'Address for published ports that specify none. Default: all addresses', reloads),
+  'default-runtime': works(text, 'OCI runtime of containers. Default: `enxame`', reloads),
+  'default-shm-size': works(size, 'Size of `/dev/shm`. Default: 64M', reloads),
+  'default-ulimits': works(ulimits, 'Default ulimits of containers', reloads),
   'default-cgroupns-mode': works(
     oneOf('private', 'host'),
-    'for containers that do not say; private, on cgroup v1 host',
+    'Cgroup namespace mode of containers. Default: private on cgroup v2, host on v1',
     reloads,
   ),
-  'default-ipc-mode': works(oneOf('private', 'shareable'), 'for containers that do not say', reloads),
-  'no-new-privileges': works(flag, 'containers gain no privileges by programs with set-user-id', reloads),
-  'seccomp-profile': works(text, 'a file for containers that name none, or `unconfined`; `builtin`', reloads),
-  'cgroup-parent': works(text, 'for containers that name none', reloads),
+  'default-ipc-mode': works(oneOf('private', 'shareable'), 'Default IPC mode of containers', reloads),
+  'no-new-privileges': works(
+    flag,
+    'Prevent containers from gaining privileges through setuid programs',
+    reloads,
+  ),
+  'seccomp-profile': works(
+    text,
+    'Seccomp profile of containers: a file or `unconfined`. Default: `builtin`',
+    reloads,
+  ),
+  'cgroup-parent': works(text, 'Default parent cgroup of containers', reloads),
   'userns-remap': works(
     text,
-    'whose ids containers have: `default`, `user`, `user:group`, or `auto`: each its own',
+    'Map container user IDs to a host range: `default`, `user`, `user:group`, or `auto` for one range per container',
   ),
   'image-cleanup-threshold': {
     state: 'own',
@@ -252,12 +268,12 @@ export const settings = {
     rule: oneOf(...trafficEncryptions),
     state: 'own',
     meaning:
-      'of [traffic between nodes](networking.md#encryption) in a cluster that this node begins: all, none, or where an address is public; `auto`',
+      'Encrypt [traffic between nodes](networking.md#encryption) in a cluster that this node creates: all, none, or only for public addresses. Default: `auto`',
   },
   'api-addr': {
     rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
     state: 'own',
-    meaning: 'where a manager accepts [API tokens](api.md); `:7443`',
+    meaning: 'Address where a manager accepts [API tokens](api.md). Default: `:7443`',
   },
   'api-names': {
     rule: listOf(
@@ -265,83 +281,84 @@ export const settings = {
       (value) => isIP(value) !== 0 || /^(\*\.)?[a-z0-9][a-z0-9.-]*$/i.test(value),
     ),
     state: 'own',
-    meaning: "further names for that port's certificate, such as a DNS name or a public address behind NAT",
+    meaning: "Extra names for that port's certificate, such as a DNS name or a public address behind NAT",
   },
   'api-tlscert': {
     rule: path,
     state: 'own',
-    meaning: "that port's certificate chain; one from the cluster's CA",
+    meaning: "That port's certificate chain. Default: one from the cluster's CA",
   },
-  'api-tlskey': { rule: path, state: 'own', meaning: 'the key of `api-tlscert`' },
-  'live-restore': always(flag, "containers go on while the node's own processes do not"),
-  'ip-forward': always(flag, 'containers reach the network through the machine'),
-  'ip-masq': always(flag, 'under its address'),
-  iptables: always(flag, "the firewall's rules are nftables'"),
-  ip6tables: always(flag, 'for IPv6, too'),
+  'api-tlskey': { rule: path, state: 'own', meaning: 'The key of `api-tlscert`' },
+  'live-restore': always(flag, 'Containers keep running while Enxame is stopped'),
+  'ip-forward': always(flag, 'Containers reach the network through the machine'),
+  'ip-masq': always(flag, "Outgoing traffic uses the machine's address"),
+  iptables: always(flag, 'Firewall rules are written with nftables'),
+  ip6tables: always(flag, 'The same for IPv6'),
   'storage-driver': always(oneOf('overlay2', 'overlay', 'overlayfs'), 'overlay2'),
   'exec-opts': always(
     listOf('native.cgroupdriver=cgroupfs or =systemd', (value) =>
       /^native\.cgroupdriver=(cgroupfs|systemd)?$/.test(value),
     ),
-    'the node creates its cgroups itself, in /enxame/node; on cgroup v2, limits of enxame.service do not apply to containers',
+    'The node creates its cgroups itself, in /enxame/node; on cgroup v2, limits of enxame.service do not apply to containers',
     (value) =>
       (value as string[]).some((one) => one.endsWith('=systemd'))
-        ? 'asks for systemd, and cgroups are made without it'
+        ? 'requests the systemd cgroup driver, but Enxame manages cgroups itself'
         : undefined,
   ),
   'firewall-backend': always(oneOf('nftables'), 'nftables'),
-  'userland-proxy': always(flag, 'the kernel leads to containers', () => undefined),
-  'userland-proxy-path': always(path, 'there is none'),
-  features: always(flagsByName, 'clients choose their builder, and images have one store', (value) =>
-    (value as Record<string, boolean>)['cdi'] ? 'asks for CDI devices: there are none' : undefined,
+  'userland-proxy': always(flag, 'The kernel forwards published ports, without a proxy', () => undefined),
+  'userland-proxy-path': always(path, 'There is no userland proxy'),
+  features: always(flagsByName, 'Clients choose their builder, and there is one image store', (value) =>
+    (value as Record<string, boolean>)['cdi'] ? 'requests CDI devices, which are not supported' : undefined,
   ),
   builder: {
-    ...works(
-      builder,
-      '`gc`: the build cache is kept within these limits after builds; without it everything stays',
-    ),
+    ...works(builder, '`gc` prunes the build cache to these limits after builds. Default: no limit'),
     objection: (value) =>
       'entitlements' in (value as object) ? 'has entitlements, which have no effect' : undefined,
   },
-  runtimes: works(runtimes, 'for `--runtime`; `crun` and `runc` are found where they are installed', reloads),
+  runtimes: works(
+    runtimes,
+    'Extra runtimes for `--runtime`. Installed `crun` and `runc` are found automatically',
+    reloads,
+  ),
   bridge: works(
     rule('a name', isText),
     '`none`: there is no network `bridge`, and containers that name no other get only loopback; other names have no effect',
   ),
-  mtu: works(count, 'of containers on `bridge`; that of the way out'),
+  mtu: works(count, 'MTU of containers on `bridge`. Default: that of the outgoing interface'),
   bip: works(
     rule('an address with its prefix, such as 172.17.0.1/16', (value) => isText(value) && isCidr(value)),
-    'address and subnet of the network `bridge`; the first free of `default-address-pools`',
+    'Address and subnet of the `bridge` network. Default: the first free subnet of `default-address-pools`',
   ),
-  ipv6: works(flag, 'containers on `bridge` have IPv6, too'),
+  ipv6: works(flag, 'Enable IPv6 on `bridge`'),
   'fixed-cidr-v6': works(
     rule('an IPv6 subnet such as fd00:1::/64', (value) => isText(value) && isIpv6Cidr(value)),
-    "that of `bridge` where `ipv6` is true; one of the machine's own",
+    'IPv6 subnet of `bridge` if `ipv6` is true. Default: one specific to this machine',
   ),
   'default-address-pools': works(
     rule(
       'a list such as [{"base": "10.10.0.0/16", "size": 24}]',
       (value) => Array.isArray(value) && value.every(isPool),
     ),
-    "IPv4 subnets of `bridge` and this machine's own further networks; 172.17.0.0/16 and those after it",
+    'IPv4 subnets for `bridge` and other local networks. Default: 172.17.0.0/16 and the following ones',
   ),
   'default-network-opts': works(
     rule(
       'an object such as {"bridge": {"com.docker.network.driver.mtu": "1400"}}',
       (value) => isRecord(value) && Object.values(value).every(textsByName.holds),
     ),
-    "options of this machine's own networks by driver, where `docker network create -o` does not set them",
+    'Default options of local networks, by driver. `docker network create -o` overrides them',
   ),
-  icc: works(flag, 'containers on `bridge` reach each other; true'),
+  icc: works(flag, 'Containers on `bridge` can reach each other. Default: true'),
   'shutdown-timeout': works(
     count,
-    'seconds that a container may take when `enxame sweep` or a removal stops all; its own time, 10 at most',
+    'Seconds a container gets to stop during `enxame sweep` or removal. Default: its own timeout, at most 10',
   ),
-  'max-concurrent-downloads': works(count, 'layers that come at once, 0 for no limit', reloads),
-  'max-concurrent-uploads': works(count, 'layers that go at once, 0 for no limit', reloads),
+  'max-concurrent-downloads': works(count, 'Layers downloaded in parallel; 0 for no limit', reloads),
+  'max-concurrent-uploads': works(count, 'Layers uploaded in parallel; 0 for no limit', reloads),
   'max-download-attempts': works(
     rule('a positive integer', (value) => Number.isInteger(value) && (value as number) > 0),
-    'tries of one layer',
+    'Download attempts per layer',
     reloads,
   ),
 } as const satisfies Record<string, Setting>;

@@ -143,7 +143,11 @@ describe('store: determinism', () => {
     const changes = [encodeChanges([service('a', 'old')]), encodeChanges([service('b', 'anyone')])];
     const data = encodeEntry(changes, 5, [7, undefined]);
     expect(machine.apply({ index: 1, term: 8, data })).to.deep.equal([
-      { ok: false, code: 'not-manager', message: 'decided by the leader of term 7, which leads no more' },
+      {
+        ok: false,
+        code: 'not-manager',
+        message: 'decided by the leader of term 7, which is no longer the leader',
+      },
       { ok: true },
     ]);
     expect([...machine.view().services.all()].map(({ id }) => id)).to.deep.equal(['b']);

@@ -42,7 +42,7 @@ export function decodeEntry(data: Uint8Array): Transaction[] {
     throw new EnxameError('data-damaged', 'a log entry is not JSON', { cause });
   }
   if (!isEntry(entry)) {
-    throw new EnxameError('data-damaged', `a log entry is not of format ${entryFormat}`);
+    throw new EnxameError('data-damaged', `a log entry does not have format ${entryFormat}`);
   }
   const { atMs, ifTerms = [] } = entry;
   return entry.transactions.map((changes, at) => {

@@ -75,7 +75,7 @@ class Stream implements LogConnection {
         finish(new EnxameError('unavailable', 'the log server closed the connection'));
       const timer = setTimeout(() => {
         socket.destroy();
-        finish(new EnxameError('deadline-exceeded', 'the log server takes nothing'));
+        finish(new EnxameError('deadline-exceeded', 'the log server is not accepting data'));
       }, writeWaitMs);
       socket.once('close', onClose);
       socket.write(Buffer.concat(messages), finish);

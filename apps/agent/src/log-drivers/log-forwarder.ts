@@ -46,7 +46,7 @@ export class LogForwarder {
     this.#options = options;
     this.#log = throttled(options.log);
     this.#positions = new LogPositions(join(options.stateDir, 'log-positions.json'), (error) =>
-      this.#log('warn', 'positions in sent logs cannot be kept', { error }),
+      this.#log('warn', 'cannot save the position of forwarded logs', { error }),
     );
   }
 
@@ -91,7 +91,7 @@ export class LogForwarder {
       .then(() => this.#sendContained(config, destination, abort.signal))
       .catch((error: unknown) => {
         if (!abort.signal.aborted)
-          this.#log('error', 'the log of a container is not sent', { container: id, error });
+          this.#log('error', "cannot forward a container's log", { container: id, error });
       })
       .finally(() => {
         if (this.#running.get(id)?.done === done) this.#running.delete(id);
@@ -139,7 +139,7 @@ export class LogForwarder {
         } catch (error) {
           if (signal.aborted) return;
           const { driver, endpoint } = destination;
-          this.#log('warn', 'log lines wait for their server', {
+          this.#log('warn', 'log server unavailable; buffering lines', {
             container: config.name,
             driver,
             endpoint,

@@ -26,7 +26,7 @@ export class MetricsServer {
       options.faults
         .contain(domain, () => this.#answer(request, response))
         .catch((error: unknown) => {
-          options.log('error', 'the metrics could not be read', { error });
+          options.log('error', 'cannot collect metrics', { error });
           response.writeHead(500).end();
         });
     });
@@ -46,7 +46,7 @@ export class MetricsServer {
     const { address, log } = this.#options;
     const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
     this.#server.on('error', (error) =>
-      log('error', 'no metrics: their address cannot be had', { address, error }),
+      log('error', 'metrics are disabled: cannot listen on their address', { address, error }),
     );
     this.#server.listen({ port: Number(port), ...(host === '' ? {} : { host }) });
   }

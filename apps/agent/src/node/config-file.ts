@@ -38,7 +38,7 @@ const rules: Rule[] = [
   [
     'enginePort',
     (c) => isPort(c.enginePort) && c.enginePort !== c.clusterPort,
-    'must be a port number of its own',
+    'must be a port number that no other setting uses',
   ],
   ['cgroupParent', (c) => isPath(c.cgroupParent), 'must be an absolute cgroup path'],
   ['network.tag', (c) => /^[a-z0-9]{1,8}$/.test(c.network?.tag), 'must be 1 to 8 of a-z and 0-9'],
@@ -74,7 +74,7 @@ const rules: Rule[] = [
           ([name, value]) =>
             ['httpProxy', 'httpsProxy', 'noProxy'].includes(name) && typeof value === 'string',
         )),
-    'must have httpProxy, httpsProxy and noProxy alone, each a text',
+    'may contain only httpProxy, httpsProxy and noProxy, each a string',
   ],
   ['usernsRemap', (c) => namesIds(c.usernsRemap), 'must be auto, default, user, user:group or first-last'],
   ['usernsPool', (c) => namesIds(c.usernsPool), 'must be default, user, user:group or first-last'],

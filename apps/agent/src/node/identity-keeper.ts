@@ -96,7 +96,7 @@ export class IdentityKeeper {
         this.#trust(root);
         trustFound?.();
       } catch (error) {
-        log('debug', 'no manager shows its root', { reason: describeError(error) });
+        log('debug', 'cannot get the root certificate from any manager', { reason: describeError(error) });
       }
     }
   }
@@ -124,10 +124,7 @@ export class IdentityKeeper {
       this.#trust(wanted.trustRootPem);
       return;
     }
-    this.#options.log(
-      'info',
-      "the cluster's root is being replaced; asking for a certificate of the new one",
-    );
+    this.#options.log('info', "the cluster's root is being rotated; requesting a new certificate");
     void this.renewNow();
   }
 
@@ -141,7 +138,7 @@ export class IdentityKeeper {
       writeNodeIdentity(config.stateDir, this.#identity, unlockKey);
       if (layOpen) void this.renewNow();
     } catch (error) {
-      log('warn', "this node's key cannot be written as the cluster wants it; trying again", { error });
+      log('warn', "cannot rewrite this node's key for the autolock setting; retrying", { error });
       this.#tryAgain();
     }
   }
@@ -152,10 +149,10 @@ export class IdentityKeeper {
     if (this.#identity.rootCertificatePem === rootCertificatePem) return;
     try {
       this.#keep({ keyPem, certificatePem, rootCertificatePem });
-      log('info', "the cluster's root was replaced; the old one is not trusted any more");
+      log('info', "the cluster's root was rotated; the old one is no longer trusted");
       this.#onRenewed(this.#identity);
     } catch (error) {
-      log('warn', 'the new root of the cluster cannot be kept; trying again', { error });
+      log('warn', "cannot save the cluster's new root; retrying", { error });
       this.#tryAgain();
     }
   }

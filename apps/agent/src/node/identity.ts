@@ -71,13 +71,13 @@ export async function obtainIdentity(
     stored?.kind === 'sealed' ? await unsealed(options, stored, signal) : stored?.identity;
   if (present && present.notAfterMs > options.nowMs()) return present;
   if (present?.identity.role === 'manager') {
-    log('warn', 'the certificate of this node has expired; its manager makes another one', {
+    log('warn', "this node's certificate has expired; its manager is issuing a new one", {
       node: present.identity.nodeId,
     });
     return certifiedByOwnManager(options, present.unlockKey, signal);
   }
   if (present) {
-    log('error', 'the certificate of this node has expired; joining again as a new node', {
+    log('error', "this node's certificate has expired; rejoining as a new node", {
       node: present.identity.nodeId,
     });
   }
@@ -115,7 +115,7 @@ function expiredFor({ notAfterMs }: NodeIdentity, cause: EnxameError): EnxameErr
   const at = new Date(notAfterMs).toISOString();
   return new EnxameError(
     cause.code,
-    `the certificate of this node expired at ${at}, and its cluster does not take it back by the token it once ` +
+    `the certificate of this node expired at ${at}, and the cluster no longer accepts the token it ` +
       `joined with (${cause.message}). Run "docker swarm leave" here and join again with a fresh token`,
     { cause },
   );

@@ -64,7 +64,7 @@ export class ManagerProcess {
     this.#wanted = true;
     this.#logLimiter.start();
     this.#begin().catch((error: unknown) => {
-      this.#options.log('error', 'the manager process cannot be started', { error });
+      this.#options.log('error', 'cannot start the manager process', { error });
       this.#startAgain(performance.now());
     });
   }
@@ -73,7 +73,7 @@ export class ManagerProcess {
     const build = await buildOf(this.#options.mainFile);
     const pid = this.#livingPid();
     if (pid !== undefined && readIfPresent(this.#buildFile) !== build) {
-      this.#options.log('info', 'the manager process is one of another build; starting this one', { pid });
+      this.#options.log('info', 'the running manager is from another build; replacing it', { pid });
       await this.#end(pid);
     }
     mkdirSync(this.#options.config.runDir, { recursive: true, mode: 0o700 });
@@ -87,7 +87,7 @@ export class ManagerProcess {
       this.#spawn();
       return;
     }
-    this.#options.log('info', 'manager process found running', { pid });
+    this.#options.log('info', 'adopted the running manager process', { pid });
     this.#watchAdopted(pid, performance.now());
   }
 
@@ -134,12 +134,12 @@ export class ManagerProcess {
     );
     if (output !== 1) closeSync(output);
     child.once('error', (error) => {
-      log('error', 'the manager process cannot be started', { error });
+      log('error', 'cannot start the manager process', { error });
       this.#startAgain(startedAt);
     });
     child.once('exit', (code, signalName) => {
       if (!this.#wanted) return;
-      log('warn', 'the manager process ended; starting it again', { code, signal: signalName });
+      log('warn', 'the manager process exited; restarting it', { code, signal: signalName });
       this.#startAgain(startedAt);
     });
     if (child.pid === undefined) return;

@@ -43,7 +43,8 @@ export function callManager(socketPath: string, call: ManagerCall): Promise<Mana
         let bytes = 0;
         answer.on('data', (chunk: Buffer) => {
           bytes += chunk.length;
-          if (bytes > answerBytesMax) answer.destroy(new Error(`answer over ${answerBytesMax} bytes`));
+          if (bytes > answerBytesMax)
+            answer.destroy(new Error(`response larger than ${answerBytesMax} bytes`));
           else chunks.push(chunk);
         });
         answer.on('error', fail);

@@ -49,14 +49,14 @@ describe('node', () => {
     ['null', 'must contain a JSON object'],
     [{ address: 'nowhere' }, 'address must be an IP address'],
     [{ apiSocket: `/${'x'.repeat(107)}` }, 'apiSocket must be an absolute path of at most 107 bytes'],
-    [{ enginePort: 2377 }, 'enginePort must be a port number of its own'],
+    [{ enginePort: 2377 }, 'enginePort must be a port number that no other setting uses'],
     [{ network: { ...good.network, tag: 'much too long' } }, 'network.tag must be 1 to 8 of a-z and 0-9'],
     [
       { membership: { kind: 'join', token: 'x', remoteAddresses: [] } },
       'membership.remoteAddresses must name',
     ],
     [{ registryMirrors: ['https://me:secret@mirror'] }, 'registryMirrors must be a list'],
-    [{ proxies: JSON.parse('{"http-proxy":"http://proxy"}') }, 'proxies must have httpProxy'],
+    [{ proxies: JSON.parse('{"http-proxy":"http://proxy"}') }, 'proxies may contain only httpProxy'],
   ];
   for (const [change, words] of bad) {
     it(`refuses a configuration: ${words}`, () => {

@@ -61,7 +61,7 @@ export async function unsealed(
       if (opened !== undefined) return obtained(opened.identity, opened.unlockKey);
       return await askOwnManagerAnew(config, unlockKey || undefined);
     } catch (error) {
-      log('debug', 'the key of this node is sealed, and its manager does not answer', {
+      log('debug', "this node's key is locked, and its manager is not responding", {
         reason: describeError(error),
       });
       await sleep(backoff.next(), undefined, { signal });
@@ -126,7 +126,7 @@ async function askUnlockKeys({ managerSocket }: Pick<NodeConfig, 'managerSocket'
   });
   const { unlockKey, earlierUnlockKeys = [] } = (body ?? {}) as Partial<UnlockKeys>;
   if (status >= 300 || unlockKey === undefined) {
-    throw new EnxameError('unavailable', `the manager answered ${status} without its unlock key`);
+    throw new EnxameError('unavailable', `the manager returned status ${status} without an unlock key`);
   }
   return { unlockKey, earlierUnlockKeys };
 }
@@ -162,7 +162,7 @@ export async function askOwnManager(config: NodeConfig, requestPem: string): Pro
   >;
   if (status >= 300 || !certificatePem || !rootCertificatePem) {
     const code = status === 403 ? 'forbidden' : status === 401 ? 'unauthorized' : 'unavailable';
-    throw new EnxameError(code, message ?? `the manager answered ${status} without a certificate`);
+    throw new EnxameError(code, message ?? `the manager returned status ${status} without a certificate`);
   }
   return { certificatePem, rootCertificatePem };
 }

@@ -9,8 +9,8 @@ export function refusalWords({ code, message }: EnxameError, role: NodeRole): st
   const leave = role === 'manager' ? 'docker swarm leave --force' : 'docker swarm leave';
   const remedy = `run "${leave}" here and join again with a fresh token`;
   const isRemoved = code === 'forbidden';
-  const when = 'If it was removed, or the root of the cluster was replaced without it,';
-  return `the cluster refuses this node (${message}). ${isRemoved ? 'To come back,' : when} ${remedy}`;
+  const when = "If it was removed, or missed a rotation of the cluster's root,";
+  return `the cluster refuses this node (${message}). ${isRemoved ? 'To rejoin,' : when} ${remedy}`;
 }
 
 /** Undefined unless a clock keeps the node from its cluster, or would at the next connection. */

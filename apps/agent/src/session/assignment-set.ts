@@ -57,7 +57,7 @@ export class AssignmentSet {
     if (delta.generation <= this.#generation) {
       throw new EnxameError(
         'failed-precondition',
-        `assignment of generation ${delta.generation} came after generation ${this.#generation}`,
+        `received assignment generation ${delta.generation} after generation ${this.#generation}`,
       );
     }
     this.#generation = delta.generation;

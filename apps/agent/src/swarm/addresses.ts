@@ -94,7 +94,7 @@ function requireOwn(address: string, what: string, interfaces: Interfaces): void
   if (isLinkLocal(address)) {
     throw new EnxameError(
       'invalid-argument',
-      `${what} ${address} is link-local: other nodes cannot tell which interface leads there`,
+      `${what} ${address} is link-local: other nodes cannot tell which interface to use for it`,
     );
   }
   const own = addressesOf(interfaces).filter((each) => !isLinkLocal(each));

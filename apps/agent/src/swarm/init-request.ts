@@ -73,8 +73,8 @@ function checkExternalCas(spec: SwarmInitDto['Spec']): void {
   if (position < 0) return;
   throw new EnxameError(
     'invalid-argument',
-    `invalid CAConfig.ExternalCAs[${position}]: it cannot sign for a cluster that is made now, whose root has a key ` +
-      'that no external CA knows. Make the cluster without it, then give the cluster its root: docker swarm ca ' +
+    `invalid CAConfig.ExternalCAs[${position}]: it cannot sign for a new cluster, whose root has a key ` +
+      'that no external CA knows. Create the cluster without it, then set the root: docker swarm ca ' +
       '--rotate --ca-cert ROOT.pem --external-ca protocol=cfssl,url=URL',
   );
 }

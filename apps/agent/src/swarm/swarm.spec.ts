@@ -77,7 +77,7 @@ describe('docker swarm leave', () => {
     const said: string[] = [];
     const next = start(undefined, (_level, what) => said.push(what));
     await next.swarm.leave(false).catch(() => undefined);
-    expect(said).to.deep.equal(['leaving the cluster did not end']);
+    expect(said).to.deep.equal(['leaving the cluster did not finish']);
     failingIn = undefined;
     await start()
       .swarm.leave(false)

@@ -151,7 +151,7 @@ export class Swarm {
   /** Finishes an interrupted leave. What fails is tried again at the next start: the node works without it. */
   #endLeaving(): void {
     this.#inTurn(() => this.#leave()).catch((error: unknown) => {
-      this.#options.log('error', 'leaving the cluster did not end', { error });
+      this.#options.log('error', 'leaving the cluster did not finish', { error });
     });
   }
 
@@ -162,12 +162,12 @@ export class Swarm {
     const { address, dataPathAddress, ...state } = this.#state;
     const { clusterPort } = state;
     if (dataPathAddress !== undefined && !own.includes(dataPathAddress) && own.length > 0) {
-      log('warn', 'this node does not have its data path address any more', { address: dataPathAddress });
+      log('warn', 'this node no longer has its data path address', { address: dataPathAddress });
       this.#keep({ ...state, address });
     }
     const now = this.#presentAddress();
     if (now === undefined || now === address) return;
-    log('warn', 'this node has another address now', { before: address, now });
+    log('warn', "this node's address has changed", { before: address, now });
     // The only manager of a cluster would else be looked for where it was.
     const managers = this.#state.managers.map((manager) =>
       manager.address === joinHostPort(address, clusterPort)
@@ -291,8 +291,8 @@ export class Swarm {
     if (present.length === 0) return;
     throw new EnxameError(
       'failed-precondition',
-      `${stateDir} holds what belongs to a node of a cluster (${present.join(', ')}), and this node is in none: a ` +
-        'restore has not ended, or it was copied here. Restore again, or remove it',
+      `${stateDir} contains cluster data (${present.join(', ')}), but this node is not in a cluster: a ` +
+        'restore was interrupted, or the data was copied here. Restore again, or delete it',
     );
   }
 

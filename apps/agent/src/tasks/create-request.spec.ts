@@ -180,9 +180,13 @@ describe('a task as a create request', () => {
     [
       'what the service decides',
       () => hostConfigOf(label({ AutoRemove: true })),
-      'AutoRemove is for the service',
+      'AutoRemove must be set in the service spec',
     ],
-    ['a typo in the label', () => hostConfigOf(label({ Priviledged: true })), 'Priviledged is no field'],
+    [
+      'a typo in the label',
+      () => hostConfigOf(label({ Priviledged: true })),
+      'Priviledged is not a HostConfig field',
+    ],
     [
       'a label that is no JSON',
       () => hostConfigOf({ Labels: { 'com.enxame.host-config': '--privileged' } }),

@@ -67,7 +67,7 @@ describe('files of secrets and configs', () => {
     [
       'more than a task may have',
       { Secrets: [secret('huge', { Name: 'x' }), secret('huge', { Name: 'y' })] },
-      'a task may have 3145728',
+      'the limit for a task is 3145728',
     ],
   ];
   for (const [what, spec, message] of refused) {

@@ -25,7 +25,7 @@ export async function mayBegin(
   const restored = JSON.parse(readFileSync(file, 'utf8')) as RestoredManager;
   const answered = restored.answered ?? (await findLivingManager(restored.managers, restored.clusterId));
   if (answered === undefined) {
-    log('info', 'no manager of before answers: the restored cluster takes its place', {
+    log('info', 'no former manager responds: the restored cluster takes over', {
       asked: restored.managers,
     });
     rmSync(file);
@@ -41,7 +41,7 @@ export async function mayBegin(
 
 function apartWords(answered: string): string {
   return (
-    `This cluster was restored from a backup and stays apart: the manager at ${answered} answers, so the cluster of ` +
-    'the backup lives. To let the backup take its place, stop this node and restore with --take-over'
+    `This cluster was restored from a backup and stays isolated: the manager at ${answered} responds, so the original ` +
+    'cluster is still running. To replace it, stop this node and restore with --take-over'
   );
 }

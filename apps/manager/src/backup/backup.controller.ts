@@ -60,7 +60,7 @@ export class BackupController {
   async record(request: ApiRequest, response: ApiResponse): Promise<void> {
     const { to, keep, daily, lastAtMs, lastBytes } = ((await request.json()) ?? {}) as Partial<BackupPlan>;
     if (typeof to !== 'string' || typeof keep !== 'number' || typeof lastAtMs !== 'number') {
-      throw new EnxameError('invalid-argument', 'a backup has at least: to, keep, lastAtMs');
+      throw new EnxameError('invalid-argument', 'a backup report needs to, keep and lastAtMs');
     }
     const { store } = this.deps;
     const before = store.view().cluster?.backup;

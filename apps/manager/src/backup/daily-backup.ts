@@ -51,7 +51,7 @@ export class DailyBackup {
     this.#triedAtMs = nowMs;
     try {
       await (this.#options.make ?? ((wanted) => this.#make(wanted)))(plan);
-      log('info', 'the daily backup is made', { to: plan.to });
+      log('info', 'daily backup completed', { to: plan.to });
     } catch (error) {
       const reason = wordsOf(error).slice(0, errorCharactersMax);
       log('error', 'the daily backup failed', { to: plan.to, reason });

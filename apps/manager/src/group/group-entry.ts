@@ -48,7 +48,7 @@ export async function enterGroup(options: GroupEntryOptions, signal: AbortSignal
         if (isEnxameError(error) && ['unauthorized', 'forbidden'].includes(error.code))
           options.refused(error);
         if (isEnxameError(error) && ['failed-precondition', 'forbidden'].includes(error.code)) throw error;
-        log('info', 'another manager could not be told', { target, reason: describeError(error) });
+        log('info', 'cannot notify another manager', { target, reason: describeError(error) });
       }
     }
     await sleep(Math.min(retryMsMin * 2 ** Math.min(attempt, 5), retryMsMax), undefined, { signal });

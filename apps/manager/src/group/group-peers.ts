@@ -89,7 +89,7 @@ export class GroupPeers {
       replaceDurablySync(this.#file, text);
     } catch (error) {
       // A full disk: the list of before serves the next start nearly as well.
-      log('warn', 'the list of managers cannot be written', { error });
+      log('warn', 'cannot save the list of managers', { error });
     }
   }
 

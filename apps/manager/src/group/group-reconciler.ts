@@ -29,7 +29,7 @@ export class GroupReconciler {
       name: 'group of managers',
       run: () => this.#run(),
       retryMs,
-      failed: (error) => log('warn', 'changing the group of managers failed; trying again', { error }),
+      failed: (error) => log('warn', 'cannot change the set of managers; retrying', { error }),
       nowMs: options.clock.nowMs,
     });
   }
@@ -38,7 +38,7 @@ export class GroupReconciler {
     this.#unwatch = this.#options.store.watch((event) => {
       if (concernsGroup(event)) this.reconciler.kick('manager changed');
     });
-    this.#timer = setInterval(() => this.reconciler.kick('time to look'), lookIntervalMs);
+    this.#timer = setInterval(() => this.reconciler.kick('periodic check'), lookIntervalMs);
     this.reconciler.start();
   }
 
@@ -51,7 +51,7 @@ export class GroupReconciler {
   async #run(): Promise<void> {
     await this.#noteManagers();
     for (let step = this.#next(); step !== undefined && this.reconciler.isOn; step = this.#next()) {
-      this.#options.log('info', 'the group of managers changes', { step });
+      this.#options.log('info', 'changing the set of managers', { step });
       await this.#take(step);
     }
   }

@@ -88,15 +88,21 @@ function admission(
   wanted: { raftId: string; address: string },
 ): Change | undefined {
   if (node.spec.Role !== 'manager') {
-    throw new EnxameError('failed-precondition', `node ${node.id} is not to be a manager`);
+    throw new EnxameError('failed-precondition', `node ${node.id} does not have the manager role`);
   }
   for (const other of store.view().managers()) {
     if (other.id === node.id || other.manager === undefined) continue;
     if (other.manager.address === wanted.address) {
-      throw new EnxameError('conflict', `address ${wanted.address} is the manager's of node ${other.id}`);
+      throw new EnxameError(
+        'conflict',
+        `address ${wanted.address} is already used by the manager on node ${other.id}`,
+      );
     }
     if (other.manager.raftId === wanted.raftId) {
-      throw new EnxameError('conflict', `Raft id ${wanted.raftId} is the manager's of node ${other.id}`);
+      throw new EnxameError(
+        'conflict',
+        `Raft id ${wanted.raftId} is already used by the manager on node ${other.id}`,
+      );
     }
   }
   const { manager } = node;

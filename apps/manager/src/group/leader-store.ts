@@ -23,7 +23,7 @@ export class LeaderStore implements ClusterStore {
 
   propose(changes: Change[]): Promise<{ index: number }> {
     if (this.#term === undefined) {
-      return Promise.reject(new EnxameError('not-manager', 'this manager does not lead the cluster'));
+      return Promise.reject(new EnxameError('not-manager', 'this manager is not the leader'));
     }
     return this.#store.propose(changes, { ifTerm: this.#term });
   }

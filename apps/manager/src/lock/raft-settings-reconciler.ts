@@ -58,7 +58,7 @@ export class RaftSettingsReconciler {
     try {
       const settings = { ...snapshotSettings(cluster), ...this.#lock(cluster.unlockKey || undefined) };
       raft.adjust(settings).catch((error: unknown) => {
-        log('error', 'the log does not follow the settings of the cluster', { error });
+        log('error', "cannot apply the cluster's Raft settings", { error });
       });
     } catch (error) {
       log('error', 'the storage keys could not be written; trying again with the next change', { error });

@@ -54,7 +54,7 @@ export class Admissions {
     if (view.nodes.get(facts.id)) return resolve();
     const { value: index } = indexes.next();
     if (index === undefined) {
-      const words = `the cluster has ${nodesMax} nodes, the most it can have`;
+      const words = `the cluster has reached its limit of ${nodesMax} nodes`;
       return reject(new EnxameError('resource-exhausted', words));
     }
     try {

@@ -34,7 +34,7 @@ export interface BootstrapFacts {
 /** The first entry of a cluster's log: the cluster, its first node and the network published services live on. */
 export function bootstrapChanges(config: NodeConfig, facts: BootstrapFacts): Change[] {
   const { membership } = config;
-  if (membership.kind !== 'init') throw new Error('only a node that is told to makes a cluster');
+  if (membership.kind !== 'init') throw new Error('this node is not configured to create a cluster');
   const heartbeatPeriod = membership.heartbeatPeriodMs
     ? membership.heartbeatPeriodMs * nanosecondsPerMillisecond
     : heartbeatPeriodDefault;

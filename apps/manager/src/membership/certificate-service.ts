@@ -12,7 +12,7 @@ export function certifiedCaller(
   const subject = callerOf(call);
   if (!subject) return undefined;
   const identity = identityFromSubject(subject);
-  if (!identity) throw new EnxameError('unauthorized', 'the certificate names no node');
+  if (!identity) throw new EnxameError('unauthorized', 'the certificate does not identify a node');
   return identity;
 }
 

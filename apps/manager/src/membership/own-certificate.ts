@@ -123,7 +123,7 @@ export class OwnCertificate {
       try {
         await this.#bringUpToDate();
       } catch (error) {
-        this.#options.log('debug', 'the certificate of this manager cannot be looked after now', { error });
+        this.#options.log('debug', "cannot check this manager's certificate", { error });
         clearTimeout(this.#retry);
         if (this.#unwatch !== undefined) this.#retry = setTimeout(() => this.look(), retryMs);
         return;
@@ -189,8 +189,8 @@ export class OwnCertificate {
 function expired(notAfterMs: number, cause: unknown): EnxameError {
   return new EnxameError(
     'unavailable',
-    `the certificate of this manager expired at ${new Date(notAfterMs).toISOString()}, and it gets no other one: ` +
-      `${describeError(cause)}. Let the external CA answer without a client's certificate until this manager is back ` +
-      '(cfssl serve without -mutual-tls-ca), or, where other managers run, "docker swarm leave --force" here and join again',
+    `the certificate of this manager expired at ${new Date(notAfterMs).toISOString()} and cannot be renewed: ` +
+      `${describeError(cause)}. Let the external CA accept requests without a client certificate until this manager is back ` +
+      '(cfssl serve without -mutual-tls-ca), or, if other managers are running, run "docker swarm leave --force" here and join again',
   );
 }

@@ -87,10 +87,7 @@ function withoutEmpty({ Subnet = '', IPRange, Gateway, AuxiliaryAddresses }: Add
 function checkConfig(config: AddressConfig): void {
   const { Subnet: subnet = '', Gateway, IPRange } = config;
   if (subnet === '' && (Gateway || IPRange))
-    throw new EnxameError(
-      'invalid-argument',
-      'invalid IPAM.Config: a Gateway or an IPRange needs a Subnet beside it',
-    );
+    throw new EnxameError('invalid-argument', 'invalid IPAM.Config: a Gateway or an IPRange needs a Subnet');
   // A subnet that is written as an address in it has always been taken here.
   const prefix = parsePrefix(subnet);
   if (subnet !== '')
@@ -106,7 +103,7 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
     if (prefix === undefined)
       throw new EnxameError(
         'invalid-argument',
-        `invalid IPAM.Config: subnet ${config.Subnet} is no IPv6 CIDR`,
+        `invalid IPAM.Config: subnet ${config.Subnet} is not an IPv6 CIDR`,
       );
     checkAddresses({ ...config, Subnet: formatIpv6Prefix(prefix) });
   }
@@ -162,7 +159,7 @@ function ipamOf({ IPAM }: NetworkCreateDto, configs: IpamConfig[]): Pick<Network
 function refuseMissing(body: NetworkCreateDto): void {
   const driver = body.Driver ?? '';
   if (driver !== 'overlay' && !(driver === '' && body.Scope === 'swarm')) {
-    throw missing(`networks of the cluster with the driver ${driver || 'bridge'}`);
+    throw missing(`cluster networks with the driver ${driver || 'bridge'}`);
   }
   if (body.Scope !== undefined && body.Scope !== '' && body.Scope !== 'swarm') {
     throw new EnxameError('invalid-argument', 'invalid Scope: an overlay network has scope swarm');

@@ -63,7 +63,7 @@ export function openApiDocument(routes: readonly DeclaredRoute[]): OpenApiDocume
       title: 'Enxame API',
       version: '1',
       description:
-        'What the Docker Engine API has no place for. `x-role` is the lowest role that may call a route.',
+        'Features beyond the Docker Engine API. `x-role` is the lowest role that may call a route.',
     },
     security: [{ token: [] }],
     paths,

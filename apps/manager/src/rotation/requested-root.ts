@@ -99,7 +99,7 @@ async function rotateTo(
   } catch (error) {
     throw new EnxameError(
       'invalid-argument',
-      `the present root has to certify the next one: ${describeError(error)}. With its key the managers can do it ` +
+      `the current root must cross-sign the new one: ${describeError(error)}. Given its key, the managers can do this ` +
         'themselves: docker swarm ca --rotate --ca-cert PRESENT --ca-key ITS-KEY',
       { cause: error },
     );

@@ -29,7 +29,7 @@ export class RotationReconciler {
       run: () => this.#run(),
       retryMs,
       failed: (error) =>
-        options.log('info', 'the rotation of the root could not be ended; trying again', {
+        options.log('info', 'cannot finish the root rotation; retrying', {
           reason: describeError(error),
         }),
       nowMs: options.clock.nowMs,
@@ -56,7 +56,7 @@ export class RotationReconciler {
     const change = this.#end();
     if (change === undefined) return;
     await store.propose([change]);
-    log('info', 'every node has a certificate of the new root; the old one is not trusted any more');
+    log('info', 'root rotation complete; the old root is no longer trusted');
   }
 
   /** The tokens of before name the old root, by which nobody would recognise the cluster any more. */

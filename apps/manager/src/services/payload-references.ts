@@ -70,7 +70,7 @@ function checkTargets(noun: string, references: readonly Reference[]): void {
     if (target === '') throw invalid(`malformed file ${noun} reference, no target file name provided`);
     for (const owner of [file?.UID, file?.GID]) {
       if (!/^\d{0,10}$/.test(owner ?? '')) {
-        throw invalid(`malformed file ${noun} reference, owner "${owner}" is no number`);
+        throw invalid(`malformed file ${noun} reference, owner "${owner}" is not a number`);
       }
     }
     const other = taken.get(target);

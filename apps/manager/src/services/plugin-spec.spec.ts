@@ -65,7 +65,7 @@ describe('services of plugins', () => {
     [
       'a container beside it',
       withPlugin({ remote: 'x' }, { ContainerSpec: { Image: 'x' } }),
-      'exclude each other',
+      'mutually exclusive',
     ],
     [
       'another runtime',

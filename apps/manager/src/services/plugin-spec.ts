@@ -16,7 +16,7 @@ export function withPluginSpec(spec: ServiceSpec): ServiceSpec {
     throw invalidArgument(`invalid ${at}: only with the Runtime "${pluginRuntime}"`);
   }
   if (container !== undefined && container !== null)
-    throw invalidArgument('invalid TaskTemplate: a ContainerSpec and a PluginSpec exclude each other');
+    throw invalidArgument('invalid TaskTemplate: ContainerSpec and PluginSpec are mutually exclusive');
   if (sent === undefined || sent === null) throw invalidArgument(`invalid ${at}: plugin spec must be set`);
   const { Mode: mode = {} } = spec;
   if (Object.keys(mode ?? {}).some((name) => name !== 'Global'))
@@ -69,7 +69,7 @@ function membersOf(value: unknown, place: string): Map<string, unknown> {
 }
 
 function textOf(value: unknown = '', place: string): string {
-  if (typeof value !== 'string') throw invalidArgument(`invalid ${place}: must be a text`);
+  if (typeof value !== 'string') throw invalidArgument(`invalid ${place}: must be a string`);
   return value;
 }
 

@@ -281,7 +281,7 @@ function withId(view: ClusterView, attachment: NetworkAttachmentConfig): Network
   if (network === undefined) {
     throw new EnxameError(
       'not-found',
-      `network ${target} not found in the cluster: services cannot use networks that one node made for itself, as with the driver bridge`,
+      `network ${target} not found in the cluster: services cannot use a node's local networks, such as bridge networks`,
     );
   }
   if (network.spec.Ingress === true) {

@@ -457,7 +457,7 @@ describe('/services', () => {
       'a secret of nobody',
       withContainer({ Secrets: [{ SecretID: 'x', SecretName: 's', File: { Name: 's', UID: 'root' } }] }),
       400,
-      'owner "root" is no number',
+      'owner "root" is not a number',
     ],
     [
       'two secrets at one place',

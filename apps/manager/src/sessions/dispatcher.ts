@@ -48,7 +48,7 @@ const termMax = 2 ** 21 - 1;
 
 export function firstGeneration(term: number): number {
   if (!Number.isInteger(term) || term < 0 || term > termMax) {
-    throw new Error(`term ${term} is beyond ${termMax}, the last that generations have room for`);
+    throw new Error(`term ${term} exceeds ${termMax}, the highest that a generation number can hold`);
   }
   return term * generationsPerTerm;
 }

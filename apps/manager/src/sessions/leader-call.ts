@@ -92,7 +92,7 @@ export class LeaderCall {
           await call(id, AbortSignal.any([ending, AbortSignal.timeout(callWaitMs)]));
         } catch (error) {
           // A node that is away comes by itself when it is back.
-          log('debug', 'a node could not be told who leads', { node: id, error });
+          log('debug', 'cannot tell a node which manager is the leader', { node: id, error });
         }
       }
     };

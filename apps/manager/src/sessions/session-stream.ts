@@ -41,9 +41,9 @@ export class SessionStream {
       }
     });
     this.#call.on('error', (error: Error) => this.#finish(error.message, 'agent'));
-    this.#call.on('cancelled', () => this.#finish('the connection is gone', 'agent'));
+    this.#call.on('cancelled', () => this.#finish('the connection was closed', 'agent'));
     this.#call.on('end', () => {
-      this.#finish('the agent ended the session', 'agent');
+      this.#finish('the agent closed the session', 'agent');
       this.#call.end();
     });
   }

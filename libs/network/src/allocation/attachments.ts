@@ -41,10 +41,12 @@ function resolve(
     return isPublished(spec) ? { missing: 'the cluster has no ingress network' } : { networks: [] };
   }
   const isOnHost = configs.some(({ Target: target }) => target === hostNetwork);
-  if (isOnHost && configs.length > 1) return { missing: 'the host network goes with no other network' };
+  if (isOnHost && configs.length > 1)
+    return { missing: 'the host network cannot be combined with other networks' };
   if (isOnHost && isOnEveryNode(spec)) {
     return {
-      missing: "on the host network a port's PublishMode must be host: the program listens there itself",
+      missing:
+        "on the host network a port's PublishMode must be host, because the program listens on the node directly",
     };
   }
   if (isOnHost) return { networks: [] };

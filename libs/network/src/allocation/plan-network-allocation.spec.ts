@@ -105,8 +105,11 @@ describe('planNetworkAllocation', () => {
     expect(next.tasks.map((entry) => [entry.status.state, entry.status.error])).to.deep.equal([
       ['new', 'subnet 10.0.5.0/24 overlaps with 10.0.0.0/16 of network other'],
       ['new', 'network nowhere not found'],
-      ['new', 'the host network goes with no other network'],
-      ['new', "on the host network a port's PublishMode must be host: the program listens there itself"],
+      ['new', 'the host network cannot be combined with other networks'],
+      [
+        'new',
+        "on the host network a port's PublishMode must be host, because the program listens on the node directly",
+      ],
     ]);
     expect(endpointOf(next, 'app')).to.equal(undefined);
   });

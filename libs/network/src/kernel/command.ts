@@ -39,7 +39,7 @@ export function runCommand(program: string, args: readonly string[], input = '')
     });
     child.once('close', (code, signal) => {
       if (signal !== null) {
-        reject(new EnxameError('deadline-exceeded', `${program} ${args.join(' ')} was ended by ${signal}`));
+        reject(new EnxameError('deadline-exceeded', `${program} ${args.join(' ')} was killed by ${signal}`));
         return;
       }
       resolve({

@@ -178,7 +178,7 @@ PersistentKeepalive = 25
       {
         warnings: [
           `WARNING: this node is not on the encrypted networks net2: ${lacking}`,
-          `WARNING: traffic between this node and public addresses is plain: ${lacking}`,
+          `WARNING: traffic between this node and public addresses is not encrypted: ${lacking}`,
         ],
       },
     ]);

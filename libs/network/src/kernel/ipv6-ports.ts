@@ -192,7 +192,7 @@ export class Ipv6Ports {
       const waiter = this.#waiter;
       this.#waiter = undefined;
       waiter?.reject(
-        new EnxameError('unavailable', `${this.#program.binaryPath} does not run`, { cause: failure }),
+        new EnxameError('unavailable', `${this.#program.binaryPath} is not running`, { cause: failure }),
       );
     });
     return socket;

@@ -182,7 +182,7 @@ export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
           ? [`WARNING: this node is not on the encrypted networks ${encrypted.join(', ')}: it has ${lacking}`]
           : []),
         ...(isPlain && others.length > 0
-          ? [`WARNING: traffic between this node and public addresses is plain: it has ${lacking}`]
+          ? [`WARNING: traffic between this node and public addresses is not encrypted: it has ${lacking}`]
           : []),
       ],
     };

@@ -25,7 +25,7 @@ export function localInterfaceOf(
   if (first === undefined) {
     throw new EnxameError(
       'resource-exhausted',
-      "no subnet is free for this node's own network (bip and default-address-pools of its configuration say which it may have)",
+      "no free subnet for this node's bridge network (set bip or default-address-pools in its configuration)",
     );
   }
   if (network?.isIpv6Only && request.wanted !== undefined)

@@ -78,7 +78,7 @@ export function chooseIpv6Subnet(
   if (ipv6Overlap(asked, linkLocal))
     throw new EnxameError(
       'not-implemented',
-      `subnet ${wanted}: link-local subnets are not implemented yet, take one of fd00::/8`,
+      `subnet ${wanted}: link-local subnets are not implemented yet, use one in fd00::/8`,
     );
   if (isFree(asked)) return formatIpv6Prefix(asked);
   throw new EnxameError(

@@ -79,7 +79,7 @@ describe('NftShell', () => {
     // After what is due already and before any answer can be read.
     await new Promise<void>((resolve) => process.nextTick(resolve));
     shell.close();
-    expect(await cut).to.include('nft was ended');
+    expect(await cut).to.include('nft was stopped');
     await shell.run(script(`flush set ip ${table} s`, `add element ip ${table} s { 192.0.2.7 }`));
     expect(await elements()).to.deep.equal(['192.0.2.7']);
   });

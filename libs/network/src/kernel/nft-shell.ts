@@ -40,7 +40,7 @@ export class NftShell {
   }
 
   close(): void {
-    this.#end(new EnxameError('unavailable', 'nft was ended'));
+    this.#end(new EnxameError('unavailable', 'nft was stopped'));
   }
 
   async #run(file: string): Promise<void> {
@@ -60,7 +60,7 @@ export class NftShell {
     const mark = `/enxame-script-${++this.#sequence}-ends`;
     return new Promise<string>((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#end(new EnxameError('deadline-exceeded', `nft did not end ${file} in time`));
+        this.#end(new EnxameError('deadline-exceeded', `nft timed out loading ${file}`));
       }, answerMsMax);
       this.#output = '';
       this.#waiter = {
@@ -83,7 +83,7 @@ export class NftShell {
     const shell = spawn('sh', ['-c', 'exec nft -i 2>&1'], { stdio: ['pipe', 'pipe', 'ignore'] });
     const ended = (): void => {
       if (this.#shell === shell)
-        this.#end(new EnxameError('unavailable', `nft ended: ${this.#output.trim()}`));
+        this.#end(new EnxameError('unavailable', `nft exited: ${this.#output.trim()}`));
     };
     shell.stdout.on('data', (chunk: Buffer) => {
       if (this.#shell === shell) this.#take(chunk.toString());

@@ -281,7 +281,10 @@ class KernelNodeNetwork implements NodeNetwork {
   localInterface(request: LocalInterfaceRequest): ContainerInterface {
     // Until the balancer's rules are there the node would send a container's packets out as they are.
     if (!this.#keeper.isReady) {
-      throw new EnxameError('unavailable', "this node's own network is not there before the cluster's");
+      throw new EnxameError(
+        'unavailable',
+        "this node's bridge network is not available until it has the cluster's network configuration",
+      );
     }
     const overlay = this.#wanted.program?.networks.find(({ id }) => id === request.network?.id);
     if (overlay !== undefined) this.#keeper.requireOverlay(overlay);

@@ -86,7 +86,7 @@ async function list<T>(program: 'ip' | 'bridge', args: readonly string[]): Promi
     // iproute2 prints empty objects for what a filter left out.
     return JSON.parse(text) as T[];
   } catch (cause) {
-    throw new EnxameError('internal', `${program} ${args.join(' ')} printed no JSON`, { cause });
+    throw new EnxameError('internal', `${program} ${args.join(' ')} printed invalid JSON`, { cause });
   }
 }
 

@@ -68,8 +68,8 @@ export class RefusedOverlays {
     this.#isTrying = false;
     for (const device of missing) this.#devices.add(device);
     this.#reason = takenPattern.test(failure)
-      ? `UDP port ${port} is taken on this machine, by another cluster or program. Free it, or make the cluster ` +
-        'with another one: docker swarm init --data-path-port'
+      ? `UDP port ${port} is in use on this machine by another cluster or program. Free it, or create the cluster ` +
+        'with another port: docker swarm init --data-path-port'
       : failure;
     if (this.#told !== this.#reason) this.#tell(this.#reason);
     this.#told = this.#reason;
@@ -81,7 +81,7 @@ export class RefusedOverlays {
     if (this.#clashes(network))
       throw new EnxameError(
         'unavailable',
-        `network ${network.name} is not on this node: a network of this node alone has part of ${network.subnet}`,
+        `network ${network.name} is not on this node: a local network overlaps ${network.subnet}`,
       );
     if (network.encrypted && !this.#hasEncryption())
       throw new EnxameError('unavailable', `network ${network.name} is encrypted, and ${noWireGuard}`);

@@ -38,7 +38,8 @@ export class SavedProgram {
   /** Throws when there is none, or a damaged one. */
   read(): NetworkProgram {
     const program = this.#copies.read(this.#file) as NetworkProgram | undefined;
-    if (program === undefined) throw new EnxameError('not-found', `${this.#file}: there is no program yet`);
+    if (program === undefined)
+      throw new EnxameError('not-found', `${this.#file}: no network configuration has been saved yet`);
     return program;
   }
 

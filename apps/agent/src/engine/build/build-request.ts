@@ -69,7 +69,7 @@ export function buildRequestOf(query: URLSearchParams): BuildRequest {
 
 function refuseMissing(query: URLSearchParams): void {
   if ((query.get('session') ?? '') !== '' || query.get('remote') === 'client-session')
-    throw invalidArgument('a session is for BuildKit alone: version=2');
+    throw invalidArgument('a session needs BuildKit (version=2)');
   if (queryFlag(query, 'squash')) {
     throw invalidArgument(
       'squash is only supported with experimental mode, which this version does not have',
@@ -116,7 +116,7 @@ export function argsOf(query: URLSearchParams): GivenArgs {
   if (!isRecord(map)) throw invalidArgument('buildargs must be an object');
   for (const value of Object.values(map)) {
     if (value !== null && typeof value !== 'string')
-      throw invalidArgument('buildargs must hold strings only');
+      throw invalidArgument('buildargs must contain only strings');
   }
   return map as GivenArgs;
 }
@@ -189,7 +189,7 @@ export function credentialsOf(headers: IncomingHttpHeaders): Map<string, Registr
     document = JSON.parse(Buffer.from(header, 'base64').toString('utf8'));
   } catch {
     // The parser's words would repeat what may be a password.
-    throw invalidArgument('invalid X-Registry-Config header: not base64 of JSON');
+    throw invalidArgument('invalid X-Registry-Config header: not base64-encoded JSON');
   }
   for (const [registry, value] of Object.entries(isRecord(document) ? document : {})) {
     if (!isRecord(value)) continue;

@@ -41,7 +41,7 @@ export async function fetchContext(
     return { files, isDockerfile: false };
   }
   if (!isUrl(remote)) {
-    throw new EnxameError('invalid-argument', `the remote context is no URL: ${remote}`);
+    throw new EnxameError('invalid-argument', `the remote context is not a valid URL: ${remote}`);
   }
   const { bytes, contentType } = await downloadFor(
     `error downloading remote context ${remote}`,

@@ -32,7 +32,7 @@ export function gitPlaceOf(text: string): GitPlace | undefined {
   const [before = '', fragment = ''] = text.split('#', 2);
   const [address = '', query] = before.split('?', 2);
   if (query !== undefined && fragment !== '')
-    throw new EnxameError('invalid-argument', `${text}: what to take stands behind "?" or "#", not both`);
+    throw new EnxameError('invalid-argument', `${text}: select a revision with either "?" or "#", not both`);
   const [inFragment = '', folderInFragment = ''] = fragment.split(':', 2);
   const { ref = inFragment, folder = folderInFragment, commit } = placeInQuery(query ?? '');
   if (ref.startsWith('-')) throw new EnxameError('invalid-argument', `invalid refspec: ${ref}`);
@@ -48,14 +48,17 @@ function placeInQuery(query: string): Partial<Pick<GitPlace, 'ref' | 'folder' | 
   for (const [name, value] of new URLSearchParams(query)) {
     const prefix = Object.hasOwn(refsOf, name) ? refsOf[name] : undefined;
     if (prefix !== undefined && place.ref !== undefined)
-      throw new EnxameError('invalid-argument', 'ref, tag and branch of a repository exclude each other');
+      throw new EnxameError(
+        'invalid-argument',
+        'only one of ref, tag and branch may be given for a repository',
+      );
     if (prefix !== undefined) place.ref = value.startsWith('refs/') ? value : prefix + value;
     else if (name === 'subdir') place.folder = value.replace(/^\/+/, '');
     else if (name === 'checksum' || name === 'commit') place.commit = value;
     else
       throw new EnxameError(
         'invalid-argument',
-        `unknown "${name}" in the address of a repository: ref, tag, branch, subdir and checksum are known`,
+        `unknown parameter "${name}" in a repository URL: use ref, tag, branch, subdir or checksum`,
       );
   }
   // A commit by itself is what to take.
@@ -183,9 +186,13 @@ async function runGit(
   } catch (error) {
     signal.throwIfAborted();
     if (isWithoutGit(error)) {
-      throw new EnxameError('not-implemented', 'this node cannot fetch from git: it has no program "git"', {
-        cause: error,
-      });
+      throw new EnxameError(
+        'not-implemented',
+        'cannot fetch from a repository: git is not installed on this node',
+        {
+          cause: error,
+        },
+      );
     }
     const { stderr = '', message } = error as Error & { stderr?: string };
     throw new EnxameError('invalid-argument', `git ${args[0]}: ${stderr.trim() || message}`, {

@@ -52,7 +52,7 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
   if (isInsecure && request.allowsInsecure !== true)
     throw new EnxameError(
       'forbidden',
-      'security.insecure is not allowed: docker buildx build --allow security.insecure allows it',
+      'security.insecure is not allowed: use docker buildx build --allow security.insecure',
     );
   const hostConfig: Record<string, unknown> = {
     ...request.hostConfig,

@@ -181,6 +181,6 @@ function refuseMissing(
   message: string,
 ): void {
   if (!required) return;
-  const hint = client.hasNone === true ? '; it is given with --secret or --ssh, which need BuildKit' : '';
+  const hint = client.hasNone === true ? '; pass it with --secret or --ssh, which need BuildKit' : '';
   throw new EnxameError('invalid-argument', message + hint);
 }

@@ -266,7 +266,10 @@ export function createBuilderServices(
       const left = file.sizeBytes - start;
       const sizeBytes = length > 0 ? Math.min(length, left) : left;
       if (sizeBytes > messageBytesMax)
-        throw new EnxameError('invalid-argument', `${filePath}: over ${messageBytesMax} bytes at once`);
+        throw new EnxameError(
+          'invalid-argument',
+          `${filePath}: cannot read more than ${messageBytesMax} bytes at once`,
+        );
       return { data: await buffer(files.content({ ...file, offset: file.offset + start, sizeBytes })) };
     }),
     statFile: unary(({ ref, path }, call) => {

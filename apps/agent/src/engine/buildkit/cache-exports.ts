@@ -37,11 +37,11 @@ export function checkCacheExport(entry: CacheEntry): void {
   if (!Object.hasOwn(titles, type)) {
     throw new EnxameError(
       'not-implemented',
-      `the cache type ${type} is not available in this version: registry, local and inline are`,
+      `the cache type ${type} is not available in this version: use registry, local or inline`,
     );
   }
   if (!['min', 'max', undefined].includes(attrs['mode']))
-    throw new EnxameError('invalid-argument', `invalid cache mode ${attrs['mode']}: min and max are known`);
+    throw new EnxameError('invalid-argument', `invalid cache mode ${attrs['mode']}: use min or max`);
   compressionOf(attrs);
 }
 

@@ -111,7 +111,7 @@ export class CacheImports implements GivenCaches {
     if (type !== 'registry') {
       throw new EnxameError(
         'not-implemented',
-        `the cache type ${type} is not available in this version: registry and local are`,
+        `the cache type ${type} is not available in this version: use registry or local`,
       );
     }
     const { ref = '' } = attrs;
@@ -146,7 +146,7 @@ export class CacheImports implements GivenCaches {
 
   async #read(source: ContentSource, document: Buffer, name: string): Promise<OpenedCache> {
     const cache = readCacheDocument(document);
-    if (cache === undefined) throw new EnxameError('invalid-argument', `${name} holds no build cache`);
+    if (cache === undefined) throw new EnxameError('invalid-argument', `${name} contains no build cache`);
     return { source, steps: readCacheConfig(await readWhole(source, cache.config), cache) };
   }
 
@@ -191,6 +191,6 @@ async function readWhole(
   for await (const chunk of source.blob(digest)) chunks.push(chunk);
   const bytes = Buffer.concat(chunks);
   if (digestOf(bytes) !== digest)
-    throw new EnxameError('data-damaged', `the cache's config is not what ${digest} stands for`);
+    throw new EnxameError('data-damaged', `the cache's config does not match its digest ${digest}`);
   return bytes;
 }

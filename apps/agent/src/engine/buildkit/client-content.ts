@@ -42,7 +42,7 @@ export class ClientContent implements ContentSource, ContentTarget {
     }
     const bytes = Buffer.concat(chunks);
     if (digestOf(bytes) !== reference)
-      throw new EnxameError('data-damaged', `${reference} has other bytes than its digest says`);
+      throw new EnxameError('data-damaged', `${reference} does not match its digest`);
     return bytes;
   }
 
@@ -72,7 +72,7 @@ export class ClientContent implements ContentSource, ContentTarget {
     ): Promise<number> => {
       await call.send({ ...about, ...message });
       const { done, value } = await answers.next();
-      if (done === true) throw new EnxameError('unavailable', `the client did not take ${digest}`);
+      if (done === true) throw new EnxameError('unavailable', `the client did not accept ${digest}`);
       return value.offset;
     };
     const nothing = Buffer.alloc(0);

@@ -42,7 +42,7 @@ export const graphFeatures = [
 export function noGraphs(): EnxameError {
   return new EnxameError(
     'not-implemented',
-    "this build graph of the client's is not available in this version: Dockerfiles are, and files from git or the web",
+    'client-defined build graphs are not available in this version: use a Dockerfile, or git and HTTP sources',
   );
 }
 
@@ -84,7 +84,7 @@ async function fetched(
   if (place !== undefined) {
     const url = attrs['git.fullurl'] ?? place.url;
     if (!/^(?:(?:https?|git|ssh):\/\/|\w[\w.-]*@)/.test(url))
-      throw new EnxameError('invalid-argument', `invalid address of a repository: ${url}`);
+      throw new EnxameError('invalid-argument', `invalid repository URL: ${url}`);
     const onCommit = (sha1: string): void => onSource?.({ uri: url, digest: { sha1 } });
     const keepGitDir = attrs['git.keepgitdir'] === 'true';
     return fetchRepository(work, { ...place, url }, { keepGitDir, outbound, signal, onCommit, client });

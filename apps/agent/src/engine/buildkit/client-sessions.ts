@@ -112,10 +112,7 @@ export class ClientSession {
 
   get #calls(): ConnectionCalls {
     if (this.#connection === undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        'no session: the client has no files of its own for this build',
-      );
+      throw new EnxameError('invalid-argument', 'no session: the client provides no files for this build');
     return this.#connection;
   }
 

@@ -85,7 +85,7 @@ export async function* receiveFolder(
   const incoming = packets[Symbol.asyncIterator]();
   const next = async (): Promise<Packet> => {
     const { done, value } = await incoming.next();
-    if (done === true) throw new EnxameError('unavailable', 'the client ended in the middle of its files');
+    if (done === true) throw new EnxameError('unavailable', 'the client disconnected while sending files');
     if (value.type === PacketType.ERROR)
       throw new EnxameError('invalid-argument', `error from sender: ${value.data.toString('utf8')}`);
     return value;
@@ -93,7 +93,7 @@ export async function* receiveFolder(
   const stats: Stat[] = [];
   for (let packet = await next(); packet.stat !== undefined; packet = await next()) {
     if (stats.length === filesMax)
-      throw new EnxameError('invalid-argument', `a folder of more than ${filesMax} files`);
+      throw new EnxameError('invalid-argument', `the directory has more than ${filesMax} files`);
     stats.push(packet.stat);
   }
   const find = await kept?.(stats.reduce((sum, { size }) => sum + Number(size), 0));
@@ -120,7 +120,7 @@ export async function* receiveFolder(
     const { type, id, data } = await next();
     const file = asked.get(id);
     if (type !== PacketType.DATA || file === undefined)
-      throw new EnxameError('invalid-argument', `a piece of a file that was not asked for: ${id}`);
+      throw new EnxameError('invalid-argument', `received data for a file that was not requested: ${id}`);
     if (data.length === 0) file.ended = true;
     else file.waiting.push(data);
     onBytes(data.length);

@@ -41,7 +41,7 @@ export function provenanceWishOf(options: FrontendOptions): ProvenanceWish | und
     const [, name = ''] = other.split(':');
     throw new EnxameError(
       'not-implemented',
-      `the attestation ${name} is not available in this version: provenance is`,
+      `the attestation ${name} is not available in this version: only provenance is supported`,
     );
   }
   const text = options[provenanceOption];
@@ -51,7 +51,7 @@ export function provenanceWishOf(options: FrontendOptions): ProvenanceWish | und
   const asked = fields.get('version') ?? 'v0.2';
   const version = versions.find((each) => each === asked);
   if (!['min', 'max', 'full'].includes(mode))
-    throw new EnxameError('invalid-argument', `invalid mode "${mode}" of provenance: min and max are known`);
+    throw new EnxameError('invalid-argument', `invalid provenance mode "${mode}": use min or max`);
   if (version === undefined)
     throw new EnxameError('invalid-argument', `invalid provenance SLSA version: ${asked}`);
   return {

@@ -55,7 +55,7 @@ export class AutoRemover {
       .then(() => runtime.remove(id))
       .then(() => this.removeAnonymousVolumes(state.config))
       .catch((error: unknown) => {
-        if (runtime.get(id) !== undefined) log(error, `remove container ${id} after its end`);
+        if (runtime.get(id) !== undefined) log(error, `remove container ${id} after it exited`);
       });
   }
 

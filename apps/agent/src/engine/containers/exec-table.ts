@@ -61,7 +61,7 @@ export class ExecTable {
     const idle = [...this.#entries.values()].filter(({ phase }) => phase !== 'running');
     const leaving = idle.find(({ phase }) => phase === 'exited') ?? idle[0];
     if (leaving === undefined) {
-      throw new EnxameError('resource-exhausted', `this node runs ${entriesMax} execs, as many as it takes`);
+      throw new EnxameError('resource-exhausted', `this node has reached its limit of ${entriesMax} execs`);
     }
     this.#entries.delete(leaving.id);
   }

@@ -189,7 +189,7 @@ export class ClusterForward {
       const code = failure.code === 'data-damaged' ? failure.code : 'not-manager';
       return new EnxameError(code, `this node's manager cannot start: ${failure.message}`);
     }
-    return new EnxameError('not-manager', "this node's manager is not answering; it may be starting", {
+    return new EnxameError('not-manager', "this node's manager is not responding; it may be starting", {
       cause: error,
     });
   }

@@ -349,7 +349,7 @@ describe('FrontDoor', () => {
     const answer = await call('GET', '/services');
     expect([answer.status, answer.body]).to.deep.equal([
       503,
-      { message: "this node's manager is not answering; it may be starting" },
+      { message: "this node's manager is not responding; it may be starting" },
     ]);
     expect((await call('GET', '/info')).body).to.have.nested.property('Swarm.ControlAvailable', true);
     expect((await call('GET', '/events?until=1&since=0')).body).to.deep.include({ Type: 'container' });

@@ -63,7 +63,10 @@ export function healthRoutes(options: {
       path: clusterHealth,
       async handler(request, response) {
         if (request.caller.kind !== 'local') {
-          throw new EnxameError('forbidden', 'only this machine may ask its manager about all nodes');
+          throw new EnxameError(
+            'forbidden',
+            "the cluster's health is only available through a manager's local socket",
+          );
         }
         const { status, body } = await forward.read(
           queryFlag(request.query, 'check') ? `${clusterHealth}?check=1` : clusterHealth,

@@ -21,7 +21,10 @@ export function swarmRoutes(swarm: SwarmVerbs, forward: ClusterForward): Route[]
     path,
     async handler(request, response) {
       if (request.caller.kind !== 'local') {
-        throw new EnxameError('forbidden', 'only this machine may bring the node to a cluster or out of it');
+        throw new EnxameError(
+          'forbidden',
+          'a node can only join or leave a cluster through its local socket',
+        );
       }
       await handler(request, response);
     },

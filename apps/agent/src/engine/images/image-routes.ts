@@ -95,7 +95,8 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       async handler(request, response) {
         const quiet = queryFlag(request.query, 'quiet', true);
         const [wanted = '', ...more] = platformsIn(request.query);
-        if (more.length > 0) throw new EnxameError('invalid-argument', 'images are loaded for one platform');
+        if (more.length > 0)
+          throw new EnxameError('invalid-argument', 'only one platform can be loaded at a time');
         const platform = platformOf(wanted);
         const load = async ({ write }: ProgressStream): Promise<void> => {
           const progress = (line: Progress): void => {

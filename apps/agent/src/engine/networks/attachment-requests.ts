@@ -111,7 +111,7 @@ function stringsIn(value: unknown, field: string): string[] {
   const list: unknown[] = Array.isArray(value) ? value : [];
   return list.map((item) => {
     const text = item ?? '';
-    if (typeof text !== 'string') throw invalidArgument(`invalid ${field}: must hold strings`);
+    if (typeof text !== 'string') throw invalidArgument(`invalid ${field}: must contain only strings`);
     return text;
   });
 }

@@ -202,7 +202,7 @@ export class ClusterNetworks {
         reject(
           new EnxameError(
             'unavailable',
-            `Could not attach to network ${networkName}: the cluster gives no answer`,
+            `Could not attach to network ${networkName}: the cluster is not responding`,
           ),
         );
       }, attachWaitMsMax);

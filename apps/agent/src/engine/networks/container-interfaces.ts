@@ -81,7 +81,7 @@ function placeIn(
     if (wanted !== undefined && wantedIpv6 !== undefined)
       throw new EnxameError(
         'not-implemented',
-        `--ip with --ip6: network ${ofCluster.name} is the cluster's, where one address follows from the other`,
+        `cannot use both --ip and --ip6: on the cluster network ${ofCluster.name}, one address is derived from the other`,
       );
     return {
       name: `eth${place.index}`,
@@ -155,7 +155,7 @@ export function requireOwnNames(links: readonly ContainerInterface[]): void {
   const names = links.map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) !== i);
   if (twice === undefined) return;
-  throw new EnxameError('conflict', `two interfaces of the container are called ${twice}`);
+  throw new EnxameError('conflict', `two interfaces of the container are named ${twice}`);
 }
 
 /**

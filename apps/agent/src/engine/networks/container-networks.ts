@@ -253,7 +253,7 @@ export class ContainerNetworks {
       const left = config.network.interfaces.flatMap(({ network }) => (network?.cluster ? [network.id] : []));
       for (const id of pid === 0 ? [] : left)
         await this.disconnect(config.id, id).catch((error: unknown) =>
-          log(error, `take container ${config.id} off network ${id}`),
+          log(error, `disconnect container ${config.id} from network ${id}`),
         );
     }
   }
@@ -429,7 +429,7 @@ export class ContainerNetworks {
 
   #refresh(): void {
     this.apply().catch((error: unknown) => {
-      this.#options.log(describeError(error), "bring the node's own networks into the kernel");
+      this.#options.log(describeError(error), "apply the node's local networks");
     });
   }
 }

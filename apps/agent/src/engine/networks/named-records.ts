@@ -35,7 +35,7 @@ export class NamedRecords<T extends { id: string; name: string }> {
     } catch (error) {
       const kept = `${file}.damaged`;
       renameSync(file, kept);
-      log('error', "a list of this node's own networks is damaged; they have to be made again", {
+      log('error', "the list of this node's local networks is damaged; create them again", {
         kept,
         error,
       });
@@ -66,7 +66,7 @@ export class NamedRecords<T extends { id: string; name: string }> {
       throw new EnxameError('conflict', `network with name ${name} already exists`);
     }
     if (this.#records.length >= networksMax) {
-      throw new EnxameError('resource-exhausted', `a node has ${networksMax} networks at most`);
+      throw new EnxameError('resource-exhausted', `a node can have at most ${networksMax} networks`);
     }
     this.#save([...this.#records, record]);
   }

@@ -65,7 +65,7 @@ export function checkLocalRequest(body: LocalNetworkCreateDto): void {
   const { Driver: ipam, Config: configs = [] } = body.IPAM ?? {};
   if (ipam === 'null')
     throw invalidArgument(
-      'ipv4 pool is empty: the IPAM driver null has no addresses (--ipv4=false does without them)',
+      'ipv4 pool is empty: the null IPAM driver provides no addresses (use --ipv4=false)',
     );
   if (ipam && ipam !== 'default' && !isPluginDriver(driver))
     throw missing(`the IPAM driver ${ipam} with networks of the driver ${driver}`);

@@ -105,13 +105,13 @@ function requireOwnRange(driver: string, { IPAM }: LocalNetworkCreateDto, isOfCl
   if (!isOfCluster)
     throw new EnxameError(
       'failed-precondition',
-      `network plugin ${driver} has the scope global: its networks are made on a manager`,
+      `network plugin ${driver} has global scope: create its networks on a manager`,
     );
   const hasPool = IPAM?.Driver && IPAM.Driver !== 'default';
   if (!hasPool && !IPAM?.Config?.some(({ IPRange }) => IPRange))
     throw new EnxameError(
       'failed-precondition',
-      `network plugin ${driver} has the scope global: each node needs an --ip-range of its own (--config-from), or an --ipam-driver`,
+      `network plugin ${driver} has global scope: each node needs its own --ip-range (--config-from), or an --ipam-driver`,
     );
 }
 
@@ -124,7 +124,10 @@ async function unseenSubnet(findSubnet: (subnet: string) => Promise<string> | st
       if (!isEnxameError(error) || error.code !== 'forbidden') throw error;
     }
   }
-  throw new EnxameError('resource-exhausted', `there are ${unseenSubnetsMax} networks without IPv4`);
+  throw new EnxameError(
+    'resource-exhausted',
+    `the limit of ${unseenSubnetsMax} networks without IPv4 is reached`,
+  );
 }
 
 /** The subnet that an address plugin gives; undefined where the node does. */

@@ -69,7 +69,7 @@ export class NetworkMaker {
 
   #keepConfig(body: LocalNetworkCreateDto): string {
     if (body.ConfigFrom?.Network)
-      throw new EnxameError('forbidden', 'a configuration network cannot be made from another one');
+      throw new EnxameError('forbidden', 'a configuration network cannot be created from another one');
     checkLocalRequest({ ...body, ConfigOnly: false });
     const record: NetworkConfigRecord = {
       id: newNetworkId(),
@@ -167,7 +167,7 @@ export class NetworkMaker {
       .take(async () => {
         for (const record of unused()) await this.remove(record);
       })
-      .catch((error: unknown) => log(error, "remove this node's part of a network of the cluster"));
+      .catch((error: unknown) => log(error, "remove this node's part of a cluster network"));
   }
 
   async #createByPlugin(record: LocalNetworkRecord): Promise<void> {

@@ -61,7 +61,7 @@ export function bridgeOf(
   if (!isMade && hasIpv6)
     throw new EnxameError(
       'not-implemented',
-      `the network option com.docker.network.bridge.name=${device}: IPv6 on a device that is there already is not available in this version`,
+      `the network option com.docker.network.bridge.name=${device}: IPv6 on an existing device is not available in this version`,
     );
   return { device, isMade, ...(isSwitched ? { isSwitched } : {}) };
 }

@@ -24,7 +24,10 @@ export async function pruneClusterNetworks(
   const unused = encodeURIComponent(JSON.stringify({ dangling: ['true'] }));
   const { status, body } = await call('GET', `/networks?filters=${unused}`);
   if (status !== 200 || !Array.isArray(body)) {
-    throw new EnxameError('unavailable', `the manager answered ${status} for the cluster's networks`);
+    throw new EnxameError(
+      'unavailable',
+      `cannot list the cluster's networks: the manager returned status ${status}`,
+    );
   }
   const removed: string[] = [];
   for (const network of body as ShownNetwork[]) {

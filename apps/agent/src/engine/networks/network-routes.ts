@@ -244,7 +244,10 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
     if (!forward.hasManager()) return [];
     const { status, body } = await forward.read(`/networks?${query.toString()}`, waitMs);
     if (status !== 200 || !Array.isArray(body)) {
-      throw new EnxameError('unavailable', `the manager answered ${status} for the cluster's networks`);
+      throw new EnxameError(
+        'unavailable',
+        `cannot list the cluster's networks: the manager returned status ${status}`,
+      );
     }
     return body;
   }

@@ -76,7 +76,7 @@ describe('port bindings', () => {
       { hostAddress: '127.0.0.1', bindings: { '80/tcp': [...at('80'), ...at('81', '::')] } },
       '127.0.0.1:80->80/tcp :::81->80/tcp',
     ],
-    ['no list', { bindings: { '80/tcp': 80 } }, 'invalid HostConfig.PortBindings: must hold lists'],
+    ['no list', { bindings: { '80/tcp': 80 } }, 'invalid HostConfig.PortBindings: values must be lists'],
   ];
   for (const [what, request, expected] of table) {
     it(what, () => expect(words(request)).to.equal(expected));
@@ -111,7 +111,7 @@ describe('port bindings', () => {
     asked('::1', 'tcp', ipv4)();
     asked('::', 'sctp', both)();
     expect(asked('::', 'sctp', ipv4)).to.throw('a network with IPv6');
-    expect(asked('::1', 'sctp', both)).to.throw('published SCTP ports of ::1');
+    expect(asked('::1', 'sctp', both)).to.throw('cannot publish SCTP ports on ::1');
   });
 
   it('are found one by one for tens of thousands', () => {

@@ -176,7 +176,7 @@ export function refuseUnreachable(
     if (protocol !== 'sctp' || !isIpv6(hostAddress) || (hasIpv6 && hostAddress !== '::1')) continue;
     throw new EnxameError(
       'not-implemented',
-      `published SCTP ports of ${hostAddress}: only of other IPv6 addresses, for containers on a network with IPv6`,
+      `cannot publish SCTP ports on ${hostAddress}: only specific IPv6 addresses are supported, for containers on an IPv6 network`,
     );
   }
 }
@@ -198,7 +198,7 @@ function parsePort(text: string): { protocol: Protocol; number: number } {
 
 function bindingsOf(value: unknown): Binding[] {
   if (value === null || value === undefined) return [{ first: 0, last: 0 }];
-  if (!Array.isArray(value)) throw invalidArgument('invalid HostConfig.PortBindings: must hold lists');
+  if (!Array.isArray(value)) throw invalidArgument('invalid HostConfig.PortBindings: values must be lists');
   const bindings = value.map((entry: unknown) => {
     const { HostIp = '', HostPort = '' } = (entry ?? {}) as { HostIp?: unknown; HostPort?: unknown };
     if (typeof HostIp !== 'string' || typeof HostPort !== 'string')

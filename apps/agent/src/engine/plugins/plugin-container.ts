@@ -114,7 +114,8 @@ function mountOf(
 ): ContainerMount {
   const options = Options ?? [];
   const target = Destination;
-  if (!target.startsWith('/')) throw invalidArgument(`mount ${Name}: its destination is no absolute path`);
+  if (!target.startsWith('/'))
+    throw invalidArgument(`mount ${Name}: the destination must be an absolute path`);
   if (Type === 'tmpfs') return tmpfsOf(target, options.join(','));
   const recursive = options.includes('rbind');
   if (Type !== 'bind' && !recursive && !options.includes('bind'))

@@ -62,7 +62,7 @@ export class PluginRunner {
     if (found === folder || found.startsWith(`${folder}/`)) return found;
     throw new EnxameError(
       'failed-precondition',
-      `plugin ${record.name} has no files of its own at ${JSON.stringify(path)}`,
+      `plugin ${record.name} has no root file system at ${JSON.stringify(path)}`,
     );
   }
 
@@ -108,7 +108,7 @@ export class PluginRunner {
         const said = await this.#lastWords(record.id);
         throw new EnxameError(
           'failed-precondition',
-          `plugin ${record.name} does not listen: ${describeError(cause)}${said === '' ? '' : `; it said: ${said}`}`,
+          `plugin ${record.name} is not listening: ${describeError(cause)}${said === '' ? '' : `; its output: ${said}`}`,
           { cause },
         );
       }

@@ -44,7 +44,7 @@ export class ServicePlugins {
 
   async enable(serviceId: ServiceId, isWanted: boolean): Promise<void> {
     const record = this.#find(serviceId);
-    if (record === undefined) throw new EnxameError('not-found', 'the plugin is gone');
+    if (record === undefined) throw new EnxameError('not-found', 'the plugin no longer exists');
     if (record.isEnabled === isWanted) return;
     if (isWanted) await this.#plugins.enable(record.id, answerSeconds);
     else await this.#plugins.disable(record.id, false);

@@ -45,7 +45,7 @@ export class EngineClient {
     try {
       return { status: answer.statusCode ?? 500, body: text === '' ? undefined : JSON.parse(text) };
     } catch (error) {
-      throw new EnxameError('unavailable', `node ${nodeId} answered something that is no JSON`, {
+      throw new EnxameError('unavailable', `node ${nodeId} returned invalid JSON`, {
         cause: error,
       });
     }
@@ -94,7 +94,7 @@ async function readAll(answer: IncomingMessage): Promise<string> {
   for await (const chunk of answer as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > answerBytesMax)
-      throw new EnxameError('unavailable', `an answer is over ${answerBytesMax} bytes`);
+      throw new EnxameError('unavailable', `the response is larger than ${answerBytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

@@ -57,7 +57,7 @@ export async function unpackTree(options: UnpackOptions): Promise<void> {
     if (errorCodeOf(error) === 'EOVERFLOW') {
       throw new EnxameError(
         'failed-precondition',
-        'the node cannot write to a tmpfs of a container with a user namespace of its own',
+        'cannot write to a tmpfs of a container that uses a user namespace',
         { cause: error },
       );
     }
@@ -80,7 +80,10 @@ async function unpackMember(options: UnpackOptions, member: ArchiveMember): Prom
 function cleanName(name: string): string {
   const parts = name.split('/').filter((part) => part !== '' && part !== '.');
   if (parts.includes('..'))
-    throw new EnxameError('invalid-argument', `invalid archive: ${JSON.stringify(name)} leads out of it`);
+    throw new EnxameError(
+      'invalid-argument',
+      `invalid archive: ${JSON.stringify(name)} points outside the destination`,
+    );
   return parts.join('/');
 }
 
@@ -138,7 +141,10 @@ async function make(
     case 'link': {
       const source = tree.locate(`${options.into}/${cleanName(member.link)}`, { follow: false });
       if (source?.stats === undefined || source.name === '')
-        throw new EnxameError('invalid-argument', `invalid archive: no ${member.link} to link to`);
+        throw new EnxameError(
+          'invalid-argument',
+          `invalid archive: link target ${member.link} does not exist`,
+        );
       linkSync(below(source.folder, source.name), where);
       return;
     }
@@ -213,7 +219,7 @@ function makeFolders(tree: RootedTree, into: string, path: string, options: Unpa
     current = next;
   }
   if (found?.stats?.isDirectory() !== true || found.name !== '') {
-    throw new EnxameError('invalid-argument', `invalid archive: ${current} is not a folder`);
+    throw new EnxameError('invalid-argument', `invalid archive: ${current} is not a directory`);
   }
   return found.folder;
 }
