@@ -295,7 +295,7 @@ describe(`mistyped input (seed ${seed})`, function () {
       for (const text of fc.sample(dockerfiles, { seed, numRuns: runs }))
         expect(await build(text), JSON.stringify(text))
           .to.not.match(bug)
-          .and.not.include('is gone');
+          .and.not.match(/is gone|client disconnected/);
       expect(await build('FROM scratch\nCOPY a /a\n')).to.equal('built');
     } finally {
       calls.close();

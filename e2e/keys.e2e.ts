@@ -198,7 +198,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
       '--config',
       `${stateDir}/config.json`,
     ]);
-    expect(agent.stderr).to.contain('the agent of this node is running already');
+    expect(agent.stderr).to.contain('an agent is already running on this node');
     expect(agent.code).to.equal(1);
     const main = enxameMain.replace('enxame.js', 'manager.js');
     const config = JSON.parse(readFileSync(`${stateDir}/manager.json`, 'utf8')) as Record<string, unknown>;

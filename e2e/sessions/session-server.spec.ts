@@ -264,7 +264,7 @@ describe('sessions', () => {
     await until('ready again', () => next.client.connected && status()?.state === 'ready');
     next.client.stop();
     await until('the end of the next one', () => status()?.state === 'disconnected');
-    expect(status()?.message).to.equal('the session of the node ended');
+    expect(status()?.message).to.equal("the node's session was closed");
   });
 
   it('knows which nodes cannot start containers, and until when', async () => {

@@ -421,7 +421,7 @@ export class SessionClient implements LeaderSession {
           break;
       }
     } catch (error) {
-      this.#options.log('error', 'a message of the leader could not be used; connecting anew', { error });
+      this.#options.log('error', 'cannot process a message from the leader; reconnecting', { error });
       this.#reconnectLater();
     }
   }
@@ -495,7 +495,7 @@ export class SessionClient implements LeaderSession {
     clearTimeout(this.#watchdog);
     this.#watchdog = setTimeout(() => {
       if (!this.#registered) this.#silentTarget = this.#target;
-      this.#options.log('warn', 'the leader is silent; connecting anew', { silenceMsMax });
+      this.#options.log('warn', 'the leader is not responding; reconnecting', { silenceMsMax });
       this.#reconnectLater();
     }, silenceMsMax);
   }

@@ -105,7 +105,7 @@ export class ClusterMember {
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       this.#error = describeError(error);
-      log('error', 'this node cannot come to its cluster', { error, address: config.address });
+      log('error', "this node cannot connect to its cluster", { error, address: config.address });
       throw error;
     }
   }
@@ -181,7 +181,7 @@ export class ClusterMember {
     const { config, log } = this.#options;
     const keeper = new IdentityKeeper(this.#identityOptions(), identity, (renewed) => {
       this.#useIdentity(renewed).catch((error: unknown) =>
-        log('error', 'the engine port keeps its old certificate', { error }),
+        log('error', "cannot update the engine port's certificate", { error }),
       );
       this.#takeRole(renewed.identity.role);
       this.#connection?.tlsChanged();
@@ -217,7 +217,7 @@ export class ClusterMember {
     if (!this.#keeper) return;
     if (unlockKey !== undefined) this.#seal(unlockKey);
     if (this.#keeper.identity.identity.role !== role) {
-      log('info', 'the role of this node has changed; asking for its certificate', { role });
+      log('info', "this node's role has changed; requesting a new certificate", { role });
       void this.#keeper.renewNow();
     } else if (wantedTls !== undefined) this.#keeper.follow(wantedTls);
   }

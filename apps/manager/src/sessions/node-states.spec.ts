@@ -50,7 +50,7 @@ describe('node states', () => {
       stored('ready'),
       seen(false, 9_900),
       {},
-      'disconnected: the session of the node ended',
+      "disconnected: the node's session was closed",
     ],
     ['silent for three periods', stored('ready'), seen(false, 7_000), {}, 'down: heartbeat failure'],
     [
@@ -58,14 +58,14 @@ describe('node states', () => {
       stored('ready'),
       seen(false, 7_001),
       {},
-      'disconnected: the session of the node ended',
+      "disconnected: the node's session was closed",
     ],
     [
       'hung up and silent for three periods: its agent is starting again',
       stored('ready'),
       seen(false, 7_000, true),
       {},
-      'disconnected: the session of the node ended',
+      "disconnected: the node's session was closed",
     ],
     [
       'announced a restart 59 s ago',
@@ -123,7 +123,7 @@ describe('node states', () => {
       stored('ready'),
       undefined,
       {},
-      'unknown: the node has not come to the new leader yet',
+      "unknown: the node has not connected to the new leader yet",
     ],
     ['unknown already', stored('unknown'), undefined, {}, 'nothing'],
     [

@@ -170,7 +170,7 @@ function observedStatus(
     return silentMs < Math.max(missedPeriodsMax * times.heartbeatPeriodMs, graceOf(observation))
       ? status(
           'disconnected',
-          observation.restarting ? 'its daemon is restarting' : 'the session of the node ended',
+          observation.restarting ? 'its daemon is restarting' : "the node's session was closed",
         )
       : status('down', 'heartbeat failure');
   }
@@ -178,7 +178,7 @@ function observedStatus(
   if (silentMs >= graceMs) return status('down', 'heartbeat failure');
   return node.status.state === 'unknown'
     ? node.status
-    : status('unknown', 'the node has not come to the new leader yet');
+    : status('unknown', "the node has not connected to the new leader yet");
 }
 
 function graceOf({ hungUp, restarting }: NodeObservation): number {

@@ -42,10 +42,10 @@ static int copy_link(int from, int to, const char *name) {
 }
 
 static int copy_inner_folder(int from, int to, const char *name, int depth, struct error *err) {
-  if (mkdirat(to, name, 0700) < 0) return fail(err, errno, "copy folder %.200s", name);
+  if (mkdirat(to, name, 0700) < 0) return fail(err, errno, "copy directory %.200s", name);
   autoclose int source = openat(from, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   autoclose int target = openat(to, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (source < 0 || target < 0) return fail(err, errno, "copy folder %.200s", name);
+  if (source < 0 || target < 0) return fail(err, errno, "copy directory %.200s", name);
   return copy_entries(source, target, depth + 1, err);
 }
 
