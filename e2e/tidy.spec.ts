@@ -15,6 +15,13 @@ const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclud
 const sources = files.filter((file) => /\.(ts|mjs|c|h)$/.test(file) && !file.includes('/generated/'));
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 
+/** The string literals of a source file that contain a space, without comments and interpolated code. */
+function sentencesIn(source: string): string {
+  const tokens = source.match(/\/\*[^]*?\*\/|\/\/.*|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`/g) ?? [];
+  const literals = tokens.filter((token) => !token.startsWith('/') && token.includes(' '));
+  return literals.join('\n').replace(/\$\{[^}]*\}/g, '');
+}
+
 /** Longest file allowed, in lines. A ratchet: it may go down. */
 const fileLinesMax = 600;
 
@@ -63,6 +70,32 @@ describe('tidiness', () => {
           .map(([instead]) => `${file}: ${instead}`),
       );
     expect(found).to.deep.equal([]);
+  });
+
+  it('uses plain English in the docs and in messages', () => {
+    const plain: Record<string, RegExp> = {
+      fix: /\bmend(?:s|ed|ing)?\b/i,
+      again: /\banew\b/i,
+      'ignored, or skipped': /\bpassed over\b/i,
+      'rollback, undo or downgrade': /\bthe way back\b/i,
+    };
+    const product = sources.filter(
+      (file) => /^(apps|libs|deploy)\//.test(file) && !/\.spec\.ts$|\/testing[/.]|^libs\/sim\//.test(file),
+    );
+    const found = [...files.filter((file) => file.endsWith('.md')), ...product].flatMap((file) => {
+      const text = file.endsWith('.md') ? read(file).replace(/\s+/g, ' ') : sentencesIn(read(file));
+      return Object.entries(plain).flatMap(([better, word]) => {
+        const [used] = word.exec(text) ?? [];
+        return used === undefined ? [] : [`${file}: instead of "${used}", write "${better}"`];
+      });
+    });
+    expect(found).to.deep.equal([]);
+  });
+
+  it('lists every page in the index of the manual', () => {
+    const pages = files.filter((file) => /^docs\/[^/]+\.md$/.test(file)).map((file) => basename(file));
+    const index = read('docs/README.md');
+    expect(pages.filter((page) => page !== 'README.md' && !index.includes(`](${page})`))).to.deep.equal([]);
   });
 
   it('keeps members private by #: at run time, too', () => {

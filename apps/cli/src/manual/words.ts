@@ -1,4 +1,4 @@
-/** The commands of a program as plain data, for the man page and the shell completions. */
+/** The commands of a program as plain data, for the man page, the CLI reference and the shell completions. */
 import type { Command } from 'commander';
 import { CliCommand } from '../commands/command.js';
 
@@ -15,8 +15,8 @@ export interface CommandWords {
   examples: string[];
   commands: Word[];
   operands: Word[];
-  /** `-d`, `--detach` and `--name <name>` as they are typed. */
-  options: (Word & { flags: string[]; takesValue: boolean })[];
+  /** `-d`, `--detach` and `--name <name>` as they are typed. `details`: the meaning, with choices and default. */
+  options: (Word & { flags: string[]; takesValue: boolean; details: string })[];
 }
 
 /** The program's own first, then each of its commands before those below it. */
@@ -38,6 +38,8 @@ export function wordsOf(program: Command, before = ''): CommandWords[] {
       text: option.flags,
       flags: [option.short, option.long].filter((flag) => flag !== undefined && flag !== null),
       meaning: option.description,
+      // A flag without a value is off by default, which needs no mention.
+      details: help.optionDescription(option).replace(' (default: false)', ''),
       takesValue: option.required || option.optional,
     })),
   };
