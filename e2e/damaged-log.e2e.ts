@@ -66,7 +66,7 @@ describe('damage of the log', function () {
     expect(await services()).to.include.members(kept);
     const said = managerLog()
       .split('\n')
-      .find((line) => line.includes('an unfinished write was cut off the log'));
+      .find((line) => line.includes('truncated an incomplete write at the end of the Raft log'));
     console.log(`      ${said}`);
     expect(said).to.include(segment);
   });

@@ -31,6 +31,7 @@ const beginnings = {
   clone: 'git clone',
   start: 'npm start',
   test: 'npm test',
+  slow: 'npm run test:slow',
   package: 'npm run package',
   client: 'npm install -g',
   nodes: 'docker node ls',
@@ -92,7 +93,8 @@ describe('the commands of the README', function () {
     );
     // The test scripts are what runs this file, so they are only looked up.
     const { scripts } = JSON.parse(readFileSync(join(clone, 'package.json'), 'utf8')) as { scripts: object };
-    for (const line of all('test')) expect(scripts).to.have.property(line.split(' ')[1]!);
+    for (const line of [...all('test'), ...all('slow')])
+      expect(scripts).to.have.property(line.split(' ').at(-1)!);
   });
 
   it('start a local cluster, deploy to it and stop it', async function () {

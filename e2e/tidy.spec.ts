@@ -17,7 +17,8 @@ const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 
 /** The string literals of a source file that contain a space, without comments and interpolated code. */
 function sentencesIn(source: string): string {
-  const tokens = source.match(/\/\*[^]*?\*\/|\/\/.*|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`/g) ?? [];
+  const tokens =
+    source.match(/\/\*[^]*?\*\/|\/\/.*|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`/g) ?? [];
   const literals = tokens.filter((token) => !token.startsWith('/') && token.includes(' '));
   return literals.join('\n').replace(/\$\{[^}]*\}/g, '');
 }

@@ -63,7 +63,7 @@ export class TestAgent {
       fraction: () => 0.5,
       log: (_level, message, fields) => {
         this.logged.push(`${message} ${JSON.stringify(fields)}`);
-        if (message === 'a manager is not believed') this.refused++;
+        if (message === 'ignoring a manager') this.refused++;
       },
       ...claims,
     });

@@ -50,11 +50,11 @@ async function main(): Promise<void> {
   };
   const failed = (error: unknown, what: string): void => log('warn', what, { error });
   const faults = new ProcessFaults((error, { kind, name }) =>
-    log('error', "an internal error aborted one operation; the agent continues", { part: kind, name, error }),
+    log('error', 'an internal error aborted one operation; the agent continues', { part: kind, name, error }),
   );
   const fail = (error: unknown): void => {
     if (faults.take(error)) return;
-    log('error', "fatal error; the agent is exiting", { error });
+    log('error', 'fatal error; the agent is exiting', { error });
     process.exit(1);
   };
   process.on('unhandledRejection', fail);
@@ -93,7 +93,7 @@ async function main(): Promise<void> {
     faults,
   });
   const stop = (signal: string): void => {
-    log('info', "received a stop signal", { signal });
+    log('info', 'received a stop signal', { signal });
     const stopping = readMachineStop().then((reason) => {
       // Containers have their own timeouts, and systemd has the last word.
       if (reason !== undefined) return agent.shutDownWithMachine(reason);
@@ -112,7 +112,7 @@ async function main(): Promise<void> {
       const next = readNodeConfig(values.config, (words) => log('warn', words));
       agent.follow(withMachineDefaults(next, readMachine()));
     } catch (error) {
-      log('error', "cannot reload the configuration; keeping the current one", { error });
+      log('error', 'cannot reload the configuration; keeping the current one', { error });
     }
   });
   await agent.start();

@@ -251,7 +251,7 @@ export class NodeAgent {
   follow(next: NodeConfig): void {
     const { config, log } = this.#options;
     const changed = followChanges(config, next);
-    log('info', "configuration reloaded", { changed });
+    log('info', 'configuration reloaded', { changed });
     // The cluster hears of them at the beginning of a session.
     if (changed.includes('labels') || changed.includes('genericResources')) this.#swarm.rejoin();
     if (changed.includes('runtimes')) nameRuntimes(config.runtimes);
@@ -331,7 +331,7 @@ export class NodeAgent {
       }
     };
     if (!how.stopContainers)
-      await attempt("notifying the leader of the restart", async () => this.#cluster.session?.restarting());
+      await attempt('notifying the leader of the restart', async () => this.#cluster.session?.restarting());
     this.#swarm.stop();
     this.#events.stop();
     this.#engine.stop();
@@ -340,7 +340,7 @@ export class NodeAgent {
       await attempt('stopping containers', () => stopAllContainers(runtime, log, config.shutdownTimeoutMs));
       await attempt('stopping plugins', () => this.#engine.plugins.stopAll());
       await attempt('removing the network', () => network.destroy());
-      await attempt("stopping the launcher", () => runtime.shutDown());
+      await attempt('stopping the launcher', () => runtime.shutDown());
     } else {
       await attempt('closing the network', () => network.close());
       await attempt('closing the runtime', () => runtime.close());

@@ -246,12 +246,13 @@ export class Manager {
     keepElectionTimeout(this.#raft, this.#store);
     await this.#keys.start();
     if (begun && !reachedEarly) {
-      this.#log('warn', 'nothing on disk certifies this manager any more; it makes another certificate');
+      this.#log('warn', 'this manager has no valid certificate on disk; issuing a new one');
       await this.#membership.certify();
       await this.#openClusterPort();
     }
     const { torn } = this.#raft.status();
-    if (torn !== undefined) this.#log('warn', 'an unfinished write was cut off the log', { ...torn });
+    if (torn !== undefined)
+      this.#log('warn', 'truncated an incomplete write at the end of the Raft log', { ...torn });
     this.#peers.start({ alone: this.#config.forceNewCluster === true });
     if (begun) this.#enterGroup();
     else {
@@ -366,8 +367,7 @@ export class Manager {
       },
       this.#stopping.signal,
     ).catch((error: unknown) => {
-      if (!this.#stopping.signal.aborted)
-        this.#log('error', 'the managers do not take this one in', { error });
+      if (!this.#stopping.signal.aborted) this.#log('error', 'cannot join the other managers', { error });
     });
   }
 

@@ -253,7 +253,8 @@ export const settings = {
       'a percentage from 0 to 100',
       (value) => typeof value === 'number' && value >= 0 && value <= 100,
     ),
-    meaning: 'disk use above which [unused images are removed](images.md#cleaning-up), 100 for never; 85',
+    meaning:
+      'Disk use above which [unused images are removed](images.md#cleaning-up); 100 for never. Default: 85',
   },
   redis: {
     state: 'own',
@@ -262,7 +263,7 @@ export const settings = {
       (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value),
     ),
     meaning:
-      'where managers keep [events and stats](metrics.md#redis), so that they survive a change of leader; in memory',
+      'Where managers store [events and stats](metrics.md#redis), so that they survive a leader change. Default: in memory',
   },
   encryption: {
     rule: oneOf(...trafficEncryptions),

@@ -37,7 +37,7 @@ export function shutdownRoute(shutDown: (options: { stopContainers: boolean }) =
     path: '/_enxame/shutdown',
     async handler(request, response) {
       if (request.caller.kind !== 'local') {
-        throw new EnxameError('forbidden', "a node can only be shut down through its local socket");
+        throw new EnxameError('forbidden', 'a node can only be shut down through its local socket');
       }
       const containers = request.query.get('containers') ?? 'keep';
       if (containers !== 'stop' && containers !== 'keep') {

@@ -22,8 +22,8 @@ describe('usernsRemap', () => {
     expect(first('1000:50')).to.deep.equal([200_000, 300_000]);
     expect(first('500000-565535')).to.deep.equal([500_000, 500_000]);
     expect(() => first('eva')).to.throw('user namespace: /etc/subuid has no line for eva');
-    expect(() => first('5-4')).to.throw('user namespace: 5-4');
-    expect(() => first('0-65535')).to.throw('user namespace: 0-65535');
+    expect(() => first('5-4')).to.throw('invalid ID range in 5-4');
+    expect(() => first('0-65535')).to.throw('invalid ID range in 0-65535');
   });
 
   it('may be of each container its own, from a pool', () => {

@@ -181,7 +181,9 @@ export class ClusterConnection {
     this.#keysTimer = setInterval(() => {
       network
         .turnToOtherKey()
-        .catch((error: unknown) => log('warn', 'the key of encrypted links stays as it was', { error }));
+        .catch((error: unknown) =>
+          log('warn', 'cannot rotate the WireGuard key; keeping the current one', { error }),
+        );
     }, otherKeyAfterMs).unref();
   }
 
@@ -204,7 +206,8 @@ export class ClusterConnection {
     // The WireGuard key is renewed together with the certificate.
     this.#options.network.links.renew().then(
       () => this.#session.linkKeyChanged(),
-      (error: unknown) => this.#options.log('warn', 'the key of encrypted links stays as it was', { error }),
+      (error: unknown) =>
+        this.#options.log('warn', 'cannot rotate the WireGuard key; keeping the current one', { error }),
     );
   }
 

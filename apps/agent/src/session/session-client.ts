@@ -82,7 +82,7 @@ export interface NodeStanding {
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
-  'it is of a restored backup, or of a time before one, and the cluster of this node lives';
+  "it belongs to another copy of the cluster (before or after a restore), and this node's cluster is still running";
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
@@ -429,7 +429,7 @@ export class SessionClient implements LeaderSession {
   #isFollowed(history: session.History | undefined): boolean {
     const told = history && { atMs: history.restoredAtMs, takesOver: history.takesOver };
     if (this.#options.followed.follow(told)) return true;
-    this.#logRefusal('warn', 'a manager is not believed', { manager: this.#target, reason: otherCluster });
+    this.#logRefusal('warn', 'ignoring a manager', { manager: this.#target, reason: otherCluster });
     return false;
   }
 
@@ -444,7 +444,7 @@ export class SessionClient implements LeaderSession {
       this.#options
         .learnLinks?.(learned)
         .catch((error: unknown) =>
-          this.#options.log('warn', 'no encrypted links to the managers', { error }),
+          this.#options.log('warn', 'cannot set up encrypted links to the managers', { error }),
         );
     if (leaderAddress !== '') this.#options.managers.sendTo(leaderAddress);
     const delayMs = leaderAddress === '' ? this.#backoff.next() : redirectSpreadMs * this.#options.fraction();

@@ -105,7 +105,7 @@ export class ClusterMember {
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       this.#error = describeError(error);
-      log('error', "this node cannot connect to its cluster", { error, address: config.address });
+      log('error', 'this node cannot connect to its cluster', { error, address: config.address });
       throw error;
     }
   }

@@ -210,7 +210,7 @@ export class TaskController {
 
   async #start(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
-    if (!container) return this.#report('failed', 'starting', { error: "the container no longer exists" });
+    if (!container) return this.#report('failed', 'starting', { error: 'the container no longer exists' });
     if (container.phase === 'created') {
       if (this.#deps.hasEarlierWriter(container)) return 'wait';
       // The container's first connection must find its routes and names; a stop does not wait for them.
@@ -246,7 +246,7 @@ export class TaskController {
     const container = this.#deps.runtime.get(this.#containerId);
     if (!container) {
       this.#withdraw();
-      return this.#report('failed', 'started', { error: "the container no longer exists" });
+      return this.#report('failed', 'started', { error: 'the container no longer exists' });
     }
     if (container.phase === 'exited') return this.#ended(container);
     if (container.health.status === 'unhealthy') return this.#endUnhealthy();
@@ -279,7 +279,7 @@ export class TaskController {
 
   #withdraw(): void {
     this.#deps.network.withdraw(this.#task.id).catch((error: unknown) => {
-      this.#deps.log('warn', "cannot remove an exited task from the load balancer", {
+      this.#deps.log('warn', 'cannot remove an exited task from the load balancer', {
         task: this.#task.id,
         error,
       });

@@ -21,7 +21,9 @@ export function cliReference(program: Command): string {
 function section({ path, meaning, usage, operands, options, examples }: CommandWords): string[] {
   const rows = [
     ...operands.map((operand) => [`\`${operand.text}\``, operand.meaning]),
-    ...options.filter(({ flags }) => !flags.includes('--help')).map(({ text, details }) => [`\`${text}\``, details]),
+    ...options
+      .filter(({ flags }) => !flags.includes('--help'))
+      .map(({ text, details }) => [`\`${text}\``, details]),
   ];
   return [
     `## ${path}`,
@@ -33,6 +35,7 @@ function section({ path, meaning, usage, operands, options, examples }: CommandW
 }
 
 function table(head: string[], rows: string[][]): string {
-  const line = (cells: string[]): string => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  const line = (cells: string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
 }

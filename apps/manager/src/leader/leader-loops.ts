@@ -104,7 +104,7 @@ export class LeaderLoops {
     const restEndMs = startedAtMs + 2 * planningMs;
     agenda.planned(scope, plan);
     this.#setWakeTimer(agenda.wakeAtMs);
-    if (agenda.isBehind) this.reconciler.kick('the last pass left something');
+    if (agenda.isBehind) this.reconciler.kick('work remains from the last pass');
     if (plan.failedLoop) agenda.failed(scope);
     if (plan.changes.length > 0) {
       try {
@@ -117,9 +117,9 @@ export class LeaderLoops {
         if (!isStale(error) || this.#staleInRow++ >= staleInRowMax) throw error;
       }
       // A write may call for another, as placing a task does; an empty plan ends the chain.
-      this.reconciler.kick('the last pass wrote something');
+      this.reconciler.kick('the last pass made changes');
     }
-    if (plan.failedLoop) throw new LoopFailure('a loop could not make a plan');
+    if (plan.failedLoop) throw new LoopFailure('a control loop failed to plan');
     if (plan.changes.length > 0) this.#loggedErrors.clear();
     return Math.min(planningMs, restEndMs - clock.nowMs());
   }
@@ -128,10 +128,10 @@ export class LeaderLoops {
     const newId = neighbouringIds(this.#options.newId);
     try {
       return planPass(this.#loops, { view, nowMs, newId, scope }, (loop, error) => {
-        this.#logOnce(`the ${loop.name} could not make a plan`, error);
+        this.#logOnce(`the ${loop.name} failed to plan`, error);
       });
     } catch (error) {
-      this.#logOnce('the plans of the leader loops do not fit together', error);
+      this.#logOnce('the plans of the control loops conflict', error);
       return { changes: [], wakes: new Map(), refused: [], failedLoop: true };
     }
   }
@@ -140,7 +140,7 @@ export class LeaderLoops {
     clearTimeout(this.#wakeTimer);
     if (atMs === undefined || !this.reconciler.isOn) return;
     const delayMs = Math.min(Math.max(0, atMs - this.#options.clock.nowMs()), sleepMsMax);
-    this.#wakeTimer = setTimeout(() => this.reconciler.kick('a time has come'), Math.ceil(delayMs));
+    this.#wakeTimer = setTimeout(() => this.reconciler.kick('a timer expired'), Math.ceil(delayMs));
   }
 
   #logOnce(message: string, error: unknown): void {

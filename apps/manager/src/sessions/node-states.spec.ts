@@ -123,7 +123,7 @@ describe('node states', () => {
       stored('ready'),
       undefined,
       {},
-      "unknown: the node has not connected to the new leader yet",
+      'unknown: the node has not connected to the new leader yet',
     ],
     ['unknown already', stored('unknown'), undefined, {}, 'nothing'],
     [

@@ -178,7 +178,7 @@ function observedStatus(
   if (silentMs >= graceMs) return status('down', 'heartbeat failure');
   return node.status.state === 'unknown'
     ? node.status
-    : status('unknown', "the node has not connected to the new leader yet");
+    : status('unknown', 'the node has not connected to the new leader yet');
 }
 
 function graceOf({ hungUp, restarting }: NodeObservation): number {

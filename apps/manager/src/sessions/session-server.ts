@@ -293,7 +293,7 @@ export class SessionServer {
     const previous = this.#sessions.get(nodeId);
     if (previous) {
       this.#sessions.delete(nodeId);
-      previous.stream.end(new EnxameError('unavailable', 'a newer session of this node has begun'));
+      previous.stream.end(new EnxameError('unavailable', 'replaced by a newer session of this node'));
     }
     this.#nodes.registered(nodeId, registration);
     const periodMs = this.heartbeatPeriodMs();
@@ -489,5 +489,5 @@ function isManager(node: Readonly<Node> | undefined): boolean {
 }
 
 function notLeading(): EnxameError {
-  return new EnxameError('not-manager', 'this manager does not lead the cluster');
+  return new EnxameError('not-manager', 'this manager is not the leader');
 }

@@ -180,7 +180,7 @@ export class KernelKeeper {
   bring(how: { isUrgent?: boolean } = {}): Promise<void> {
     if (how.isUrgent) this.#work.expedite();
     if (this.#closed)
-      return Promise.reject(new EnxameError('unavailable', 'the network of this node is closed'));
+      return Promise.reject(new EnxameError('unavailable', "this node's network has been shut down"));
     return this.#work.ask();
   }
 

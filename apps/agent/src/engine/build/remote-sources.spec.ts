@@ -30,7 +30,7 @@ describe('the address of a repository', () => {
       { url: 'https://host/a.git', ref: '0a1b', folder: '', commit: '0a1b' },
     ],
     ['https://host/a.git?tag=a&branch=b', 'only one of ref, tag and branch may be given for a repository'],
-    ['https://host/a.git?tga=a', 'unknown "tga"'],
+    ['https://host/a.git?tga=a', 'unknown parameter "tga"'],
     ['https://host/a.git?tag=a#b', 'not both'],
     ['https://host/a.tar?b=c.git', undefined],
     ['https://host/a.gitignore', undefined],

@@ -105,7 +105,7 @@ export class ClientBuild {
   #end(): void {
     clearTimeout(this.#idle);
     // Rejecting changes nothing where the build has begun.
-    this.#begun.reject(new EnxameError('not-found', 'the build was never asked for'));
+    this.#begun.reject(new EnxameError('not-found', 'the build was never requested'));
     this.progress.end();
     setTimeout(this.#forget, endedKeptMs).unref();
   }
@@ -120,7 +120,7 @@ export class ClientBuild {
   /** Lasts until all is exported. Returns what the client is told of the result. */
   async run(order: BuildOrder): Promise<Record<string, string>> {
     const { session, frontend, exporters, cacheExports = [], signal, context, entitlements = [] } = order;
-    if (this.#isAsked) throw new EnxameError('conflict', 'this build was asked for already');
+    if (this.#isAsked) throw new EnxameError('conflict', 'this build has already been requested');
     this.#isAsked = true;
     clearTimeout(this.#idle);
     const work = this.#deps.images.work();
@@ -218,7 +218,7 @@ export class ClientBuild {
     if (frontend !== 'dockerfile.v0')
       throw new EnxameError(
         'not-implemented',
-        `the frontend ${frontend} is not available in this version: dockerfile.v0 is`,
+        `the frontend ${frontend} is not available in this version: use dockerfile.v0`,
       );
     const { session, ...begun } = await this.#begun.promise;
     try {

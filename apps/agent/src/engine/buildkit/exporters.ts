@@ -41,7 +41,7 @@ export function checkExporter({ type, attrs }: Exporter): void {
   if (!Object.hasOwn(exporters, type)) {
     throw new EnxameError(
       'not-implemented',
-      `the output type ${type} is not available in this version: image, oci, docker, local and tar are`,
+      `the output type ${type} is not available in this version: use image, oci, docker, local or tar`,
     );
   }
   compressionOf(attrs);
@@ -138,7 +138,7 @@ function toImageArchive(parts: ExportParts, { type, attrs }: Exporter): Promise<
     if (isDocker && result.isIndex)
       throw new EnxameError(
         'invalid-argument',
-        'docker exporter does not currently support exporting manifest lists: type=oci does',
+        'docker exporter does not currently support exporting manifest lists: use type=oci',
       );
     const names = tagsOf(attrs['name'] ?? '');
     const content = await contentOf(work, result, { attrs, names, withProvenance: !isDocker });

@@ -208,7 +208,7 @@ function inBuildKitsWords(error: unknown): unknown {
     const path = `/${error.path.replace(/^\/+/, '')}`;
     return new EnxameError(
       error.code,
-      `${error.verb} failed: "${path}": not found: there is no such file, or ${ignoreFile} leaves it out`,
+      `${error.verb} failed: "${path}": not found: the file does not exist, or ${ignoreFile} excludes it`,
     );
   }
   if (!(error instanceof CommandFailure)) return error;
@@ -327,7 +327,7 @@ class GivenFiles implements BuildContext {
     if (subfolder === '') return files;
     const below = (this.#below ??= files.below(subfolder));
     if (below === undefined)
-      throw new EnxameError('invalid-argument', `the build context has no folder "${subfolder}"`);
+      throw new EnxameError('invalid-argument', `the build context has no directory "${subfolder}"`);
     return below;
   }
 

@@ -110,7 +110,7 @@ describe('port bindings', () => {
       refuseUnreachable([{ ...port, protocol, hostAddress }], [link]);
     asked('::1', 'tcp', ipv4)();
     asked('::', 'sctp', both)();
-    expect(asked('::', 'sctp', ipv4)).to.throw('a network with IPv6');
+    expect(asked('::', 'sctp', ipv4)).to.throw('an IPv6 network');
     expect(asked('::1', 'sctp', both)).to.throw('cannot publish SCTP ports on ::1');
   });
 
