@@ -68,6 +68,9 @@ describe('machines over ssh', function () {
   });
 
   it('says why it cannot log in, and what to do', async () => {
+    // ufw drops packets to this port.
+    const silent = await failureOf('enxame up --yes ssh://root@10.0.1.12:2222');
+    expect(silent).to.match(/^Connecting to .*\n.*Connection timed out/);
     expect(await failureOf('enxame up --yes root@10.0.1.11')).to.contain('Use ana@10.0.1.11 instead.');
     expect(await failureOf('enxame up --yes nobody@10.0.1.11')).to.contain('Check the user name');
     expect(await failureOf('enxame up --yes root@10.0.1.77')).to.contain('Check that the machine is running');

@@ -39,7 +39,7 @@ export function makeDebianPackage({ files, output, version, architecture, builtA
   return file;
 }
 
-/** For machines without dpkg: the same files, with a script that puts them in place and takes them away. */
+/** For machines without dpkg: the same files, with a script that installs and removes them. */
 export function makeTarball({ files, output, version, architecture, builtAtSeconds }) {
   copyFileSync(join(here, 'install.sh'), join(files, 'install.sh'));
   chmodSync(join(files, 'install.sh'), 0o755);

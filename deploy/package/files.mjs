@@ -8,7 +8,7 @@ import { run } from './run.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
 
-/** The programs find each other as in the project's own folder, so its shape is kept below /usr/lib/enxame. */
+/** The programs find each other by relative paths, so /usr/lib/enxame has the layout of the repository. */
 export function layOutFiles({ root, files, native, node, dockerCli, demo, version }) {
   const home = 'usr/lib/enxame';
   const put = (from, to, mode = 0o644) => {

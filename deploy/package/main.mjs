@@ -29,7 +29,7 @@ for (const name of wanted.filter((name) => !(name in architectures))) {
   process.exit(2);
 }
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-/** Of the newest commit: every file of a package has this time. */
+/** Every file in a package gets the time of the newest commit. */
 const builtAtSeconds = Number(run('git', ['log', '-1', '--format=%ct'], { cwd: root }).trim());
 
 for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {

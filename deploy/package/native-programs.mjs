@@ -24,7 +24,7 @@ export const programs = {
   network: ['enxame-ports', 'enxame-probe'],
 };
 
-/** Only the program for layers has libraries beside the system's: zstd is linked in, ISA-L lies beside it. */
+/** Only enxame-unpack needs more than the C library: zstd is linked statically, and ISA-L is shipped next to it. */
 const isal = 'libisal.so.2';
 
 export function buildNativePrograms({ root, folder, architecture }) {

@@ -48,7 +48,7 @@ function run(command, args, options = {}) {
 function unpackCompiler(work) {
   const [version] =
     run('apt-cache', ['depends', 'golang-go']).match(/(?<=Depends: golang-)[\d.]+(?=-go)/) ?? [];
-  if (version === undefined) throw new Error('this release has no package golang-go');
+  if (version === undefined) throw new Error('apt cannot find the package golang-go');
   const names = [`golang-${version}-go`, `golang-${version}-src`, ...libraries];
   run('apt-get', ['-o', 'APT::Sandbox::User=root', 'download', '-q', ...names], { cwd: work });
   for (const file of readdirSync(work).filter((name) => name.endsWith('.deb')))

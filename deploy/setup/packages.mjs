@@ -78,7 +78,7 @@ export const testPackages = [
     commands: ['iptables'],
     why: "firewalls in tests' own namespaces, and dockerd's in benches",
   },
-  { name: 'e2fsprogs', commands: ['mke2fs'], why: 'makes the disk of the stock server' },
+  { name: 'e2fsprogs', commands: ['mke2fs'], why: 'creates the disk of the stock server' },
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },

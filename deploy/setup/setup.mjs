@@ -256,12 +256,12 @@ const steps = [
   ['demo image', buildDemoImage],
 ];
 
-/** Begins after the first step, runs beside the others and is waited for at the end. */
+/** Starts after the first step and runs concurrently with the others. */
 const longStep = forTests
   ? ['machine for tests', () => provideMachineRoot(join(buildDir, 'tools', 'machine'))]
   : undefined;
 
-/** Before anything is written: without these two nothing that follows can work. */
+/** Checked before anything is written: nothing else works without these. */
 function requireGround() {
   try {
     requireNode();
@@ -297,7 +297,7 @@ async function main() {
     const [first, ...others] = steps;
     await finish(first);
     const alongside = longStep ? finish(longStep) : undefined;
-    // Its failure is told when its turn has come, not as one that nobody handles.
+    // Its failure is reported below, not as an unhandled rejection.
     alongside?.catch(() => {});
     for (const step of others) await finish(step);
     await alongside;

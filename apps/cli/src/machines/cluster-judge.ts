@@ -5,6 +5,7 @@ import type { ClusterFacts } from '../status/facts.js';
 import { findingsOf, type Finding } from '../status/findings.js';
 import { clusterIn, clusterPaths } from '../status/read-facts.js';
 import { findingLines } from '../status/screen.js';
+import { UserError } from '../user-error.js';
 import { callNode, type Machine } from './machine.js';
 
 const wholeWaitMs = 120_000;
@@ -23,7 +24,12 @@ export class ClusterJudge {
 
   /** Records existing problems, which are ignored from now on. Returns their lines. */
   async begin(): Promise<string[]> {
-    const found = wrongIn(await waitFor('a manager to respond', answerWaitMs, () => this.#look()));
+    const facts = await waitFor('a manager to respond', answerWaitMs, () => this.#look()).catch(
+      (cause: Error) => {
+        throw new UserError(`${cause.message}. See "enxame status".`, { cause });
+      },
+    );
+    const found = wrongIn(facts);
     this.#known = new Set(found.map(keyOf));
     return found.flatMap(findingLines);
   }

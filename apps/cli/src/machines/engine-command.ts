@@ -1,4 +1,4 @@
-/** `enxame engine METHOD PATH`: a call of this machine's own node, for `enxame up` on another machine. Its body is read from the input. */
+/** `enxame engine METHOD PATH`: calls this machine's node, for `enxame up` on another machine. Reads the body from stdin. */
 import { machineNode } from '#libs/configuration';
 import { text } from 'node:stream/consumers';
 import { callEngine } from '../dev/engine-client.js';

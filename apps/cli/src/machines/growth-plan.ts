@@ -203,7 +203,7 @@ function begin({ host, name }: MachineFacts, { machines, encryption }: GrowthReq
   return { do: 'begin', host, name, ...pool, ...(encryption === undefined ? {} : { encryption }) };
 }
 
-/** Nothing where Docker's choice is free; `instead`: the network of the machines that has it. */
+/** Empty if Docker's default pool is free. `instead`: the machines' network that overlaps it. */
 function addressPoolBeside(networks: readonly string[]): { addressPool?: string; instead?: string } {
   const overlapping = (pool: string): string | undefined =>
     networks.find((network) => {

@@ -4,7 +4,7 @@ import { publicApiPort, trafficEncryptionOf, type SwarmSpec, type TrafficEncrypt
 import type { Machine } from './machine.js';
 import { listFirewalls, manualFirewallIn, type ManualFirewall } from './manual-firewall.js';
 
-/** Ports at which the nodes of a cluster reach each other. What is encrypted comes by 2378/udp, whatever it is. */
+/** Ports on which nodes reach each other. All encrypted traffic uses 2378/udp. */
 export const clusterPorts = ['2377/tcp', '2378/tcp', '2378/udp', '4789/udp'] as const;
 /** Where managers accept API tokens. Nothing listens there until the first token exists. */
 export const apiPort = `${publicApiPort}/tcp`;

@@ -4,7 +4,7 @@ import type { Step } from './step.js';
 
 export interface Member {
   node: ClusterNode;
-  /** Or why its machine was not reached. */
+  /** Or the reason why its machine is unreachable. */
   machine: MachineFacts | string;
 }
 
@@ -31,8 +31,8 @@ export function planUpgrade(members: readonly Member[], target: Target): Upgrade
 }
 
 /**
- * Order of upgrades. Broken nodes come first: they have nothing to lose, and may be broken for their version. The leader
- * comes last, and so hands over once, to a manager of the new version.
+ * Order of upgrades. Broken nodes come first: they have nothing to lose, and their version may be the cause. The leader
+ * comes last, so that it hands over only once, to a manager of the new version.
  */
 function rank({ isUp, isManager, isLeader }: ClusterNode): number {
   return !isUp ? 0 : !isManager ? 1 : !isLeader ? 2 : 3;

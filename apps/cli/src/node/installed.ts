@@ -11,32 +11,35 @@ import { selfTestLines, testNode } from './self-test.js';
 const startTimeoutMs = 300_000;
 const restartsMax = 3;
 
+interface Info {
+  Swarm: { LocalNodeState: string };
+}
+
 export async function tellInstalled({ selfTest }: { selfTest: boolean }): Promise<void> {
   const { config } = machineNode();
-  await waitForNode(config.apiSocket);
+  const { Swarm } = await waitForNode(config.apiSocket);
   console.log(`${productName} ${productVersion} is running on ${config.nodeName} (${config.address}).`);
   console.log(await dockerHint(config.apiSocket));
   if (!selfTest) return;
   // A cluster member is being upgraded, and has no network for new containers until it has rejoined.
-  const { Swarm } = await readEngine<{ Swarm: { LocalNodeState: string } }>(config.apiSocket, '/info');
   if (Swarm.LocalNodeState !== 'inactive') return;
   const report = await testNode({ host: `unix://${config.apiSocket}` }, config.nodeName);
   console.log(selfTestLines(report).join('\n'));
   if (report.findings.length > 0) throw new UserError('after fixing this, test again with: enxame check');
 }
 
-async function waitForNode(socket: string): Promise<void> {
+async function waitForNode(socket: string): Promise<Info> {
   const failure = (what: string): UserError =>
     new UserError(`${productName} is installed, but ${what}. See why with: journalctl -u enxame`);
   let checkedAtMs = performance.now();
-  const probe = async (): Promise<unknown> => {
+  const probe = async (): Promise<Info> => {
     if (performance.now() - checkedAtMs > 2_000) {
       checkedAtMs = performance.now();
       if (hasServiceFailed()) throw failure('its service does not start');
     }
-    return readEngine(socket, '/version');
+    return readEngine<Info>(socket, '/info');
   };
-  await waitFor('the node', startTimeoutMs, probe).catch((error: unknown) => {
+  return waitFor('the node', startTimeoutMs, probe).catch((error: unknown) => {
     throw error instanceof UserError
       ? error
       : failure(`it did not respond within ${startTimeoutMs / 1000} s`);
