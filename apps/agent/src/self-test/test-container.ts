@@ -43,7 +43,9 @@ export class TestContainer {
   }
 
   async createNetwork(): Promise<void> {
-    await this.#call('POST', '/networks/create', { Name: this.name, Driver: 'bridge' });
+    // With this option the network is routed, like those of services, instead of being a Linux bridge that rp_filter spares.
+    const Options = { 'com.docker.network.bridge.enable_icc': 'false' };
+    await this.#call('POST', '/networks/create', { Name: this.name, Driver: 'bridge', Options });
   }
 
   /** Returns the published port. `hostAddress`: empty for the node's default. */
