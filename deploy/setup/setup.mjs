@@ -130,7 +130,9 @@ function installDebianPackages(wanted) {
     );
   }
   aptUpdate();
-  run('apt-get', ['install', '-y', '-q', '--no-install-recommends', ...missing.map((entry) => entry.name)], {
+  // A new machine often runs unattended upgrades.
+  const options = ['-y', '-q', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=300'];
+  run('apt-get', ['install', ...options, ...missing.map((entry) => entry.name)], {
     env: { DEBIAN_FRONTEND: 'noninteractive' },
   });
   return `installed ${missing.map((entry) => entry.name).join(', ')}`;
