@@ -58,7 +58,7 @@ describe('a database on a local volume', function () {
 
   async function expectFailure(command: string, message: string): Promise<void> {
     const { code, stderr } = await cluster.machine(1).trySh(command);
-    expect(stderr).to.contain(message);
+    expect(stderr, stderr).to.contain(message);
     expect(code).to.equal(1);
   }
 

@@ -26,6 +26,7 @@ import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { filesOf, prepareContainer } from './preparation.js';
+import { sharedVolumesOf } from './writable-data.js';
 
 /** Result of a step: go on with the next, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
@@ -371,9 +372,7 @@ export class TaskController {
 }
 
 function containerStatusOf(container: ContainerState): NonNullable<TaskStatus['container']> {
-  const sharedVolumes = container.config.mounts.flatMap((mount) =>
-    mount.type === 'volume' && (mount.driver ?? mount.filesystem) !== undefined ? [mount.name] : [],
-  );
+  const sharedVolumes = sharedVolumesOf(container);
   return {
     id: container.config.id,
     pid: container.pid,

@@ -9,3 +9,13 @@ export function writablePathsOf(container: ContainerState | undefined): string[]
       : [],
   );
 }
+
+/** Volumes whose files come from a plugin, a mounted file system, or a directory that the volume's options name. */
+export function sharedVolumesOf({ config }: Pick<ContainerState, 'config'>): string[] {
+  return config.mounts.flatMap((mount) => {
+    if (mount.type !== 'volume') return [];
+    const isOwn =
+      (mount.driver ?? mount.filesystem) === undefined && mount.source.endsWith(`/${mount.name}/_data`);
+    return isOwn ? [] : [mount.name];
+  });
+}

@@ -4,7 +4,6 @@ import {
   dataWarningOf,
   locationsOfVolume,
   planVolumeLocations,
-  volumeLocations,
   volumeMoves,
 } from '#libs/orchestrator';
 import { expect } from 'chai';
@@ -129,13 +128,13 @@ describe('the volumes of a service on n1', () => {
     expect(dataPlacementOf(world.view, task())?.nodeIds).to.deep.equal(['again']);
   });
 
-  it('are not recorded if their node reports them as shared', () => {
+  it('are forgotten if their node reports them as shared', () => {
     const container = { id: 'c' as never, pid: 1, sharedVolumes: ['a'] };
     world.commit([
-      ...Array.from(volumeLocations.rows(world.view).all(), ({ id }) => volumeLocations.delete(id)),
       { op: 'patch', table: 'tasks', id: task().id, fields: { status: { ...task().status, container } } },
     ]);
     world.commit(planVolumeLocations(world.view, [db]));
+    expect(planVolumeLocations(world.view, [db])).to.deep.equal([]);
     expect([places('a'), places('b')]).to.deep.equal([[], ['n1 -']]);
   });
 });

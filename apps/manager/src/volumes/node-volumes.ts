@@ -101,7 +101,7 @@ export class NodeVolumes {
   async #ask<T>(call: Call): Promise<T> {
     const response = await this.#open(call);
     try {
-      const answer = JSON.parse(await readText(response)) as SlowAnswer<T>;
+      const answer = JSON.parse(await readLine(response)) as SlowAnswer<T>;
       if ('error' in answer) throw new Error(answer.error);
       return answer.result;
     } catch (error) {
@@ -124,7 +124,7 @@ export class NodeVolumes {
         else send(call);
       });
       if (response.statusCode === 200) return response;
-      throw new Error((JSON.parse(await readText(response)) as { message: string }).message);
+      throw new Error((JSON.parse(await readLine(response)) as { message: string }).message);
     } catch (error) {
       throw failure(node, error);
     }
@@ -137,10 +137,12 @@ function failure({ hostname }: NodeReference, error: unknown): EnxameError {
   return new EnxameError('unavailable', `node ${hostname}: ${words}`);
 }
 
-async function readText(response: IncomingMessage): Promise<string> {
+/** The first line that is not empty. A node that fails early sends it while the request is still being written. */
+async function readLine(response: IncomingMessage): Promise<string> {
   let text = '';
   for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
-    text += chunk;
+    text = (text + chunk).trimStart();
+    if (text.endsWith('\n')) break;
     if (text.length > answerBytesMax) throw new Error(`the response is larger than ${answerBytesMax} bytes`);
   }
   return text;

@@ -13,7 +13,14 @@ import {
 } from '#libs/model';
 import { mayHaveData } from '../task-data.js';
 import { hasEnded } from '../task-predicates.js';
-import { isNode, locationId, referenceTo, volumeLocations, volumesFeature } from './tables.js';
+import {
+  isNode,
+  locationId,
+  referenceTo,
+  volumeLocations,
+  volumesFeature,
+  type VolumeLocation,
+} from './tables.js';
 import { localVolumesOf } from './task-volumes.js';
 
 export function planVolumeLocations(view: ClusterView, services: Iterable<ServiceId>): Change[] {
@@ -25,6 +32,8 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
       const node = view.nodes.get(task.nodeId ?? '');
       if (node === undefined) continue;
       const here = referenceTo(node);
+      for (const { id, version } of sharedLocationsOf(view, task))
+        changes.set(id, volumeLocations.delete(id, version));
       for (const { key, own, location } of localVolumesOf(view, task)) {
         const id = locationId(key);
         const isHome = location === undefined || isNode(view, location.node, node.id);
@@ -44,6 +53,16 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
     }
   }
   return [...changes.values()];
+}
+
+/** Records of volumes that turn out to be shared. An agent of an earlier version did not report that. */
+function sharedLocationsOf(view: ClusterView, task: Readonly<Task>): Readonly<VolumeLocation>[] {
+  const { container, ...status } = task.status;
+  const shared = container?.sharedVolumes;
+  if (shared === undefined) return [];
+  return localVolumesOf(view, { ...task, status }).flatMap(({ own }) =>
+    own !== undefined && shared.includes(own.volume) && isNode(view, own.node, task.nodeId) ? [own] : [],
+  );
 }
 
 /** A slot has two started tasks during a start-first handover. */

@@ -18,6 +18,7 @@ import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { IsObject, IsString } from 'class-validator';
 import { mkdir, readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { finished } from 'node:stream/promises';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
 
@@ -120,7 +121,10 @@ function slowRoute(
         (error: unknown) => ({ error: describeError(error) }),
       );
       clearInterval(keepAlive);
-      output.end(JSON.stringify(answer));
+      output.write(`${JSON.stringify(answer)}\n`);
+      // Closing a connection with unread input resets it, and the sender would lose the answer.
+      await finished(request.raw.resume(), { signal: request.signal }).catch(() => undefined);
+      output.end();
     },
   };
 }
