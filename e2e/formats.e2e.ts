@@ -17,7 +17,10 @@ describe('the state of', function () {
   after(() => cluster.end());
 
   /** The first commit that wrote the format. */
-  for (const [format, commit] of [[1, 'e70ca73']] as const) {
+  for (const [format, commit] of [
+    [1, 'e70ca73'],
+    [2, 'f05ca888'],
+  ] as const) {
     it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
       await cluster.purge();
       rmSync(cluster.stateDir, { recursive: true, force: true });

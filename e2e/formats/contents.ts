@@ -114,6 +114,9 @@ export async function fill(cluster: TestCluster, folder: string): Promise<void> 
   await docker('wait', 'ended');
   await docker('cp', note, 'ended:/data/note.txt');
   await docker('create', '--name', 'created', '--hostname', 'new', '--memory', '32m', 'enxame/demo:2');
+  const token = { name: 'ci', role: 'deployer', stacks: ['shop'] };
+  const { status } = await cluster.api('POST', '/enxame/v1/tokens', token);
+  if (status !== 201) throw new Error(`creating a token failed with status ${status}`);
 }
 
 async function updated(cluster: TestCluster, service: string): Promise<void> {
@@ -141,7 +144,11 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
       async (name) => (await cluster.ask<Container>(1, 'GET', `/containers/${name}/json`)).body,
     ),
   );
+  const items = async (route: string): Promise<Thing[]> =>
+    (await cluster.ask<{ items: Thing[] }>(1, 'GET', `/enxame/v1/${route}`)).body.items;
   return {
+    tokens: await items('tokens'),
+    volumeLocations: (await cluster.ask(1, 'GET', '/enxame/v1/volume-locations')).body,
     services: sorted(
       services.map((each) => pick(each, 'ID', 'CreatedAt', 'Spec', 'PreviousSpec', 'Endpoint')),
     ),
