@@ -113,7 +113,7 @@ describe('survival of kill -9', function () {
   it('of an agent: the log of its containers is complete', async () => {
     const archive = join(mkdtempSync(join(tmpdir(), 'enxame-e2e-')), 'busybox.tar');
     writeFileSync(archive, await busyboxArchive());
-    await cluster.docker(['load', '-q', '-i', archive], { node: 2 });
+    await cluster.docker(['load', '-q', '-i', archive]);
     rmSync(dirname(archive), { recursive: true });
     const count = 'i=0; while :; do i=$((i+1)); echo "number $i"; usleep 5000; done';
     const args = ['--stop-signal', 'KILL', '--constraint', 'node.hostname==node-2', busyboxImage];

@@ -7,8 +7,6 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { enxameMain, eventually, run, TestCluster } from './harness/cluster.js';
 
-const redisPort = 16_399;
-
 interface Stats {
   name: string;
   current?: { memoryBytes: number };
@@ -17,14 +15,16 @@ interface Stats {
 
 describe('telemetry in Redis', function () {
   this.timeout(120_000);
-  const cluster = new TestCluster('e2e-telemetry', 0, 2);
+  const cluster = new TestCluster('e2e-telemetry', 0, 3);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-redis-'));
+  /** A socket, because each node has a loopback of its own. */
+  const socket = join(folder, 'redis.sock');
   let redis: ChildProcess | undefined;
 
   async function startRedis(): Promise<void> {
     redis = spawn(
       'redis-server',
-      ['--port', String(redisPort), '--bind', '127.0.0.1', '--dir', folder, '--appendonly', 'yes'],
+      ['--port', '0', '--unixsocket', socket, '--dir', folder, '--appendonly', 'yes'],
       { stdio: 'ignore' },
     );
     await eventually('Redis', 10_000, async () => (await ask('ping')) === 'PONG');
@@ -38,7 +38,7 @@ describe('telemetry in Redis', function () {
   }
 
   async function ask(...command: string[]): Promise<string> {
-    return (await run('redis-cli', ['-p', String(redisPort), ...command])).stdout.trim();
+    return (await run('redis-cli', ['-s', socket, ...command])).stdout.trim();
   }
 
   async function stats(query: string, node = 1): Promise<Stats[]> {
@@ -53,7 +53,7 @@ describe('telemetry in Redis', function () {
 
   before(async () => {
     await startRedis();
-    await cluster.up(['--telemetry', `redis://127.0.0.1:${redisPort}`]);
+    await cluster.up(['--telemetry', socket]);
     await cluster.loadDemo();
   });
   after(async () => {
@@ -90,7 +90,7 @@ describe('telemetry in Redis', function () {
       expect(service!.current!.memoryBytes).to.be.above(tasks[0]!.current!.memoryBytes);
       expect(service!.history).to.not.deep.equal([]);
       const nodes = await stats('of=nodes', node);
-      expect(nodes.map(({ name }) => name)).to.have.members(['node-1', 'node-2']);
+      expect(nodes.map(({ name }) => name)).to.have.members(['node-1', 'node-2', 'node-3']);
       expect(nodes[0]!.current!.memoryBytes).to.be.above(2 ** 26);
       expect((await cluster.ask(node, 'GET', '/enxame/v1/stats?id=first&stack=other')).status).to.equal(404);
     }
@@ -98,12 +98,12 @@ describe('telemetry in Redis', function () {
 
   it('keeps the history when the leader is killed', async () => {
     const [first] = (await stats('id=first&history=hour'))[0]!.history!;
-    process.kill(cluster.managerPid(await cluster.leader([1, 2])), 'SIGKILL');
+    process.kill(cluster.managerPid(await cluster.leader([1, 2, 3])), 'SIGKILL');
     await eventually('the first point', 60_000, async () => {
       const [service] = await stats('id=first&history=hour');
       return service!.history![0]!.time === first!.time;
     });
-    await cluster.allReachable([1, 2], 2, 60_000);
+    await cluster.allReachable([1, 2, 3], 3, 60_000);
   });
 
   it('keeps working when Redis is killed, and says so', async () => {

@@ -354,7 +354,7 @@ describe('certificates of a running cluster', function () {
       const refused: [TestSigner['mood'], RegExp][] = [
         ['silent', /no external CA has signed.*no answer within/],
         ['nonsense', /invalid JSON/],
-        ['refusing', /it refused: policy violation/],
+        ['refusing', /it refused the request: policy violation/],
         ['another root', /not signed by the cluster's root/],
         ['another node', /it was issued for a different node/],
       ];

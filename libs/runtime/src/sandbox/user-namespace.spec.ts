@@ -96,7 +96,7 @@ describe('ids that one container has alone', () => {
     for (const [taken, first] of takenAndFirst)
       expect(ownUsers({ count: 10 }, pool, taken)).to.deep.equal(both(range(first, 10)));
     expect(() => ownUsers({ count: 51 }, pool, [])).to.throw('no free range of 51 IDs');
-    expect(() => ownUsers({ count: 31 }, pool, [both(range(520, 1))])).to.throw('no 31 ids');
+    expect(() => ownUsers({ count: 31 }, pool, [both(range(520, 1))])).to.throw('no free range of 31 IDs');
   });
 
   it('may have some of the node at their places', () => {
