@@ -12,7 +12,7 @@ import { testOutputs } from './harness/buildx-outputs.js';
 import { eventually, run, type CommandResult } from './harness/cluster.js';
 import { GitServer } from './harness/git-server.js';
 
-const debiansDocker = join(clientsFolder, '../machine/usr/bin/docker');
+const debiansPackages = join(clientsFolder, '../machine/opt/docker.io');
 
 describe('docker buildx', function () {
   this.timeout(120_000);
@@ -397,7 +397,14 @@ describe('docker buildx', function () {
       file: 'x',
       secret: 'hidden',
     });
-    const environment = { ...cluster.dockerEnvironment(), DOCKER_CONFIG: folder, OLD: debiansDocker };
+    const unpack = `dpkg-deb --fsys-tarfile "$1"/docker.io_*.deb | tar -x -C "$2" ./usr/bin/docker`;
+    const unpacked = await run('sh', ['-c', unpack, 'sh', debiansPackages, folder]);
+    expect(unpacked.code, unpacked.stderr).to.equal(0);
+    const environment = {
+      ...cluster.dockerEnvironment(),
+      DOCKER_CONFIG: folder,
+      OLD: join(folder, 'usr/bin/docker'),
+    };
     const inFolder = (script: string): Promise<CommandResult> =>
       run('sh', ['-c', `cd ${path} && ${script}`], { env: environment });
     const built = await inFolder('$OLD build -t old:1 --build-arg WORD=a --secret id=s,src=secret .');
