@@ -21,9 +21,10 @@ export function tableName(tag: string): string {
 
 /**
  * Where the node's DNS server listens. Queries for port 53 of the gateway are translated to it, so that another DNS server on
- * the machine can listen on port 53 of all addresses. Above the ports that Linux gives to clients.
+ * the machine can listen on port 53 of all addresses. A low port, because media and TURN servers publish whole ranges of
+ * high ones.
  */
-export const dnsServerPort = 61053;
+export const dnsServerPort = 653;
 
 function hex(value: number): string {
   return `0x${(value >>> 0).toString(16).padStart(8, '0')}`;

@@ -63,7 +63,7 @@ describe('containers` way through the machine`s firewall', () => {
     const rules = planPassage(...load('ufw', 'input'), passage).filter((line) => line.startsWith('add rule'));
     expect(rules).to.have.length(4);
     for (const rule of rules)
-      expect(rule).to.match(/ iifname "[^"]+" ip daddr 169\.254\.1\.1 (udp|tcp) dport 61053 accept$/);
+      expect(rule).to.match(/ iifname "[^"]+" ip daddr 169\.254\.1\.1 (udp|tcp) dport 653 accept$/);
   });
 
   it('lets IPv6 clients in to published ports by their mark', () => {
