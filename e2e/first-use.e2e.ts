@@ -26,9 +26,9 @@ describe('first use with the docker CLI', () => {
   it('answers version, info and node ls', async () => {
     // Clients compare the version with those of Docker; Enxame's own stands beside it.
     const version = ['version', '--format', '{{.Server.Version}} {{.Server.Os}} {{.Server.Platform.Name}}'];
-    expect(await cluster.docker(version)).to.match(/^28\.\d+\.\d+ linux Enxame \d+\.\d+\.\d+/);
+    expect(await cluster.docker(version)).to.match(/^29\.\d+\.\d+ linux Enxame \d+\.\d+\.\d+/);
     expect(await cluster.docker(['node', 'ls', '--format', '{{.EngineVersion}}'])).to.match(
-      /^(28\.\d+\.\d+\+enxame\.\d+\.\d+\.\d+\S*\n?){3}$/,
+      /^(29\.\d+\.\d+\+enxame\.\d+\.\d+\.\d+\S*\n?){3}$/,
     );
     const info = await cluster.docker([
       'info',

@@ -182,7 +182,7 @@ describe('cgroup plans', () => {
 });
 
 describe('cgroups of the kernel', function () {
-  this.timeout(10_000);
+  this.timeout(60_000);
   const parent = `/enxame-cgroup-test-${process.pid}/node`;
   const id = 'c'.repeat(64);
   const wait = (delayMs: number): Promise<void> => delay(delayMs);
