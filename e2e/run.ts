@@ -52,6 +52,9 @@ function endToEnd(names: readonly string[], output: Output): Promise<Totals> {
   return mocha({ files: names.map(pathOf), timeoutMs: 120_000, output, isEndToEnd: true });
 }
 
+/** They mostly wait for the kernel, in namespaces of their own, so they run beside the other unit tests. */
+const networkSpecs = 'dist/libs/network/**/*.spec.js';
+
 /** Raft in simulated worlds, which take a minute. */
 const simulation = 'dist/libs/sim/src/simulation.spec.js';
 
@@ -63,10 +66,11 @@ const parts: Record<string, (output: Output) => Promise<Totals>> = {
   unit: (output) =>
     mocha({
       files: ['dist/apps/**/*.spec.js', 'dist/libs/**/*.spec.js', 'dist/e2e/**/*.spec.js'],
-      except: simulation,
+      except: [simulation, networkSpecs],
       timeoutMs: 20_000,
       output,
     }),
+  'unit-network': (output) => mocha({ files: [networkSpecs], timeoutMs: 20_000, output }),
   simulation: (output) =>
     mocha({ files: [simulation], timeoutMs: 20_000, output, environment: simulationSeed() }),
   'e2e-main': (output) => endToEnd(mainFiles, output),
@@ -140,8 +144,8 @@ async function check(name: string, command: readonly string[], output: Output): 
 
 interface MochaRun {
   files: readonly string[];
-  /** A file that another part runs. */
-  except?: string;
+  /** Files that other parts run. */
+  except?: readonly string[];
   /** Each file gets its own process, and may be repeated. Otherwise all run in one process, once. */
   isEndToEnd?: true;
   timeoutMs: number;
@@ -155,7 +159,7 @@ async function runMocha(run: MochaRun): Promise<Record<string, FileTotals> | und
   rmSync(totalsFile, { force: true });
   const options = ['--no-config', '--enable-source-maps', '--exit', '--timeout', String(run.timeoutMs)];
   const reporter = ['--reporter', 'e2e/harness/count-reporter.cjs'];
-  const except = run.except === undefined ? [] : ['--ignore', run.except];
+  const except = (run.except ?? []).flatMap((files) => ['--ignore', files]);
   const command = [node, 'node_modules/mocha/bin/mocha.js', ...options, ...reporter, ...except, ...run.files];
   await runCommand(command, run.output, { ENXAME_TEST_TOTALS: totalsFile, ...run.environment });
   if (!existsSync(totalsFile)) return undefined;

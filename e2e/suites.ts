@@ -4,7 +4,11 @@
 export type Suite = readonly (readonly (readonly string[])[])[];
 
 export const suites: Record<'quick' | 'slow', Suite> = {
-  quick: [[['types'], ['lint', 'script-types', 'format']], [['unit'], ['simulation']], [['e2e-main']]],
+  quick: [
+    [['types'], ['lint', 'script-types', 'format']],
+    [['unit'], ['simulation', 'unit-network']],
+    [['e2e-main']],
+  ],
   slow: [[['stock-server'], ['v2', 'v2-cluster']], [['e2e-rest']]],
 };
 
