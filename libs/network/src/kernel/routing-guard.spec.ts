@@ -18,6 +18,11 @@ describe('a node with two networks', function () {
     const ping = ['/bin/busybox', 'ping', '-c', '1', '-W', '2', address];
     return (await runCommand('ip', ['netns', 'exec', neighbour, ...ping])).code === 0;
   };
+  /** A new interface forwards IPv6 only after duplicate address detection has passed its link-local address. */
+  const reachesSoon = async (address: string): Promise<boolean> => {
+    for (let attempt = 0; attempt < 10; attempt++) if (await reaches(address)) return true;
+    return false;
+  };
 
   beforeEach(async () => {
     world = new TestWorld();
@@ -79,7 +84,7 @@ describe('a node with two networks', function () {
   it('goes on routing where the machine did before', async () => {
     await sh(machine, 'sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1');
     await addIpv6Network(await world.restart('a', options));
-    expect(await Promise.all(['198.51.100.9', 'fd51::9'].map(reaches))).to.deep.equal([true, true]);
+    expect(await Promise.all(['198.51.100.9', 'fd51::9'].map(reachesSoon))).to.deep.equal([true, true]);
   });
 
   it('routes after a reboot with which the machine became a router', async () => {
