@@ -31,7 +31,6 @@ const beginnings = {
   clone: 'git clone',
   start: 'npm start',
   test: 'npm test',
-  slowTests: 'npm run test:',
   slow: 'npm run test:slow',
   package: 'npm run package',
   client: 'npm install -g',
