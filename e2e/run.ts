@@ -4,7 +4,7 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
@@ -12,6 +12,7 @@ import {
   aloneFiles,
   emulatedFiles,
   filesToRepeat,
+  findEndToEndFiles,
   longFiles,
   mainFiles,
   suites,
@@ -45,7 +46,8 @@ type Output = 'shown' | 'shown at the end';
 /** A cluster waits as well as works: three keep two processors busy. */
 const filesInParallel = 3;
 
-const pathOf = (name: string): string => `dist/e2e/${name}.e2e.js`;
+const endToEndFiles = findEndToEndFiles();
+const pathOf = (name: string): string => `dist/e2e/${endToEndFiles.get(name)}`;
 const nameOf = (path: string): string => basename(path, '.e2e.js');
 
 function endToEnd(names: readonly string[], output: Output): Promise<Totals> {
@@ -76,11 +78,8 @@ const parts: Record<string, (output: Output) => Promise<Totals>> = {
   'e2e-main': (output) => endToEnd(mainFiles, output),
   'e2e-rest': (output) => {
     const elsewhere = [...mainFiles, ...Object.values(emulatedFiles)];
-    const names = readdirSync(join(root, 'dist/e2e'))
-      .filter((file) => file.endsWith('.e2e.js'))
-      .map(nameOf);
     return endToEnd(
-      names.filter((name) => !elsewhere.includes(name)),
+      [...endToEndFiles.keys()].filter((name) => !elsewhere.includes(name)),
       output,
     );
   },

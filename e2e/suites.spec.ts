@@ -1,6 +1,5 @@
-import { existsSync } from 'node:fs';
 import { expect } from 'chai';
-import { aloneFiles, filesToRepeat, longFiles, mainFiles } from './suites.js';
+import { aloneFiles, filesToRepeat, findEndToEndFiles, longFiles, mainFiles } from './suites.js';
 
 describe('the test runner', () => {
   const repeated = (names: string[], hasFailedAssertion: boolean): string[] =>
@@ -16,7 +15,8 @@ describe('the test runner', () => {
   });
 
   it('names only files that exist', () => {
-    const isMissing = (name: string): boolean => !existsSync(new URL(`${name}.e2e.js`, import.meta.url));
+    const files = findEndToEndFiles();
+    const isMissing = (name: string): boolean => !files.has(name);
     expect([...mainFiles, ...aloneFiles, ...longFiles].filter(isMissing)).to.deep.equal([]);
   });
 });

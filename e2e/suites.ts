@@ -1,4 +1,18 @@
 /** Which tests `npm test` and `npm run test:slow` run, in what order, and which of them may be repeated. */
+import { readdirSync } from 'node:fs';
+import { basename } from 'node:path';
+
+/** Paths below `dist/e2e`, by name: `first-use` is `cluster/first-use.e2e.js`. */
+export function findEndToEndFiles(): Map<string, string> {
+  const files = new Map<string, string>();
+  for (const path of readdirSync(new URL('.', import.meta.url), { recursive: true, encoding: 'utf8' }).sort()) {
+    if (!path.endsWith('.e2e.js')) continue;
+    const name = basename(path, '.e2e.js');
+    if (files.has(name)) throw new Error(`two end-to-end files are named ${name}`);
+    files.set(name, path);
+  }
+  return files;
+}
 
 /** Stages run one after the other. The lanes of a stage run in parallel, and each takes about one processor. */
 export type Suite = readonly (readonly (readonly string[])[])[];

@@ -1,0 +1,45 @@
+/** What released versions stored opens whole in this one. */
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { expect } from 'chai';
+import { unpack } from './archive.js';
+import { claimIndex, look, storedCluster, storedManagers, webPort } from './contents.js';
+import { lostMembers } from './lost-members.js';
+import { eventually, run, TestCluster } from '../harness/cluster.js';
+
+const folder = fileURLToPath(new URL('../../../e2e/formats', import.meta.url));
+
+describe('the state of', function () {
+  this.timeout(120_000);
+  const cluster = new TestCluster(storedCluster, 0, storedManagers);
+  afterEach(() => cluster.purge());
+  after(() => cluster.end());
+
+  /** The first commit that wrote the format. */
+  for (const [format, commit] of [
+    [1, 'e70ca73'],
+    [2, 'f05ca888'],
+  ] as const) {
+    it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
+      await cluster.purge();
+      rmSync(cluster.stateDir, { recursive: true, force: true });
+      mkdirSync(cluster.stateDir, { recursive: true });
+      claimIndex();
+      await unpack(join(folder, `format-${format}.tar.br`), cluster.stateDir);
+      const stored = JSON.parse(readFileSync(join(cluster.stateDir, 'seen.json'), 'utf8')) as unknown;
+      await cluster.start();
+      await cluster.allReachable([1, 2, 3], 3);
+      expect(lostMembers(stored, await look(cluster))).to.deep.equal([]);
+      await eventually('the service answers', 20_000, async () => {
+        const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);
+        return answer.stdout.includes('version 2');
+      });
+      expect(await cluster.docker(['service', 'rollback', '--detach', 'web'])).to.contain('web');
+      await eventually('the service is back at its first version', 60_000, async () => {
+        const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);
+        return answer.stdout.includes('version 1');
+      });
+    });
+  }
+});

@@ -1,0 +1,227 @@
+/**
+ * Enxame on machines as people have them: systemd and udevd, a firewall that denies what comes in and what is routed,
+ * addresses in 10.0.1.0/24, a client outside. On the first systemd-networkd runs beside it, on the second a dockerd, on the
+ * third a resolver of its own. Each case is named after what it protects.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { busyboxArchive, busyboxImage } from '../harness/busybox-image.js';
+import { demoImages, eventually } from '../harness/cluster.js';
+import { MachineCluster } from '../machines/cluster.js';
+import { gatewayAddress } from '../machines/network-segment.js';
+import { dockerd, networkd, resolver } from '../machines/other-programs.js';
+
+describe('machines as people have them', function () {
+  this.timeout(400_000);
+  const cluster = MachineCluster.ofThisRun('e2e');
+  const numbers = [1, 2, 3];
+
+  before(async () => {
+    const [first] = numbers.map((number) => cluster.machine(number).address);
+    await cluster.boot(3, { 1: networkd(first ?? '', gatewayAddress), 2: dockerd, 3: resolver });
+    await cluster.form();
+    await cluster.load(readFileSync(join(demoImages, 'enxame-demo-1.tar')));
+    await cluster.load(await busyboxArchive());
+  });
+  after(() => cluster.end());
+
+  const ready = (machine: number): Promise<string> => {
+    const nodes = 'docker node ls --format "{{.Hostname}} {{.Status}}" | sort | paste -sd,';
+    const all = numbers.map((number) => `machine-${number} Ready`).join();
+    return cluster.machine(machine).until(`test "$(${nodes})" = "${all}" || { ${nodes}; false; }`, 90_000);
+  };
+
+  const answer = (url: string, version: string): Promise<unknown> =>
+    eventually(`version ${version} from outside at ${url}`, 60_000, async () => {
+      const { code, stdout, stderr } = await cluster.segment.fromClient('curl', '-gsS', '-m', '2', url);
+      if (code !== 0) throw new Error(stderr);
+      return stdout.includes(`"version":"${version}"`) || Promise.reject(new Error(stdout));
+    });
+
+  const answers = async (version = '2'): Promise<void> => {
+    for (const number of numbers)
+      await answer(`http://${cluster.machine(number).address}:8080/json`, version);
+  };
+
+  /** What must be there after whatever happened to the machines. */
+  const allIsThere = async (): Promise<void> => {
+    await Promise.all(numbers.map(ready));
+    await answers();
+    await answer(`http://${cluster.machine(2).address}:9000/json`, '1');
+    const ask = `docker run --rm --network front ${busyboxImage} nslookup -type=a nas.lan`;
+    expect(await cluster.machine(3).until(ask, 60_000)).to.include('10.0.0.2');
+  };
+
+  it('serves a client outside through every machine`s firewall, while the service grows and is updated', async () => {
+    const first = cluster.machine(1);
+    await first.sh(`docker network create -d overlay --attachable front`);
+    await first.sh(
+      'docker service create -d --name web --network front --replicas 3 -p 8080:8080 enxame/demo:1',
+    );
+    await answers('1');
+    first.write('/root/demo-2.tar', readFileSync(join(demoImages, 'enxame-demo-2.tar')));
+    await first.sh('docker load -q -i /root/demo-2.tar');
+    const load = cluster.segment.askAll('http://10.0.1.1[1-3]:8080/json');
+    await first.sh('docker service scale -d web=10');
+    await first.sh('docker service update -d --update-parallelism 4 --image enxame/demo:2 web');
+    await first.until('docker service inspect web -f "{{.UpdateStatus.State}}" | grep completed', 300_000);
+    const { sent, failures } = await load.stop();
+    expect(failures).to.deep.equal([]);
+    expect(sent).to.be.greaterThan(100);
+    await answers('2');
+  });
+
+  it('lets containers find and reach each other over machines whose firewalls deny everything', async () => {
+    for (const number of numbers) {
+      const ask = `docker run --rm --network front ${busyboxImage} timeout 10 wget -q -O - http://web:8080/json`;
+      expect(await cluster.machine(number).sh(ask)).to.include('"version":"2"');
+    }
+  });
+
+  it('lives beside a dockerd that keeps its socket, and asks a resolver on 127.0.0.1', async () => {
+    const second = cluster.machine(2);
+    expect(await second.sh('docker --context default ps --format {{.Names}}')).to.equal('old');
+    expect(await second.sh('docker info -f {{.DefaultRuntime}}')).to.equal('enxame');
+    expect(
+      await cluster.machine(3).sh(`docker run --rm ${busyboxImage} nslookup -type=a nas.lan`),
+    ).to.include('10.0.0.2');
+    await allIsThere();
+  });
+
+  it('answers IPv6 clients of published ports behind rules that deny them', async () => {
+    const local = await cluster.machine(2).sh('ip -6 -o addr show dev eth0 scope link');
+    const [address] = /fe80[^/]*/.exec(local) ?? [];
+    await answer(`http://[${address}%25eth0]:8080/json`, '2');
+  });
+
+  it('keeps the network of forty containers that begin to talk at once', async () => {
+    // What udevd changes after the first words is noticed by the later ones.
+    const talk = `ping -c 1 -W 5 ${gatewayAddress} && sleep 2 && ping -c 1 -W 5 ${gatewayAddress}`;
+    const container = JSON.stringify({ Image: busyboxImage, Cmd: ['sh', '-c', talk] });
+    // 40 docker commands would be more work than their containers.
+    const results = await cluster.machine(1).sh(`
+      post() { curl -sS --unix-socket /run/docker.sock -H 'Content-Type: application/json' "http://node/containers/$@"; }
+      names=$(seq -f talk%.0f 40)
+      for name in $names; do post "create?name=$name" -d '${container}' >/dev/null; done
+      for name in $names; do post "$name/start" -X POST & done; wait
+      docker wait $names | sort | uniq -c; docker rm $names >/dev/null`);
+    expect(results.trim()).to.equal('40 0');
+  });
+
+  it('leaves no container`s interface to systemd-networkd', async () => {
+    const first = cluster.machine(1);
+    await first.sh(`docker run -d --name still ${busyboxImage} sleep 600`);
+    // It comes to a decision about each.
+    const setUp = 'networkctl --no-legend | grep -oE " e....-.*" | awk "{print \\$NF}" | sort -u';
+    expect(
+      await first.until(
+        `all=$(${setUp}); echo "$all"; ! echo "$all" | grep -qE "pending|initialized"`,
+        20_000,
+      ),
+    ).to.equal('unmanaged');
+    expect(await first.sh('ip route show default')).to.match(/^default via 10\.0\.1\.1 dev eth0[^\n]*$/);
+    await first.sh('docker rm -f still');
+  });
+
+  it('opens the way again after the firewall was loaded anew', async () => {
+    await Promise.all([
+      cluster.machine(1).sh('ufw reload'),
+      cluster.machine(2).sh('iptables -F FORWARD && systemctl restart docker'),
+      cluster.machine(3).sh('nft flush ruleset && ufw --force reload'),
+    ]);
+    await answers();
+  });
+
+  it('names the closed port in docker info', async () => {
+    const third = cluster.machine(3);
+    expect(await third.sh('docker info 2>&1')).to.not.include('firewall');
+    await third.sh('ufw delete allow 2378/tcp');
+    const warning = 'The firewall keeps other nodes from 2378/tcp: chain INPUT of table ip filter';
+    await third.until(`docker info 2>&1 | grep "${warning}"`, 20_000);
+    await third.sh('ufw allow 2378/tcp');
+  });
+
+  it('has all that a node says in the journal, with levels, and no log that grows', async () => {
+    const first = cluster.machine(1);
+    const said = await first.sh('journalctl -u enxame -o cat');
+    expect(said).to.match(/^agent: agent started/m);
+    expect(said).to.match(/^manager: /m);
+    expect(await first.sh('journalctl -u enxame -p info..info -o cat -g "agent started"')).to.not.equal('');
+    expect(
+      await first.sh('find /var/lib/enxame -name "*.log" -size +0 -not -path "*/containers/*"'),
+    ).to.equal('');
+  });
+
+  it('is whole again after one machine after the other was started anew', async () => {
+    for (const number of [1, 2]) {
+      await cluster.machine(number).reboot();
+      await allIsThere();
+    }
+  });
+
+  it('waits for an address that comes late, and goes along with another one', async () => {
+    const [third, address] = [cluster.machine(3), '10.0.1.33'];
+    await third.reboot({ hasAddress: false });
+    await third.until(`docker info 2>&1 | grep "waiting for this node's address 10.0.1.13"`, 60_000);
+    cluster.segment.giveAddress(third.network, address);
+    const known = 'docker node inspect machine-3 -f "{{.Status.Addr}} {{.ManagerStatus.Addr}}"';
+    const first = cluster.machine(1);
+    await first.until(`${known} | grep "^${address} ${address}:2377$"`, 60_000);
+    // A lease that ends while the node runs.
+    cluster.segment.takeAddress(third.network, address);
+    cluster.segment.giveAddress(third.network, third.address);
+    await first.until(`${known} | grep "^${third.address} ${third.address}:"`, 60_000);
+    await allIsThere();
+  });
+
+  it('is whole again after the power of all machines was cut', async () => {
+    const machines = numbers.map((number) => cluster.machine(number));
+    await Promise.all(machines.map((machine) => machine.pullPlug()));
+    await Promise.all(machines.map((machine) => machine.boot()));
+    await allIsThere();
+    await cluster
+      .machine(1)
+      .until('docker service ps --no-trunc web | grep "because the machine restarted"', 60_000);
+    expect(await cluster.machine(2).sh('systemctl is-active enxame systemd-udevd ufw docker')).to.equal(
+      'active\nactive\nactive\nactive',
+    );
+  });
+
+  it('says what is wrong in the cluster, and what mends it', async () => {
+    const first = cluster.machine(1);
+    await first.until('enxame status', 90_000);
+    await cluster.machine(3).sh('systemctl stop enxame');
+    const finding = 'enxame status | grep -A 1 -E "machine-3 is (down|disconnected)"';
+    const [, told = ''] = /ssh root@10\.0\.1\.13 (.*)/.exec(await first.until(finding, 90_000)) ?? [];
+    expect(told).to.equal('systemctl restart enxame');
+    expect((await cluster.machine(3).trySh('enxame status')).stdout).to.contain('systemctl start enxame');
+    await cluster.machine(3).sh(told);
+    await first.until('enxame status', 90_000);
+  });
+
+  it('finds the port that a firewall closes between nodes, and the side that closes it', async () => {
+    const first = cluster.machine(1);
+    await eventually('open ways', 90_000, () => first.sh('enxame check'));
+    await cluster.machine(2).sh('ufw delete allow 4789/udp');
+    const { code, stdout } = await first.trySh('enxame check');
+    expect(code, stdout).to.equal(1);
+    expect(stdout, stdout).to.contain('Port 4789/udp on machine-2 is blocked for machine-1 and machine-3.');
+    const [, mending = ''] = /ssh root@10\.0\.1\.12 (ufw [^#\n]*)/.exec(stdout) ?? [];
+    expect(await first.sh('docker info -f "{{.Warnings}}"')).to.contain(
+      'machine-2 does not answer this node',
+    );
+    await cluster.machine(2).sh(mending);
+    expect(await first.sh('enxame check')).to.contain('All paths are open, and the clocks agree.');
+  });
+
+  it('shows on the leader what its loops did last', async () => {
+    const loops = await Promise.all(
+      [1, 2, 3].map((number) => cluster.machine(number).sh('enxame debug loops')),
+    );
+    expect(
+      loops.filter((shown) => /^services and tasks +(idle|running|resting) /m.test(shown)),
+    ).to.have.length(1);
+    expect(loops.filter((shown) => shown.includes('is not the leader'))).to.have.length(2);
+  });
+});

@@ -1,0 +1,100 @@
+/** Machines that reboot or power off under systemd, while a client outside sends requests through the other ones. */
+import { expect } from 'chai';
+import { busyboxArchive, busyboxImage } from '../harness/busybox-image.js';
+import { demoImages, eventually } from '../harness/cluster.js';
+import { MachineCluster } from '../machines/cluster.js';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** A first process that notes the signals it gets, and needs longer than Docker's default of 10 s to exit. */
+const slowToStop = `trap "echo TERM >> /log/signals" TERM; trap "echo INT >> /log/signals; sleep 11; echo done >> /log/signals; exit 0" INT; while :; do sleep 0.2; done`;
+
+describe('a machine that shuts down', function () {
+  this.timeout(400_000);
+  const cluster = MachineCluster.ofThisRun('shutdown');
+  const numbers = [1, 2, 3];
+  const sh = (script: string): Promise<string> => cluster.machine(1).sh(script);
+
+  const replicas = (service: string, count: string): Promise<string> =>
+    cluster
+      .machine(1)
+      .until(`docker service ls -f name=${service} --format "{{.Replicas}}" | grep "^${count}"`, 120_000);
+
+  const answers = (number: number, port: number): Promise<unknown> =>
+    eventually(`port ${port} of machine-${number}`, 60_000, async () => {
+      const url = `http://${cluster.machine(number).address}:${port}/json?[1-6]`;
+      return (await cluster.segment.fromClient('curl', '-sS', '--fail-early', '-m', '2', url)).code === 0;
+    });
+
+  /** The requests that failed through these machines during `action`. */
+  async function failuresDuring(
+    through: number[],
+    ports: number[],
+    action: () => Promise<void>,
+  ): Promise<string[]> {
+    for (const number of through) for (const port of ports) await answers(number, port);
+    const hosts = through.map((number) => cluster.machine(number).address).join();
+    const load = cluster.segment.askAll(`http://{${hosts}}:{${ports.join()}}/json`);
+    const failure = await action().catch((error: unknown) => error);
+    const { sent, failures } = await load.stop();
+    if (failure !== undefined) throw failure;
+    expect(sent).to.be.greaterThan(50);
+    return failures;
+  }
+
+  before(async () => {
+    await cluster.boot(3);
+    await cluster.form();
+    await cluster.load(readFileSync(join(demoImages, 'enxame-demo-1.tar')));
+    await cluster.load(await busyboxArchive());
+    const create = 'docker service create -d -q --no-resolve-image';
+    await sh(`${create} --name everywhere --mode global --restart-condition none -p 8080:8080 enxame/demo:1`);
+    await replicas('everywhere', '3/3');
+  });
+  after(() => cluster.end());
+
+  it('is drained, even as the leader, stops containers with their own signal and timeout, and runs them again', async () => {
+    const leader = await sh('docker node ls --format "{{.ManagerStatus}} {{.Hostname}}" | grep ^Leader');
+    const number = Number(leader.at(-1));
+    const machine = cluster.machine(number);
+    await sh(
+      `docker service create -d -q --no-resolve-image --name single -p 8081:8080 --constraint node.hostname==${machine.name} enxame/demo:1`,
+    );
+    await replicas('single', '1/1');
+    await sh(
+      `docker service update -d -q --no-resolve-image --constraint-rm node.hostname==${machine.name} single`,
+    );
+    await machine.sh(
+      `docker run -d --name slow --restart unless-stopped --stop-signal INT --stop-timeout 60 -v /root/log:/log ${busyboxImage} sh -c '${slowToStop}'`,
+    );
+    const state = 'docker inspect -f "{{.State.Status}} {{.State.Pid}}" slow';
+    const before = await machine.sh(state);
+    await machine.sh('systemctl restart enxame');
+    expect(await machine.until(state, 60_000), 'after a restart of the service').to.equal(before);
+    await machine.until('test "$(docker node ls --format "{{.Status}}" | grep -c Ready)" = 3', 60_000);
+
+    const others = numbers.filter((other) => other !== number);
+    expect(await failuresDuring(others, [8080, 8081], () => machine.reboot())).to.deep.equal([]);
+    expect(await machine.sh('cat /root/log/signals')).to.equal('INT\ndone');
+    await machine.until(`${state} | grep ^running`, 60_000);
+    await machine.sh('docker rm -f slow');
+    await replicas('everywhere', '3/3');
+    await replicas('single', '1/1');
+  });
+
+  it('fails no request through the other machine when there is no quorum', async () => {
+    // Machine 1 becomes a worker, and of the two managers one loses its power.
+    await cluster.machine(2).sh('docker node demote machine-1');
+    await cluster
+      .machine(2)
+      .until('docker node inspect machine-1 -f "{{.ManagerStatus}}" | grep nil', 60_000);
+    await cluster.machine(3).pullPlug();
+    const second = cluster.machine(2);
+    await second.until('! timeout 20 docker node ls', 60_000);
+    expect(await failuresDuring([1], [8080], () => second.reboot())).to.deep.equal([]);
+
+    // Its task is replaced although it exited with 0 and the restart condition is `none`.
+    await cluster.machine(3).boot();
+    await second.until('docker ps -q -f name=everywhere | grep .', 120_000);
+  });
+});

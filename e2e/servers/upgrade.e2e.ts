@@ -1,0 +1,211 @@
+/** A cluster is upgraded in place from the first released version, one node after the other, and goes back again. */
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { eventually, readProcessFile, run, TestCluster, type ApiNode } from '../harness/cluster.js';
+import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
+import { earlierVersion, install, ownTree } from '../harness/earlier-version.js';
+import { LoadClient } from '../harness/load.js';
+
+const port = 18_490;
+const firstVersion = 'e70ca73';
+const buildMsMax = 600_000;
+/** On a machine that is busy with other tests. */
+const restartMsMax = 90_000;
+
+describe(`an upgrade in place from ${firstVersion}`, function () {
+  this.timeout(400_000);
+  const cluster = new TestCluster('e2e-upgrade', 0, 3);
+  const managers = [1, 2, 3] as const;
+  const programs = mkdtempSync(join(tmpdir(), 'enxame-programs-'));
+  let earlier: string;
+  let running: string[];
+
+  before(async function () {
+    this.timeout(buildMsMax);
+    earlier = earlierVersion(firstVersion);
+    install(earlier, programs);
+    cluster.program = join(programs, 'dist/programs/enxame.js');
+    // A busy machine takes longer than seconds to start an agent; a node that is down gives its tasks to others.
+    await cluster.up(['--heartbeat-ms', '20000']);
+    await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')]);
+    await cluster.serveDemo('web', { port, replicas: 6 });
+    await cluster.docker(['run', '-d', '--name', 'alone', 'enxame/demo:1'], { node: 2 });
+    await cluster.docker(['network', 'create', '--subnet', '10.78.0.0/24', 'old'], { node: 2 });
+    await cluster.docker(
+      ['run', '-d', '--name', 'before', '--network', 'old', '--ip', '10.78.0.10', 'enxame/demo:1'],
+      { node: 2 },
+    );
+    running = await containers();
+  });
+  after(async () => {
+    await cluster.end();
+    rmSync(programs, { recursive: true, force: true });
+  });
+
+  /** Every container with its process: one that was restarted has another. */
+  async function containers(): Promise<string[]> {
+    const tasks = await cluster.allRunning('web', 6, 60_000);
+    const alone = await cluster.docker(['inspect', '--format', '{{.Id}} {{.State.Pid}}', 'alone'], {
+      node: 2,
+    });
+    const ofTasks = tasks.map(
+      ({ Status }) => `${Status.ContainerStatus!.ContainerID} ${Status.ContainerStatus!.PID}`,
+    );
+    return [...ofTasks, alone].sort();
+  }
+
+  const engineVersions = async (): Promise<Map<string, string>> => {
+    const { body } = await cluster.ask<(ApiNode & EngineOfNode)[]>(1, 'GET', '/nodes');
+    return new Map(body.map(({ Description }) => [Description.Hostname, Description.Engine.EngineVersion]));
+  };
+
+  /** What `systemctl restart enxame` does: the agent ends, and its manager; launcher and shims stay. */
+  async function restart(node: number, expected: RegExp): Promise<void> {
+    const pid = cluster.agentPid(node);
+    process.kill(pid, 'SIGTERM');
+    await eventually(`node ${node} with ${String(expected)}`, restartMsMax, async () => {
+      if (cluster.agentPid(node) === pid) return false;
+      return expected.test((await engineVersions()).get(`node-${node}`) ?? '');
+    });
+    await cluster.allReachable(managers, 3, restartMsMax);
+  }
+
+  function launcherPid(node: number): number {
+    const socket = `/run/enxame/${cluster.name}/node-${node}/launcher.sock`;
+    const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+    const isIt = (pid: string): boolean =>
+      readProcessFile(Number(pid), 'cmdline').startsWith(`enxame-launcher ${socket}`);
+    return Number(pids.find(isIt));
+  }
+
+  /** The launcher that starts it is the agent's own. */
+  async function startsContainers(node: number): Promise<void> {
+    const name = `new-${node}`;
+    await cluster.docker(['run', '-d', '--name', name, 'enxame/demo:1'], { node });
+    await cluster.docker(['exec', name, '/demo', 'healthcheck'], { node });
+    await cluster.docker(['rm', '-f', name], { node });
+  }
+
+  /** As docs/upgrading.md has it: the first version looks for containers' routes in the main table. */
+  async function copyRoutes(node: number): Promise<void> {
+    const guide = readFileSync(join(ownTree, 'docs/upgrading.md'), 'utf8');
+    const script = /```\n(table=[\s\S]*?)```/.exec(guide)?.[1] ?? '';
+    const place = node === 1 ? [] : ['ip', 'netns', 'exec', `enxame-${cluster.name}-node-${node}`];
+    const [command = '', ...args] = [...place, 'sh', '-ec', script];
+    const { code, stderr } = await run(command, args);
+    expect(code, stderr).to.equal(0);
+  }
+
+  /** Returns the requests that failed. */
+  async function underTraffic(work: () => Promise<void>): Promise<readonly string[]> {
+    const targets = managers.map((node) => ({ host: cluster.addressOf(node), port }));
+    const load = new LoadClient(targets, 6, 5).start();
+    const result = await work().then(
+      () => load.stop(),
+      async (error: unknown) => {
+        await load.stop();
+        throw error;
+      },
+    );
+    console.log(`      ${result.sent} requests, ${result.failed} failed`);
+    expect(await containers()).to.deep.equal(running);
+    return result.failures;
+  }
+
+  it('goes node by node without a failed request or a restarted container', async () => {
+    const failures = await underTraffic(async () => {
+      install(ownTree, programs);
+      for (const node of [2, 3, 1]) {
+        await restart(node, /\+enxame\./);
+        await startsContainers(node);
+      }
+    });
+    expect(failures).to.deep.equal([]);
+    await cluster.docker(['exec', 'alone', '/demo', 'healthcheck'], { node: 2 });
+    const usage = ['stats', '--no-stream', '--format', '{{.Name}} {{.MemUsage}}', 'alone'];
+    expect(await cluster.docker(usage, { node: 2 })).to.match(/^alone [1-9][\d.]*[KM]iB \/ [1-9][\d.]*GiB/);
+    expect(new Set((await engineVersions()).values())).to.have.lengthOf(1);
+    await cluster.scale('web', 7);
+    await cluster.scale('web', 6);
+    running = await containers();
+  });
+
+  it('keeps old and new containers of a bridge network in touch', async () => {
+    const docker = (...args: string[]): Promise<string> => cluster.docker(args, { node: 2 });
+    await loadBusybox(cluster, 2);
+    await docker(
+      'run',
+      '-d',
+      '--name',
+      'after',
+      '--network',
+      'old',
+      busyboxImage,
+      'httpd',
+      '-f',
+      '-h',
+      '/srv',
+    );
+    const get = ['timeout', '10', 'wget', '-q', '-O', '-'];
+    expect(await docker('exec', 'after', ...get, 'http://before:8080/json')).to.include('"version"');
+    const inOld = ['run', '--rm', '--network', 'container:before', busyboxImage];
+    expect(await docker(...inOld, ...get, 'http://after/of-the-image')).to.equal('from the image');
+    await docker('rm', '-f', 'after');
+  });
+
+  it('sends no tasks to a node that cannot start containers, until it can again', async () => {
+    const launcher = join(programs, 'libs/runtime/native/build/enxame-launcher');
+    const status = async (): Promise<string> => {
+      const { body } = await cluster.ask<(ApiNode & StatusOfNode)[]>(1, 'GET', '/nodes');
+      const broken = body.find(({ Description }) => Description.Hostname === 'node-3');
+      return `${broken?.Status.State} ${broken?.Status.Message ?? ''}`;
+    };
+    renameSync(launcher, `${launcher}.away`);
+    process.kill(launcherPid(3), 'SIGKILL');
+    const place = ['--constraint', 'node.hostname==node-3', '--restart-delay', '1s'];
+    await cluster.docker(['service', 'create', '--detach', '--name', 'there', ...place, 'enxame/demo:1']);
+    await eventually('the reason', 30_000, async () =>
+      (await status()).startsWith('unknown this node cannot start containers: '),
+    );
+    await eventually('the reason of a task that waits', 30_000, async () =>
+      (await cluster.tasks('there')).some(({ Status }) =>
+        Status.Err?.includes('containers cannot start on 1 node'),
+      ),
+    );
+    expect(await cluster.docker(['info', '--format', '{{.Swarm.Error}}'], { node: 3 })).to.include(
+      'cannot start',
+    );
+    renameSync(`${launcher}.away`, launcher);
+    await cluster.allRunning('there', 1, 60_000);
+    expect(await status()).to.equal('ready ');
+    await cluster.docker(['service', 'rm', 'there']);
+  });
+
+  it('goes back node by node without a restarted container', async () => {
+    await underTraffic(async () => {
+      install(earlier, programs);
+      for (const node of [2, 3, 1]) {
+        await restart(node, /^0\.1\.0$/);
+        await copyRoutes(node);
+        await startsContainers(node);
+      }
+    });
+    for (const node of managers) {
+      const url = `http://${cluster.addressOf(node)}:${port}/`;
+      await eventually(`an answer of ${url}`, 20_000, async () => {
+        const { code } = await run('curl', ['-sS', '--max-time', '2', url]);
+        return code === 0;
+      });
+    }
+  });
+});
+
+interface StatusOfNode {
+  Status: { State: string; Message?: string };
+}
+
+interface EngineOfNode {
+  Description: { Engine: { EngineVersion: string } };
+}

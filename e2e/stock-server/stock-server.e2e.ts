@@ -1,0 +1,121 @@
+/**
+ * The main job, from installation to removal, on a server with nothing prepared: Debian 13, or Debian 12 with
+ * ENXAME_STOCK_RELEASE=12. The steps build on each other. Every command is slow under emulation, so there are few.
+ */
+import { expect } from 'chai';
+import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { busyboxArchive } from '../harness/busybox-image.js';
+import { makePackage } from '../machines/installation.js';
+import { clientAddress, serverAddress, StockServer } from './server.js';
+
+const release = process.env['ENXAME_STOCK_RELEASE'] ?? '13';
+const stackFile = fileURLToPath(new URL('../../../e2e/stock-server/stack.yml', import.meta.url));
+const page = `http://${serverAddress}/`;
+const task = '$(docker ps -q -f name=shop_web)';
+const apt = 'DEBIAN_FRONTEND=noninteractive apt-get -qy';
+
+/** Everything outside the package's files that a node changes on its machine. */
+const traces = `ls /sys/class/net; ip rule; ip -4 route show table all; cat /proc/sys/net/ipv4/ip_forward
+  if command -v nft >/dev/null; then nft list tables | grep enxame || true; fi
+  find /run /etc /var/lib /usr/lib /sys/fs/cgroup -maxdepth 3 -name '*enxame*' -not -path '/run/systemd/*' -not -path '/var/lib/systemd/*'
+  grep enxame /proc/self/mountinfo || true; pgrep -l enxame || true`;
+
+describe(`a stock Debian ${release} server`, function () {
+  this.timeout(1_200_000);
+  this.slow(0);
+  this.bail(true);
+  let server: StockServer;
+  let folder: string;
+  let packageName: string;
+  let tracesBefore: string;
+
+  before(async () => {
+    server = new StockServer();
+    folder = mkdtempSync(join(tmpdir(), 'enxame-stock-files-'));
+    const [packageFile] = await Promise.all([makePackage(), server.start(release)]);
+    packageName = basename(packageFile);
+    writeFileSync(join(folder, 'busybox.tar'), await busyboxArchive());
+    await server.upload(packageFile, stackFile, join(folder, 'busybox.tar'));
+  });
+
+  afterEach(async function () {
+    if (this.currentTest?.state !== 'failed') return;
+    const state =
+      'journalctl -u enxame -n 60 --no-pager; dmesg | grep DENIED; docker service ps --no-trunc shop_web';
+    console.log((await server.trySh(state, 60_000)).stdout);
+  });
+
+  after(async () => {
+    await server.stop();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  it('has cgroup v2, AppArmor and udev, and no Docker', async () => {
+    const facts = await server.sh(`cut -d. -f1 /etc/debian_version; stat -fc %T /sys/fs/cgroup
+      cat /sys/module/apparmor/parameters/enabled; systemctl is-active systemd-udevd; command -v docker || echo none`);
+    expect(facts.split('\n')).to.deep.equal([release, 'cgroup2fs', 'Y', 'active', 'none']);
+    tracesBefore = await server.sh(traces);
+  });
+
+  it('installs the package with apt, and creates a swarm', async () => {
+    const said = await server.sh(`${apt} install ./${packageName} 2>&1`);
+    expect(said, said).to.contain('The docker command is ready to use.').and.contain('Self-test passed');
+    expect(await server.sh('docker swarm init')).to.contain(`${serverAddress}:2377`);
+  });
+
+  it('deploys a stack that a client outside reaches', async () => {
+    await server.sh(`docker load -q -i busybox.tar; echo sesame > password.txt
+      VERSION=1 docker stack deploy --resolve-image never -c stack.yml shop`);
+    await server.awaitPage(page, 'version 1, password sesame');
+  });
+
+  it('updates the stack', async () => {
+    await server.sh('VERSION=2 docker stack deploy --resolve-image never -c stack.yml shop');
+    await server.awaitPage(page, 'version 2, password sesame');
+  });
+
+  it('runs commands in the task, which is confined and limited, and has DNS and a way out', async () => {
+    const outside = spawn('nsenter', server.clientArguments('busybox', 'nc', '-l', '-p', '7000'));
+    outside.stdin.end('hello from outside\n');
+    try {
+      const said = await server.sh(`docker exec ${task} sh -ec '
+        cat /proc/1/attr/current; cd /sys/fs/cgroup; cat memory.max cpu.max pids.max
+        wget -qO- http://web:8080/; nc ${clientAddress} 7000; cat /data/history'`);
+      expect(said.split('\n')).to.deep.equal([
+        'docker-default (enforce)',
+        '67108864',
+        '50000 100000',
+        '50',
+        'version 2, password sesame',
+        'hello from outside',
+        'started 1',
+        'stopped 1',
+        'started 2',
+      ]);
+    } finally {
+      outside.kill();
+    }
+  });
+
+  it('keeps its settings of interfaces when the machine applies its own again', async () => {
+    const settings = await server.sh(`systemctl restart systemd-sysctl; sysctl -q --system
+      cat /proc/sys/net/ipv4/conf/{e????-*,xnode-*}/rp_filter | sort -u`);
+    expect(settings).to.equal('0');
+  });
+
+  it('serves the stack again after a reboot, with its volume', async () => {
+    await server.reboot();
+    await server.awaitPage(page, 'version 2, password sesame');
+    expect(await server.sh(`docker exec ${task} cat /data/history`)).to.match(/^started 1\n[^]*\nstarted 2$/);
+    expect(await server.sh('dmesg | grep DENIED || true')).to.equal('');
+  });
+
+  it('purges the package without a trace', async () => {
+    await server.sh(`${apt} purge enxame`);
+    expect(await server.sh(traces)).to.equal(tracesBefore);
+  });
+});

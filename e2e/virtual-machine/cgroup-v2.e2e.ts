@@ -1,0 +1,166 @@
+/**
+ * The container tests once more on a kernel that has cgroup v2 and nothing else, and AppArmor: Debian's, booted under
+ * emulation with the very same build of launcher, library and spec files.
+ */
+import { expect } from 'chai';
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { bootMachine } from './boot.js';
+import { npmPackageFiles, packInitramfs } from './initramfs.js';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+const kernelLink = join(root, 'build/tools/bin/vmlinuz-cloud');
+const appArmorParser = join(root, 'build/tools/bin/apparmor_parser');
+const runc = join(root, 'build/tools/bin/runc');
+const bootTimeoutMs = 600_000;
+
+/** Every spec that touches a cgroup or starts a container. Two lists, for the two processors of the machine. */
+const specs = [
+  'cgroup/cgroup.spec.js',
+  'limits.spec.js',
+  'user-namespaces.spec.js',
+  'sandbox/app-armor.spec.js',
+  'container-runtime.spec.js',
+  'container/lifecycle.spec.js',
+  'launcher/launcher.spec.js',
+  'launcher/shim.spec.js',
+];
+const commandSpecs = ['oci/cgroups.spec.js', 'oci/app-armor.spec.js'];
+
+/**
+ * Containers live on a disk: files in memory cannot be shown with other ids by this kernel. Its scheduler keeps weights.
+ */
+const diskScript = `truncate -s 900M /run/disk && losetup /dev/loop0 /run/disk
+echo bfq > /sys/block/loop0/queue/scheduler
+mke2fs -F /dev/loop0 > /dev/null && mount -t ext4 /dev/loop0 /tmp`;
+
+/** What mocha's json-stream reporter says of one test. */
+type Report = [
+  'pass' | 'fail',
+  { fullTitle: string; file: string; duration?: number; err?: string; stack?: string },
+];
+
+interface SpecRun {
+  passed: string[];
+  failed: string[];
+  ms: number;
+}
+
+const specFolder = 'dist/libs/runtime/src/';
+
+function guestScript(): string {
+  const node = realpathSync(process.execPath);
+  const mocha = `${node} node_modules/mocha/bin/mocha.js --no-config --reporter json-stream --timeout 60000`;
+  const run = (files: string[]): string => `${mocha} ${files.map((file) => specFolder + file).join(' ')}`;
+  return `#!/bin/sh
+exec > /dev/ttyS1 2>&1
+echo "kernel $(uname -r)"
+echo "controllers $(cat /sys/fs/cgroup/cgroup.controllers)"
+echo "hierarchies $(grep -c ' - cgroup ' /proc/self/mountinfo)"
+mount -t securityfs securityfs /sys/kernel/security
+${diskScript}
+cd /enxame
+${run(commandSpecs)} > /run/commands &
+${run(specs)}
+first=$?
+wait $!
+second=$?
+cat /run/commands
+echo "ended $first $second"
+`;
+}
+
+describe('containers on cgroup v2 alone', function () {
+  this.timeout(bootTimeoutMs + 10_000);
+  const runs = new Map(
+    [...specs, ...commandSpecs].map((spec): [string, SpecRun] => [spec, { passed: [], failed: [], ms: 0 }]),
+  );
+  const facts: Record<string, string> = {};
+  let folder: string;
+
+  before(async function () {
+    if (!existsSync(kernelLink) || !existsSync(appArmorParser)) {
+      console.log(
+        '    skipped: no kernel to boot, or none to load its profiles (set-up for tests brings one)',
+      );
+      this.skip();
+    }
+    folder = mkdtempSync(join(tmpdir(), 'enxame-v2-'));
+    const kernel = realpathSync(kernelLink);
+    const version = basename(kernel).slice('vmlinuz-'.length);
+    const modules = join(dirname(kernel), '../lib/modules', version, 'kernel');
+    const initramfs = packInitramfs({
+      folder,
+      programs: [process.execPath, '/usr/bin/nsenter', '/usr/sbin/ip', appArmorParser, runc],
+      modules: [
+        'fs/overlayfs/overlay.ko',
+        'drivers/net/veth.ko',
+        'drivers/net/macvlan.ko',
+        'drivers/net/ipvlan/ipvlan.ko',
+        'drivers/block/loop.ko',
+        'block/bfq.ko',
+      ].map((path) => join(modules, path)),
+      files: [
+        { from: appArmorParser, to: '/usr/sbin/apparmor_parser' },
+        { from: join(root, 'build/tools/apparmor_parser/etc/apparmor.d'), to: '/etc/apparmor.d' },
+        { from: runc, to: '/usr/bin/runc' },
+        ...[
+          'package.json',
+          'dist/libs',
+          'libs/runtime/native/build/enxame-launcher',
+          'libs/runtime/native/build/enxame-runtime',
+          'dist/programs/runtime-translator.cjs',
+        ].map((path) => ({ from: join(root, path), to: join('/enxame', path) })),
+        ...npmPackageFiles(root, ['mocha', 'chai']),
+      ],
+      script: guestScript(),
+    });
+    await bootMachine({
+      kernel,
+      initramfs,
+      memoryMegabytes: 2048,
+      consoleFile: join(folder, 'console.log'),
+      timeoutMs: bootTimeoutMs,
+      onLine: (line) => {
+        const [word = '', rest = ''] = line.split(/ (.*)/);
+        if (line.startsWith('["pass",') || line.startsWith('["fail",')) note(JSON.parse(line) as Report);
+        else if (!line.startsWith('["')) facts[word] = rest;
+      },
+    });
+    function note([outcome, test]: Report): void {
+      const run = runs.get(test.file.split(specFolder)[1] ?? '');
+      if (run === undefined) return;
+      run.ms += test.duration ?? 0;
+      if (outcome === 'pass') run.passed.push(test.fullTitle);
+      else run.failed.push(`${test.fullTitle}: ${test.err ?? ''}`);
+    }
+  });
+  after(() => {
+    if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+  });
+
+  it('boots a kernel with every controller that limits use, and no hierarchy of version 1', () => {
+    expect(facts.controllers?.split(' ')).to.include.members(['cpu', 'cpuset', 'io', 'memory', 'pids']);
+    expect(facts.hierarchies).to.equal('0');
+  });
+
+  it('ends the tests without a failure', () => {
+    expect(facts.ended, `exit codes of mocha, which said ${JSON.stringify(facts)}`).to.equal('0 0');
+  });
+
+  for (const spec of runs.keys()) {
+    it(`passes ${spec.replace('.spec.js', '')}`, () => {
+      const run = runs.get(spec);
+      expect(run?.failed).to.deep.equal([]);
+      // As many as the file has, but for those that are about version 1.
+      const source = readFileSync(join(root, 'libs/runtime/src', spec.replace('.js', '.ts')), 'utf8');
+      const written = source.match(/^\s+it\(/gm)?.length ?? 0;
+      expect(run?.passed.length).to.be.greaterThan(written * 0.8);
+      console.log(
+        `      ${run?.passed.length} tests of ${spec} on ${facts.kernel}, ${Math.round((run?.ms ?? 0) / 1000)} s`,
+      );
+    });
+  }
+});
