@@ -5,7 +5,10 @@ import { basename } from 'node:path';
 /** Paths below `dist/e2e`, by name: `first-use` is `cluster/first-use.e2e.js`. */
 export function findEndToEndFiles(): Map<string, string> {
   const files = new Map<string, string>();
-  for (const path of readdirSync(new URL('.', import.meta.url), { recursive: true, encoding: 'utf8' }).sort()) {
+  for (const path of readdirSync(new URL('.', import.meta.url), {
+    recursive: true,
+    encoding: 'utf8',
+  }).sort()) {
     if (!path.endsWith('.e2e.js')) continue;
     const name = basename(path, '.e2e.js');
     if (files.has(name)) throw new Error(`two end-to-end files are named ${name}`);

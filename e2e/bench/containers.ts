@@ -13,7 +13,7 @@ import { benchImage, idleCommand, importAndSave, makeRootfs } from './bench-imag
 import { DockerdPeer } from './dockerd.js';
 import { machineLoad, printTable, type Row, spread, summarize } from './figures.js';
 import { machineIsIdle } from './idle-machine.js';
-import { idleMemory, isContainerdShim, isOurKeeper, pssOf } from './memory.js';
+import { idleMemory, isContainerdShim, isOurShim, pssOf } from './memory.js';
 import { listenSilently } from './silent-engine.js';
 
 const cliRuns = 15;
@@ -49,7 +49,7 @@ export async function benchContainers(): Promise<void> {
     const ours = await measure({ name: 'ours', socket: cluster.socket });
     const theirs = await measure({ name: 'dockerd', socket: dockerd.socket });
     const cliMs = await cliAloneMs(join(folder, 'silent.sock'));
-    const ourMemory = await idleMemory(cluster.socket, isOurKeeper);
+    const ourMemory = await idleMemory(cluster.socket, isOurShim);
     const theirMemory = await idleMemory(dockerd.socket, isContainerdShim);
     const many = await manyIdle(cluster.socket);
     printTable('Containers', rowsOf({ ours, theirs, ourMemory, theirMemory, agentMegabytes }));
@@ -313,7 +313,7 @@ async function manyIdle(
   const running = await eventually('the list of containers', 30_000, () =>
     call<unknown[]>(socket, 'GET', '/containers/json'),
   );
-  const megabytesEach = pssOf((title) => isOurKeeper(title, ids)) / 1024 / idleMany;
+  const megabytesEach = pssOf((title) => isOurShim(title, ids)) / 1024 / idleMany;
   const agentMegabytes = pssOf(isAgent) / 1024;
   const removals = [...ids];
   const remover = async (): Promise<void> => {

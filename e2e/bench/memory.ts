@@ -11,7 +11,7 @@ const idleContainers = 10;
  */
 export async function idleMemory(
   socket: string,
-  isKeeper: (title: readonly string[], ids: ReadonlySet<string>) => boolean,
+  isShim: (title: readonly string[], ids: ReadonlySet<string>) => boolean,
 ): Promise<number> {
   const ids = new Set<string>();
   for (let i = 0; i < idleContainers; i++) {
@@ -22,13 +22,13 @@ export async function idleMemory(
     await call(socket, 'POST', `/containers/${Id}/start`);
     ids.add(Id);
   }
-  const kibibytes = pssOf((title) => isKeeper(title, ids));
+  const kibibytes = pssOf((title) => isShim(title, ids));
   for (const id of ids) await call(socket, 'DELETE', `/containers/${id}?force=1`);
   return kibibytes / idleContainers / 1024;
 }
 
 /** Our keepers carry their container's id; the launcher they were forked from is one per node. */
-export function isOurKeeper([name = '', detail = '']: readonly string[], ids: ReadonlySet<string>): boolean {
+export function isOurShim([name = '', detail = '']: readonly string[], ids: ReadonlySet<string>): boolean {
   return (
     (name === 'enxame-shim' && ids.has(detail)) ||
     (name === 'enxame-launcher' && detail.startsWith('/run/enxame/bench/node-1/'))

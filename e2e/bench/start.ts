@@ -13,7 +13,7 @@ import { measureCrun } from './crun.js';
 import { DockerdPeer } from './dockerd.js';
 import { machineLoad, printTable, type Row, spread, summarize } from './figures.js';
 import { machineIsIdle } from './idle-machine.js';
-import { idleMemory, isContainerdShim, isOurKeeper } from './memory.js';
+import { idleMemory, isContainerdShim, isOurShim } from './memory.js';
 
 const runs = 20;
 const replicaCounts = [1, 10, 100];
@@ -59,7 +59,7 @@ export async function benchStart(): Promise<void> {
       `create + start in ms: ours ${spread(ours)}; dockerd ${spread(theirs)}; crun ${spread(crun)}; load ${machineLoad()}`,
     );
 
-    const ourMemory = await idleMemory(cluster.socket, isOurKeeper);
+    const ourMemory = await idleMemory(cluster.socket, isOurShim);
     const theirMemory = await idleMemory(dockerd.socket, isContainerdShim);
     rows.push({
       figure: 'memory beside an idle container (PSS)',

@@ -26,7 +26,7 @@ describe('a clock that was ahead', function () {
     agent.stop();
     const { keyPem, requestPem } = await createCertificateRequest();
     cluster.aheadMs = days * dayMs;
-    const issued = await cluster.managers[0]!.renew(agent.keeper.identity.identity, requestPem);
+    const issued = await cluster.managers[0]!.renew(agent.renewer.identity.identity, requestPem);
     cluster.aheadMs = 0;
     return writeNodeIdentity(cluster.identityOptions('worker').config.stateDir, { keyPem, ...issued });
   }
@@ -75,14 +75,14 @@ describe('a clock that was ahead', function () {
 
   it('on a manager is named by the nodes that cannot connect', async () => {
     await cluster.start();
-    const { keeper } = await cluster.addAgent('worker');
-    keeper.stop();
+    const { renewer } = await cluster.addAgent('worker');
+    renewer.stop();
     cluster.aheadMs = 100 * dayMs;
     await until('a certificate from the future', () => !managerIsValid());
-    const { client } = new TestAgent(keeper.identity, cluster.port, '127.0.0.1');
+    const { client } = new TestAgent(renewer.identity, cluster.port, '127.0.0.1');
     client.start();
     await until('the refusal', () => client.refusal !== undefined).finally(() => client.stop());
-    expect(clockWords(keeper.identity, client.refusal, Date.now())).to.match(
+    expect(clockWords(renewer.identity, client.refusal, Date.now())).to.match(
       /^the manager's certificate is not yet valid by this machine's clock.*this clock says 2/,
     );
   });
@@ -91,7 +91,7 @@ describe('a clock that was ahead', function () {
     await cluster.start();
     const first = await cluster.addAgent('worker');
     first.stop();
-    const { identity } = first.keeper;
+    const { identity } = first.renewer;
     const nowMs = (): number => Date.now() - dayMs;
     let failures = 0;
     const options = { ...cluster.identityOptions('worker'), nowMs, log: () => void failures++ };

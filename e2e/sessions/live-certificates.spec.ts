@@ -21,7 +21,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
-import { IdentityKeeper } from '../../apps/agent/src/node/identity-keeper.js';
+import { CertificateRenewer } from '../../apps/agent/src/node/certificate-renewer.js';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
 import { LiveCluster, until, type LiveAgent } from './live-cluster.js';
 import {
@@ -75,7 +75,7 @@ describe('certificates of a running cluster', function () {
   const over = (): boolean => cluster().rootRotation === undefined;
   /** Agents that are there, and both managers, hold what the cluster wants. */
   const allAsWanted = (agents: LiveAgent[]): boolean =>
-    [...agents.map(({ keeper }) => keeper.identity), live.tlsOf(0), live.tlsOf(1)].every(
+    [...agents.map(({ renewer }) => renewer.identity), live.tlsOf(0), live.tlsOf(1)].every(
       (pems) => JSON.stringify(heldTls(pems)) === JSON.stringify(wantedTls(cluster())),
     );
   const agents = (): LiveAgent[] => [first, second, worker];
@@ -99,9 +99,9 @@ describe('certificates of a running cluster', function () {
       ),
     );
     // What is on disk is what is held: a start now comes back.
-    expect(live.identityOnDisk('worker')).to.deep.equal(worker.keeper.identity);
+    expect(live.identityOnDisk('worker')).to.deep.equal(worker.renewer.identity);
     const late = await live.addAgent('late');
-    expect(late.keeper.identity.rootCertificatePem).to.equal(cluster().rootCa.certificatePem);
+    expect(late.renewer.identity.rootCertificatePem).to.equal(cluster().rootCa.certificatePem);
   });
 
   it('wait for a node that is down, over a change of leader, and take it in when it comes back', async () => {
@@ -113,7 +113,7 @@ describe('certificates of a running cluster', function () {
     expect(over()).to.equal(false);
     // Whoever joins meanwhile does so by the old token, and trusts the old root.
     const late = await live.addAgent('late');
-    expect(hasIssuer(heldTls(late.keeper.identity), wantedTls(cluster()))).to.equal(true);
+    expect(hasIssuer(heldTls(late.renewer.identity), wantedTls(cluster()))).to.equal(true);
     expect(over()).to.equal(false);
     const again = await live.addAgent('worker');
     expect(again.id).to.equal(worker.id);
@@ -128,9 +128,9 @@ describe('certificates of a running cluster', function () {
     await until('all nodes come back', () => live.waiting === live.agents.length);
     await rotate();
     const wanted = wantedTls(cluster());
-    const isRenewed = ({ keeper }: LiveAgent): boolean => hasIssuer(heldTls(keeper.identity), wanted);
+    const isRenewed = ({ renewer }: LiveAgent): boolean => hasIssuer(heldTls(renewer.identity), wanted);
     // As the leader before has told them.
-    for (const { keeper } of live.agents) keeper.follow(wanted);
+    for (const { renewer } of live.agents) renewer.follow(wanted);
     await until('all have a new certificate', () => live.agents.every(isRenewed));
     release();
     await until('the end of the rotation', over);
@@ -149,9 +149,9 @@ describe('certificates of a running cluster', function () {
     await rotate();
     // It has its certificate of the new root, but never heard that the old one is not trusted any more.
     await until('its new certificate', () =>
-      hasIssuer(heldTls(worker.keeper.identity), wantedTls(cluster())),
+      hasIssuer(heldTls(worker.renewer.identity), wantedTls(cluster())),
     );
-    const stale = worker.keeper.identity;
+    const stale = worker.renewer.identity;
     await until('the end of the rotation', over);
     await until('the trust of all', () => allAsWanted(agents()));
     worker.stop();
@@ -164,9 +164,9 @@ describe('certificates of a running cluster', function () {
   it('let a node in that was away when the trust changed, and the root after that one has begun', async () => {
     await rotate();
     await until('its new certificate', () =>
-      hasIssuer(heldTls(worker.keeper.identity), wantedTls(cluster())),
+      hasIssuer(heldTls(worker.renewer.identity), wantedTls(cluster())),
     );
-    const stale = worker.keeper.identity;
+    const stale = worker.renewer.identity;
     await until('the end of the rotation', over);
     worker.stop();
     writeNodeIdentity(`${live.folder}/worker`, stale);
@@ -205,23 +205,23 @@ describe('certificates of a running cluster', function () {
     // A key that lay there in the open is not the one that is kept.
     await until('another key, sealed', () => second.renewals === 1 && text().includes('ENCRYPTED'));
     expect(text()).to.not.contain('BEGIN PRIVATE KEY');
-    expect(second.keeper.identity.keyPem).to.not.equal(/-----BEGIN PRIVATE[^]+?KEY-----\n/.exec(lay)?.[0]);
+    expect(second.renewer.identity.keyPem).to.not.equal(/-----BEGIN PRIVATE[^]+?KEY-----\n/.exec(lay)?.[0]);
     const sealed = (): StoredIdentity & { kind: 'sealed' } => {
       const stored = readStoredIdentity(`${live.folder}/second`);
       if (stored?.kind !== 'sealed') throw new Error('it lies open');
       return stored;
     };
-    expect(sealed().open(unlockKey)).to.deep.equal(second.keeper.identity);
-    expect(sealed().facts.identity).to.deep.equal(second.keeper.identity.identity);
+    expect(sealed().open(unlockKey)).to.deep.equal(second.renewer.identity);
+    expect(sealed().facts.identity).to.deep.equal(second.renewer.identity.identity);
     expect(() => sealed().open(makeUnlockKey(randomBytes(32)))).to.throw(
       'locked with a different unlock key',
     );
-    expect(live.identityOnDisk('worker')).to.deep.equal(worker.keeper.identity);
+    expect(live.identityOnDisk('worker')).to.deep.equal(worker.renewer.identity);
     const another = makeUnlockKey(randomBytes(32));
     await patch({ unlockKey: another });
     await until('locked with a different', () => {
       try {
-        return sealed().open(another).keyPem === second.keeper.identity.keyPem;
+        return sealed().open(another).keyPem === second.renewer.identity.keyPem;
       } catch {
         return false;
       }
@@ -268,7 +268,7 @@ describe('certificates of a running cluster', function () {
     expect(refused).to.match(/expired at .*"docker swarm leave" here and join again with a fresh token/);
     const again = await live.addAgent('asleep');
     expect(again.id).to.not.equal(identity.nodeId);
-    expect(again.keeper.identity.notAfterMs).to.be.greaterThan(Date.now());
+    expect(again.renewer.identity.notAfterMs).to.be.greaterThan(Date.now());
   });
 
   it('have ended under a running agent: it comes as after a start', async () => {
@@ -276,7 +276,7 @@ describe('certificates of a running cluster', function () {
     const identity = await live.expire(worker, cluster().rootCa, `${live.folder}/worker`);
     await new Promise<void>((resolve) => {
       const options = { ...live.identityOptions('worker'), expired: resolve };
-      void new IdentityKeeper(options, identity, () => undefined).renewNow();
+      void new CertificateRenewer(options, identity, () => undefined).renewNow();
     });
   });
 
@@ -284,7 +284,7 @@ describe('certificates of a running cluster', function () {
     const old = live.identityOptions('second');
     const managerSocket = `${live.folder}/manager.sock`;
     const config = { ...old.config, managerSocket };
-    const { identity } = second.keeper.identity;
+    const { identity } = second.renewer.identity;
     second.stop();
     await live.expire(second, cluster().rootCa, config.stateDir);
     const nodes = live.store.view().nodes.size;

@@ -19,7 +19,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { IdentityKeeper } from '../../apps/agent/src/node/identity-keeper.js';
+import { CertificateRenewer } from '../../apps/agent/src/node/certificate-renewer.js';
 import { obtainIdentity, type IdentityOptions } from '../../apps/agent/src/node/identity.js';
 import { FollowedCluster } from '../../apps/agent/src/session/followed-cluster.js';
 import { SessionClient } from '../../apps/agent/src/session/session-client.js';
@@ -45,7 +45,7 @@ export async function until(what: string, predicate: () => boolean): Promise<voi
 }
 
 export class LiveAgent {
-  readonly keeper: IdentityKeeper;
+  readonly renewer: CertificateRenewer;
   readonly #client: SessionClient;
   /** How often a session has begun, and ended. */
   begun = 0;
@@ -53,14 +53,14 @@ export class LiveAgent {
   renewals = 0;
 
   constructor(options: IdentityOptions, identity: NodeIdentity, port: number) {
-    this.keeper = new IdentityKeeper(options, identity, () => {
+    this.renewer = new CertificateRenewer(options, identity, () => {
       this.renewals += 1;
       this.#client.tlsChanged();
     });
     this.#client = new SessionClient({
       managers: new KnownManagers([{ nodeId: '', address: `127.0.0.1:${port}` }], 0),
       followed: new FollowedCluster({ restoredAtMs: 0, keep: () => undefined }),
-      identity: () => this.keeper.identity,
+      identity: () => this.renewer.identity,
       address: '127.0.0.1',
       enginePort: 2378,
       describe: () => ({
@@ -75,9 +75,9 @@ export class LiveAgent {
       claims: () => [],
       startFault: () => undefined,
       onAssignment: () => undefined,
-      onStanding: ({ wantedTls, unlockKey }) => {
-        if (unlockKey !== undefined) this.keeper.seal(unlockKey || undefined);
-        if (wantedTls !== undefined) this.keeper.follow(wantedTls);
+      onDirectives: ({ wantedTls, unlockKey }) => {
+        if (unlockKey !== undefined) this.renewer.seal(unlockKey || undefined);
+        if (wantedTls !== undefined) this.renewer.follow(wantedTls);
       },
       onUnknownTasks: () => undefined,
       onConnection: (connected) => (connected ? this.begun++ : this.ended++),
@@ -88,17 +88,17 @@ export class LiveAgent {
   }
 
   get id(): NodeId {
-    return this.keeper.identity.identity.nodeId;
+    return this.renewer.identity.identity.nodeId;
   }
 
   start(): void {
-    this.keeper.start();
-    void this.keeper.findTrust();
+    this.renewer.start();
+    void this.renewer.findTrust();
     this.#client.start();
   }
 
   stop(): void {
-    this.keeper.stop();
+    this.renewer.stop();
     this.#client.stop();
   }
 }
@@ -117,7 +117,7 @@ export class LiveCluster {
   #held: Promise<void> | undefined;
   #rpc: RpcServer | undefined;
   #sessions: SessionServer | undefined;
-  #keeper: RotationReconciler | undefined;
+  #renewer: RotationReconciler | undefined;
   #term = 0;
 
   constructor() {
@@ -141,7 +141,7 @@ export class LiveCluster {
 
   /** Another leader takes over, with nothing but the store. */
   async lead(): Promise<void> {
-    this.#keeper?.stop();
+    this.#renewer?.stop();
     this.#sessions?.stop();
     const membership = this.managers[0];
     if (membership === undefined) throw new Error('no manager');
@@ -155,9 +155,9 @@ export class LiveCluster {
       clock,
       log,
     });
-    this.#keeper = new RotationReconciler({ store, random, clock, log });
+    this.#renewer = new RotationReconciler({ store, random, clock, log });
     await this.#sessions.start(++this.#term, new AbortController().signal);
-    this.#keeper.start();
+    this.#renewer.start();
   }
 
   /** From now on nobody is registered before the returned function is called. */
@@ -249,14 +249,14 @@ export class LiveCluster {
         fields: { manager: { raftId, address: '127.0.0.1:1', reachability: 'reachable' } },
       },
     ]);
-    const membership = this.#membership(raftId, agent.keeper.identity);
+    const membership = this.#membership(raftId, agent.renewer.identity);
     membership.start();
     return membership;
   }
 
   /** What an agent has on disk after it was off for longer than its certificate lasted. */
-  async expire({ keeper }: LiveAgent, ca: RootCa, stateDir: string): Promise<NodeIdentity> {
-    const { identity } = keeper.identity;
+  async expire({ renewer }: LiveAgent, ca: RootCa, stateDir: string): Promise<NodeIdentity> {
+    const { identity } = renewer.identity;
     const { keyPem, requestPem } = await createCertificateRequest();
     const request = await checkCertificateRequest(requestPem);
     const nowMs = this.nowMs() - 2 * certificateLifeMsMin;
@@ -316,7 +316,7 @@ export class LiveCluster {
 
   async stop(): Promise<void> {
     for (const agent of this.agents) agent.stop();
-    this.#keeper?.stop();
+    this.#renewer?.stop();
     this.#sessions?.stop();
     for (const manager of this.managers) manager.stop();
     await this.#rpc?.close();

@@ -239,12 +239,12 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.9');
     const { nodeId } = identity.identity;
-    await until('standing', () => agent.role === 'worker');
+    await until('directives', () => agent.role === 'worker');
     const node = store.view().nodes.get(nodeId);
     await store.propose([
       { op: 'patch', table: 'nodes', id: nodeId, fields: { spec: { ...node!.spec, Role: 'manager' } } },
     ]);
-    await until('new standing', () => agent.role === 'manager');
+    await until('new directives', () => agent.role === 'manager');
     await agent.client.farewell();
     agent.client.stop();
     await until('down', () => stateOf(nodeId) === 'down');

@@ -56,7 +56,7 @@ export class TestAgent {
         this.set.apply(delta);
         if (this.applies) this.client.applied(delta.generation);
       },
-      onStanding: ({ role }) => (this.role = role),
+      onDirectives: ({ role }) => (this.role = role),
       onUnknownTasks: (taskIds) => this.unknown.push(...taskIds),
       onConnection: () => undefined,
       nowMs: () => Date.now(),

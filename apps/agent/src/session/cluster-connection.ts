@@ -17,7 +17,7 @@ import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
-import type { IdentityKeeper } from '../node/identity-keeper.js';
+import type { CertificateRenewer } from '../node/certificate-renewer.js';
 import type { Log } from '#libs/log';
 import { StatsSampler } from '../node/stats-sampler.js';
 import type { KnownManagers } from './known-managers.js';
@@ -34,11 +34,11 @@ import type { FollowedCluster } from './followed-cluster.js';
 import { Consumers, type Consumer } from './consumers.js';
 import { networkConsumer } from './network-consumer.js';
 import { imageListOf } from './image-queries.js';
-import { SessionClient, type NodeStanding } from './session-client.js';
+import { SessionClient, type NodeDirectives } from './session-client.js';
 
 export interface ClusterConnectionOptions {
   config: NodeConfig;
-  identity: IdentityKeeper;
+  identity: CertificateRenewer;
   /** Gets the session while this connection lasts. */
   cluster: ClusterAccess;
   managers: KnownManagers;
@@ -54,7 +54,7 @@ export interface ClusterConnectionOptions {
   attachments: Pick<ClusterNetworks, 'claims' | 'take'>;
   events: NodeEvents;
   sessionBegun(): void;
-  onStanding(standing: NodeStanding): void;
+  onDirectives(directives: NodeDirectives): void;
   nowMs(): number;
   fraction(): number;
   log: Log;
@@ -135,7 +135,7 @@ export class ClusterConnection {
       claims: () => options.attachments.claims(),
       startFault: () => this.#starts.fault,
       onAssignment: (delta) => this.#consumers.update(this.#set.apply(delta)),
-      onStanding: (standing) => options.onStanding(standing),
+      onDirectives: (directives) => options.onDirectives(directives),
       onUnknownTasks: (taskIds) => taskIds.forEach((taskId) => this.#worker.forget(taskId)),
       onConnection: (connected) => {
         log('info', connected ? 'session begun' : 'session ended');

@@ -60,8 +60,8 @@ export interface SessionClientOptions {
   startFault(): string | undefined;
   onAssignment(delta: AssignmentDelta): void;
   onUnknownTasks(taskIds: TaskId[]): void;
-  /** Called with this node's standing. The managers are known to `managers` already. */
-  onStanding(standing: NodeStanding): void;
+  /** Called with this node's directives. The managers are known to `managers` already. */
+  onDirectives(directives: NodeDirectives): void;
   onConnection(connected: boolean): void;
   nowMs(): number;
   /** A random number in [0, 1). */
@@ -69,8 +69,8 @@ export interface SessionClientOptions {
   log: Log;
 }
 
-/** Standing of this node in its cluster: its role, and the certificate and keys that it is to hold. */
-export interface NodeStanding {
+/** What the leader tells this node: its role, and the certificate and keys that it should hold. */
+export interface NodeDirectives {
   role: NodeRole;
   managersChanged: boolean;
   /** The certificate that the node is to have; absent where it may keep the one it has. */
@@ -401,13 +401,13 @@ export class SessionClient implements LeaderSession {
         case 'networkAnswer':
           this.#questions.answered(body.networkAnswer);
           break;
-        case 'standing': {
+        case 'directives': {
           const { managers } = this.#options;
-          const hasNewList = managers.replace(body.standing.managers);
-          const managersChanged = managers.replaceRoster(body.standing.roster) || hasNewList;
-          const role = body.standing.role === 'manager' ? 'manager' : 'worker';
-          const { wantedTls, unlockKey } = body.standing;
-          this.#options.onStanding({
+          const hasNewList = managers.replace(body.directives.managers);
+          const managersChanged = managers.replaceRoster(body.directives.roster) || hasNewList;
+          const role = body.directives.role === 'manager' ? 'manager' : 'worker';
+          const { wantedTls, unlockKey } = body.directives;
+          this.#options.onDirectives({
             role,
             managersChanged,
             ...(wantedTls ? { wantedTls } : {}),

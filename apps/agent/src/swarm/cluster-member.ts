@@ -26,18 +26,18 @@ import { engineVersion } from '#libs/configuration';
 import type { EngineIdentity } from '../engine/front-door/peer.js';
 import type { NodeStatus } from '../node/node-status.js';
 import { describeNode } from '../node/description.js';
-import { IdentityKeeper } from '../node/identity-keeper.js';
+import { CertificateRenewer } from '../node/certificate-renewer.js';
 import { obtainIdentity } from '../node/identity.js';
 import type { ManagerProcess } from '../node/manager-process.js';
 import { readManagerFailure } from '../node/manager-socket.js';
 import { clockWords, refusalWords } from '../node/refusal-words.js';
 import { untilManagerSeals, type ObtainedIdentity } from '../node/own-manager.js';
 import { ClusterConnection, type ClusterConnectionOptions } from '../session/cluster-connection.js';
-import type { NodeStanding } from '../session/session-client.js';
+import type { NodeDirectives } from '../session/session-client.js';
 import type { KnownManagers, ManagerPeer } from '../session/known-managers.js';
 
 export interface ClusterMemberOptions
-  extends Omit<ClusterConnectionOptions, 'identity' | 'description' | 'sessionBegun' | 'onStanding'> {
+  extends Omit<ClusterConnectionOptions, 'identity' | 'description' | 'sessionBegun' | 'onDirectives'> {
   /** Configuration with the address and membership that this node has in its cluster. */
   config: NodeConfig;
   managers: KnownManagers;
@@ -58,7 +58,7 @@ export class ClusterMember {
   readonly #options: ClusterMemberOptions;
   readonly #stopping = new AbortController();
   readonly #inSession = new AbortController();
-  #keeper: IdentityKeeper | undefined;
+  #renewer: CertificateRenewer | undefined;
   #connection: ClusterConnection | undefined;
   #error: string | undefined;
   /** Why it has no certificate yet. */
@@ -84,7 +84,7 @@ export class ClusterMember {
   }
 
   get nodeId(): NodeId | undefined {
-    return this.#keeper?.identity.identity.nodeId;
+    return this.#renewer?.identity.identity.nodeId;
   }
 
   /**
@@ -112,7 +112,7 @@ export class ClusterMember {
 
   status(): NodeStatus {
     const { config, managers } = this.#options;
-    const held = this.#keeper?.identity;
+    const held = this.#renewer?.identity;
     const identity = held?.identity;
     const common = { address: config.address, managers: [...managers.peers] };
     if (this.#managing && existsSync(managerLockedFile(config))) {
@@ -143,7 +143,7 @@ export class ClusterMember {
   /** Leaves the cluster's sight; containers, the kernel's network and the manager process stay as they are. */
   stop(): void {
     this.#stopping.abort();
-    this.#keeper?.stop();
+    this.#renewer?.stop();
     this.#connection?.stop();
   }
 
@@ -179,7 +179,7 @@ export class ClusterMember {
 
   async #enter(identity: ObtainedIdentity): Promise<void> {
     const { config, log } = this.#options;
-    const keeper = new IdentityKeeper(this.#identityOptions(), identity, (renewed) => {
+    const renewer = new CertificateRenewer(this.#identityOptions(), identity, (renewed) => {
       this.#useIdentity(renewed).catch((error: unknown) =>
         log('error', "cannot update the engine port's certificate", { error }),
       );
@@ -187,16 +187,16 @@ export class ClusterMember {
       this.#connection?.tlsChanged();
     });
     await this.#useIdentity(identity);
-    keeper.start();
-    void keeper.findTrust();
-    this.#keeper = keeper;
+    renewer.start();
+    void renewer.findTrust();
+    this.#renewer = renewer;
     this.#takeRole(identity.identity.role);
     this.#connection = new ClusterConnection({
       ...this.#options,
-      identity: keeper,
+      identity: renewer,
       description: describeNode(config, engineVersion),
       sessionBegun: () => this.#inSession.abort(),
-      onStanding: (standing) => this.#follow(standing),
+      onDirectives: (directives) => this.#follow(directives),
     });
     this.#connection.start();
   }
@@ -211,31 +211,31 @@ export class ClusterMember {
     });
   }
 
-  #follow({ role, managersChanged, wantedTls, unlockKey }: NodeStanding): void {
+  #follow({ role, managersChanged, wantedTls, unlockKey }: NodeDirectives): void {
     const { managers, log } = this.#options;
     if (managersChanged) this.#options.keepManagers(managers.peers, managers.roster);
-    if (!this.#keeper) return;
+    if (!this.#renewer) return;
     if (unlockKey !== undefined) this.#seal(unlockKey);
-    if (this.#keeper.identity.identity.role !== role) {
+    if (this.#renewer.identity.identity.role !== role) {
       log('info', "this node's role has changed; requesting a new certificate", { role });
-      void this.#keeper.renewNow();
-    } else if (wantedTls !== undefined) this.#keeper.follow(wantedTls);
+      void this.#renewer.renewNow();
+    } else if (wantedTls !== undefined) this.#renewer.follow(wantedTls);
   }
 
   /** Cancels sealing under an earlier key. */
   #seal(unlockKey: string): void {
-    const keeper = this.#keeper;
+    const renewer = this.#renewer;
     if (unlockKey === this.#toSeal) return;
     this.#toSeal = unlockKey;
     this.#sealing.abort();
     this.#sealing = new AbortController();
     if (unlockKey === '') {
-      keeper?.seal(undefined);
+      renewer?.seal(undefined);
       return;
     }
     const signal = AbortSignal.any([this.#sealing.signal, this.#stopping.signal]);
     untilManagerSeals(this.#identityOptions(), unlockKey, signal).then(
-      () => keeper?.seal(unlockKey),
+      () => renewer?.seal(unlockKey),
       // The sealing was cancelled: another key is wanted by now, or the node leaves.
       () => undefined,
     );

@@ -49,7 +49,7 @@ import { networkAnswer } from './network-answer.js';
 import { NodeObserver } from './node-observer.js';
 import { missedPeriodsMax } from './node-states.js';
 import { protocolError, SessionStream, type AgentBody } from './session-stream.js';
-import { StandingTeller, type StandingSession } from './standing-teller.js';
+import { DirectiveSender, type DirectedSession } from './directive-sender.js';
 import { StatusWriter } from './status-writer.js';
 import {
   decodeClaims,
@@ -75,7 +75,7 @@ export interface SessionServerOptions {
   log: Log;
 }
 
-interface LiveSession extends StandingSession, Claimant {
+interface LiveSession extends DirectedSession, Claimant {
   stream: SessionStream;
   feed: Feed;
   /** Address of the node's engine port. */
@@ -102,7 +102,7 @@ export class SessionServer {
   readonly #images: ImageDirectory;
   readonly #sessions = new Map<NodeId, LiveSession>();
   readonly #nodes: NodeObserver;
-  readonly #standings: StandingTeller;
+  readonly #directiveSender: DirectiveSender;
   #leading = false;
   #timer: NodeJS.Timeout | undefined;
   #unsubscribe: (() => void)[] = [];
@@ -114,7 +114,7 @@ export class SessionServer {
     const { store, clock, log } = options;
     const heartbeatPeriodMs = (): number => this.heartbeatPeriodMs();
     this.#nodes = new NodeObserver({ store, clock, log, heartbeatPeriodMs });
-    this.#standings = new StandingTeller({ store, clock, sessions: this.#sessions });
+    this.#directiveSender = new DirectiveSender({ store, clock, sessions: this.#sessions });
     this.#images = new ImageDirectory({ store, engineOf: (nodeId) => this.#sessions.get(nodeId)?.engine });
     this.#dispatcher = new Dispatcher({
       store,
@@ -172,8 +172,8 @@ export class SessionServer {
       nodes.some(({ before, after }) => isRotating || isManager(before) || isManager(after));
     if (nodes.length === 0 && !concernsAll) return;
     for (const { id, after } of nodes) if (after === undefined) this.#endRemoved(id);
-    if (concernsAll) this.#standings.tellAll();
-    else for (const { id } of nodes) this.#standings.tell(id);
+    if (concernsAll) this.#directiveSender.sendAll();
+    else for (const { id } of nodes) this.#directiveSender.send(id);
     this.#dispatcher.checkGates();
   }
 
@@ -190,7 +190,7 @@ export class SessionServer {
     this.#sessions.clear();
     this.#images.clear();
     this.#nodes.stop();
-    this.#standings.stop();
+    this.#directiveSender.stop();
     for (const { stream } of sessions) stream.end(notLeading());
   }
 
@@ -310,13 +310,13 @@ export class SessionServer {
       remote,
       stream,
       feed,
-      standing: '',
+      directives: '',
       engine: { host: register.address, port: register.enginePort },
       lastHeardMs: clock.nowMs(),
       periodMs,
     };
     this.#sessions.set(nodeId, live);
-    this.#standings.tell(nodeId);
+    this.#directiveSender.send(nodeId);
     log('info', 'node registered', { node: nodeId, address: register.address });
     void this.#nodes.reconcile(nodeId);
     return live;
@@ -479,7 +479,7 @@ export class SessionServer {
       live.stream.end(new EnxameError('unavailable', 'heartbeat failure'));
     }
     this.#dispatcher.checkGates();
-    this.#standings.timePassed();
+    this.#directiveSender.timePassed();
     void this.#nodes.timePassed();
   }
 }

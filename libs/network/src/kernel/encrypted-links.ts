@@ -104,7 +104,7 @@ export class EncryptedLinks implements LinkKeys {
   }
 
   /** Before the networks' own devices are made. True: the device is another one than it was. */
-  async bring(program: NetworkProgram, underlayMtu: number): Promise<boolean> {
+  async reconcile(program: NetworkProgram, underlayMtu: number): Promise<boolean> {
     this.#program = program;
     if (!needsLinks(program)) {
       await this.remove();

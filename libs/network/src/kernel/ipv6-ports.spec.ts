@@ -74,7 +74,7 @@ describe('enxame-ports', () => {
 
   it('passes on all that either side says, each to its end', async () => {
     const port = portOf(server);
-    await ports.bring([forward('tcp', port)]);
+    await ports.reconcile([forward('tcp', port)]);
     const data = Buffer.alloc(5_000_000, 'all kinds of words; ');
     expect((await send(port, data)).equals(data)).to.equal(true);
     const answers = await Promise.all(['a', 'b', 'c'].map((text) => send(port, Buffer.from(text))));
@@ -87,7 +87,7 @@ describe('enxame-ports', () => {
     const port = portOf(late);
     late.close();
     await once(late, 'close');
-    await ports.bring([forward('tcp', port)]);
+    await ports.reconcile([forward('tcp', port)]);
     const refused = await send(port, Buffer.from('x')).catch((error: NodeJS.ErrnoException) => error.code);
     expect(refused).to.equal('ECONNRESET');
     const answer = send(port, Buffer.from('x'));
@@ -99,7 +99,7 @@ describe('enxame-ports', () => {
 
   it('passes on datagrams, and their answers to whom they are for', async () => {
     const port = portOf(echo);
-    await ports.bring([forward('udp', port, '::')]);
+    await ports.reconcile([forward('udp', port, '::')]);
     const clients = ['one', 'two'].map((word) => ({ word, socket: createSocket('udp6') }));
     for (const { word, socket } of clients) {
       const answer = once(socket, 'message');
@@ -112,13 +112,13 @@ describe('enxame-ports', () => {
 
   it('keeps connections while other ports come and go, and closes those that are taken off the list', async () => {
     const port = portOf(server);
-    await ports.bring([forward('tcp', port)]);
+    await ports.reconcile([forward('tcp', port)]);
     const socket = createConnection({ host: '::1', port, allowHalfOpen: true });
     await once(socket, 'connect');
-    await ports.bring([forward('tcp', port), forward('udp', portOf(echo))]);
+    await ports.reconcile([forward('tcp', port), forward('udp', portOf(echo))]);
     socket.end('still here');
     expect((await buffer(socket)).toString()).to.equal('still here');
-    await ports.bring([forward('udp', portOf(echo))]);
+    await ports.reconcile([forward('udp', portOf(echo))]);
     const refused = await send(port, Buffer.from('x')).catch((error: NodeJS.ErrnoException) => error.code);
     expect(refused).to.equal('ECONNREFUSED');
   });
@@ -127,27 +127,27 @@ describe('enxame-ports', () => {
     const port = portOf(server);
     const other = createServer().listen({ host: '::1', port, ipv6Only: true });
     await once(other, 'listening');
-    await ports.bring([forward('tcp', port)]);
+    await ports.reconcile([forward('tcp', port)]);
     expect(warnings).to.deep.equal([
       `published ports for IPv6 clients: [::1]:${port}: Address already in use`,
     ]);
     expect(ports.isWhole).to.equal(false);
     other.close();
     await once(other, 'close');
-    await ports.bring([forward('tcp', port)]);
+    await ports.reconcile([forward('tcp', port)]);
     expect((await send(port, Buffer.from('mine'))).toString()).to.equal('mine');
   });
 
   it('outlives who started it, is found by the next, and ends when no port is left', async () => {
     const port = portOf(server);
-    await ports.bring([forward('tcp', port)]);
+    await ports.reconcile([forward('tcp', port)]);
     ports.close();
     expect((await send(port, Buffer.from('alone'))).toString()).to.equal('alone');
     const next = new Ipv6Ports(program, (reason) => warnings.push(reason));
-    await next.bring([]);
+    await next.reconcile([]);
     const refused = await send(port, Buffer.from('x')).catch((error: NodeJS.ErrnoException) => error.code);
     expect(refused).to.equal('ECONNREFUSED');
-    await next.bring([forward('tcp', port)]);
+    await next.reconcile([forward('tcp', port)]);
     expect((await send(port, Buffer.from('again'))).toString()).to.equal('again');
     await next.end();
   });

@@ -91,7 +91,7 @@ export class Ipv6Ports {
    * Must not be called again before it resolves. A failure is a warning, and for the next call to mend: IPv4 works without
    * it.
    */
-  async bring(ports: readonly string[]): Promise<void> {
+  async reconcile(ports: readonly string[]): Promise<void> {
     const list = ports.map((port) => `${port}\n`).join('');
     if (list === this.#list) return;
     this.#list = undefined;

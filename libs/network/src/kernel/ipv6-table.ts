@@ -22,7 +22,7 @@ export class Ipv6Table {
   }
 
   /** `fresh`: whatever the kernel has is of an earlier run, or was spoiled by others. */
-  async bring(program: Ipv6Program, fresh: boolean): Promise<void> {
+  async reconcile(program: Ipv6Program, fresh: boolean): Promise<void> {
     const before = fresh ? undefined : this.#ruleset;
     const ruleset = buildIpv6Ruleset(program);
     if (ruleset === undefined) {

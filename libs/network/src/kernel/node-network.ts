@@ -30,7 +30,7 @@ import { Firewall, passageOf } from './firewall.js';
 import { claimInterfaces, releaseInterfaces } from './interface-managers.js';
 import { freeAddressPool, isFreeOnHost, readHostRoutes } from './host-routes.js';
 import { openIpv6Ports } from './ipv6-ports.js';
-import { KernelKeeper } from './kernel-keeper.js';
+import { NetworkReconciler } from './network-reconciler.js';
 import { linksOf, tcpPortsBesideLinks, udpPorts } from './link-plan.js';
 import { localInterfaceOf } from './local-interface.js';
 import { chooseIpv6Subnet, routedIpv6 } from './local-ipv6.js';
@@ -59,7 +59,7 @@ class KernelNodeNetwork implements NodeNetwork {
   readonly #saved: SavedProgram;
   readonly #withdrawals = new Withdrawals();
   readonly #wanted: WantedNetwork;
-  readonly #keeper: KernelKeeper;
+  readonly #reconciler: NetworkReconciler;
   readonly #peers: PeerWatch;
   readonly #sharedPorts: SharedPorts;
   readonly links: EncryptedLinks;
@@ -80,7 +80,7 @@ class KernelNodeNetwork implements NodeNetwork {
     this.links = new EncryptedLinks(options);
     this.#names = new NameService(options);
     // If this fails, the next program or audit tries again.
-    const reprogram = (): void => void this.#keeper.bring({ isUrgent: true }).catch(() => undefined);
+    const reprogram = (): void => void this.#reconciler.reconcile({ isUrgent: true }).catch(() => undefined);
     this.#peers = new PeerWatch({
       probe: (address, program, signal) => probeTask(address, this.#wanted.innerAddress(program), signal),
       unanswered: () => readUnanswered(options.tag),
@@ -92,7 +92,7 @@ class KernelNodeNetwork implements NodeNetwork {
     });
     this.#sharedPorts = new SharedPorts({ ...options, local: () => this.#wanted.local, changed: reprogram });
     this.#routing = new RoutingGuard(options);
-    this.#keeper = new KernelKeeper({
+    this.#reconciler = new NetworkReconciler({
       sharedPorts: this.#sharedPorts,
       node: options,
       wanted: this.#wanted,
@@ -116,7 +116,7 @@ class KernelNodeNetwork implements NodeNetwork {
 
   async start(): Promise<void> {
     const { linkLocalGateway, stateDir, tag } = this.#options;
-    this.#keeper.open();
+    this.#reconciler.open();
     makeFolderSync(stateDir, 0o755);
     // The gateway's address stays from one agent to the next, until the machine reboots.
     const gateway = await mustRun('ip', ['-o', 'addr', 'show', 'dev', 'lo', 'to', linkLocalGateway]);
@@ -129,10 +129,10 @@ class KernelNodeNetwork implements NodeNetwork {
     [this.#wanted.underlayMtu] = await Promise.all([underlayMtu(this.#wanted.address), this.links.start()]);
     await this.#restoreSavedProgram();
     // Containers that come back with their node start before the cluster is heard, and need the devices they are on.
-    if (this.#wanted.program === undefined) await this.#keeper.makeLocalDevices();
+    if (this.#wanted.program === undefined) await this.#reconciler.makeLocalDevices();
     await this.#firewall.start();
     await this.#names.start();
-    this.#keeper.watch();
+    this.#reconciler.watch();
     this.#peers.start();
     this.#sharedPorts.start();
   }
@@ -157,7 +157,7 @@ class KernelNodeNetwork implements NodeNetwork {
   async close(): Promise<void> {
     this.#peers.stop();
     this.#sharedPorts.stop();
-    await this.#keeper.close();
+    await this.#reconciler.close();
     await this.#firewall.stop();
     await this.#saved.settled();
     await this.#names.close();
@@ -169,7 +169,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.#firewall.remove();
     await this.links.destroy();
     await this.#local.destroy();
-    await this.#keeper.destroy();
+    await this.#reconciler.destroy();
     await runCommand('ip', ['addr', 'del', `${linkLocalGateway}/32`, 'dev', 'lo']);
     await releaseInterfaces(tag).catch(() => undefined);
     // Another cluster in this namespace still needs the settings; the last one to leave restores the machine's own.
@@ -183,7 +183,7 @@ class KernelNodeNetwork implements NodeNetwork {
   apply(program: NetworkProgram): Promise<void> {
     const isUrgent = this.#withdrawals.follow(program);
     this.#wanted.follow(program);
-    return this.#keeper.bring({ isUrgent });
+    return this.#reconciler.reconcile({ isUrgent });
   }
 
   learnLinks({ self, settings, peers }: LearnedLinks): Promise<void> {
@@ -197,13 +197,15 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   async turnToOtherKey(): Promise<void> {
-    if (await this.links.turnToOtherKey()) await this.#keeper.bring();
+    if (await this.links.turnToOtherKey()) await this.#reconciler.reconcile();
   }
 
   applyLocal(program: LocalProgram): Promise<void> {
     this.#wanted.local = program;
     // A port that was given up must not lead to whoever has the address next.
-    return this.#wanted.program === undefined ? Promise.resolve() : this.#keeper.bring({ isUrgent: true });
+    return this.#wanted.program === undefined
+      ? Promise.resolve()
+      : this.#reconciler.reconcile({ isUrgent: true });
   }
 
   findSubnet(wanted?: string): Promise<string> {
@@ -242,14 +244,14 @@ class KernelNodeNetwork implements NodeNetwork {
 
   withdraw(taskId: string): Promise<void> {
     if (this.#wanted.program === undefined || !this.#withdrawals.add(taskId)) return Promise.resolve();
-    return this.#keeper.bring({ isUrgent: true });
+    return this.#reconciler.reconcile({ isUrgent: true });
   }
 
   async announceStopping(): Promise<void> {
     this.#withdrawals.isStopping = true;
     const { program } = this.#wanted;
     if (program === undefined) return;
-    await this.#keeper.bring({ isUrgent: true });
+    await this.#reconciler.reconcile({ isUrgent: true });
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
@@ -257,7 +259,7 @@ class KernelNodeNetwork implements NodeNetwork {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
       if (!item) throw new EnxameError('unavailable', `network ${networkId} has not reached this node yet`);
-      this.#keeper.requireOverlay(item);
+      this.#reconciler.requireOverlay(item);
       return { item, address };
     });
     const networkIds = request.networks.map((network) => network.networkId as string);
@@ -275,19 +277,19 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   ready(): Promise<void> {
-    return this.#keeper.ready();
+    return this.#reconciler.ready();
   }
 
   localInterface(request: LocalInterfaceRequest): ContainerInterface {
     // Until the balancer's rules are there the node would send a container's packets out as they are.
-    if (!this.#keeper.isReady) {
+    if (!this.#reconciler.isReady) {
       throw new EnxameError(
         'unavailable',
         "this node's bridge network is not available until it has the cluster's network configuration",
       );
     }
     const overlay = this.#wanted.program?.networks.find(({ id }) => id === request.network?.id);
-    if (overlay !== undefined) this.#keeper.requireOverlay(overlay);
+    if (overlay !== undefined) this.#reconciler.requireOverlay(overlay);
     return localInterfaceOf(request, {
       tag: this.#options.tag,
       linkLocalGateway: this.#options.linkLocalGateway,
@@ -363,7 +365,7 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   answersIpv6(): boolean {
-    return this.#keeper.answersIpv6;
+    return this.#reconciler.answersIpv6;
   }
 }
 

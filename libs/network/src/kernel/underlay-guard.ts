@@ -23,7 +23,7 @@ export class UnderlayGuard {
   }
 
   /** `fresh`: whatever the kernel has is of an earlier run, or was spoiled by others. `address`: of this node. */
-  async bring(
+  async reconcile(
     { peers, self }: NetworkProgram,
     { dataPathPort, encrypted }: BalancerProgram,
     state: { address: string; linked: ReadonlySet<string>; fresh: boolean },

@@ -1,4 +1,4 @@
-/** What the node's network is to be: the newest programs, and where the node is. The kernel is brought there by `KernelKeeper`. */
+/** What the node's network is to be: the newest programs, and where the node is. The kernel is brought there by `NetworkReconciler`. */
 import type { LocalProgram, NetworkProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
 import { innerAddress, overlayOverheadBytes } from '../underlay.js';
 import { servicePortsOf } from './balancer-program.js';

@@ -69,7 +69,7 @@ export interface LeaderMessage {
     /** Tasks the agent reported that the cluster does not know: their containers are to be removed. */
     { $case: "unknownTasks"; unknownTasks: UnknownTasks }
     | { $case: "imageLocations"; imageLocations: ImageLocations }
-    | { $case: "standing"; standing: Standing }
+    | { $case: "directives"; directives: Directives }
     | { $case: "redirect"; redirect: Redirect }
     | { $case: "networkAnswer"; networkAnswer: NetworkAnswer }
     | { $case: "imageAccess"; imageAccess: ImageAccess }
@@ -143,7 +143,7 @@ export interface History {
 }
 
 /** What the node is in its cluster: after Registered, and again after every change. */
-export interface Standing {
+export interface Directives {
   /** What its next certificate will say: manager or worker. */
   role: string;
   managers: ManagerPeer[];
@@ -775,8 +775,8 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
       case "imageLocations":
         ImageLocations.encode(message.body.imageLocations, writer.uint32(42).fork()).join();
         break;
-      case "standing":
-        Standing.encode(message.body.standing, writer.uint32(50).fork()).join();
+      case "directives":
+        Directives.encode(message.body.directives, writer.uint32(50).fork()).join();
         break;
       case "redirect":
         Redirect.encode(message.body.redirect, writer.uint32(58).fork()).join();
@@ -852,7 +852,7 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
               break;
             }
 
-            message.body = { $case: "standing", standing: Standing.decode(reader, reader.uint32()) };
+            message.body = { $case: "directives", directives: Directives.decode(reader, reader.uint32()) };
             continue;
           }
           case 7: {
@@ -938,9 +938,9 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
         }
         break;
       }
-      case "standing": {
-        if (object.body?.standing !== undefined && object.body?.standing !== null) {
-          message.body = { $case: "standing", standing: Standing.fromPartial(object.body.standing) };
+      case "directives": {
+        if (object.body?.directives !== undefined && object.body?.directives !== null) {
+          message.body = { $case: "directives", directives: Directives.fromPartial(object.body.directives) };
         }
         break;
       }
@@ -1526,12 +1526,12 @@ export const History: MessageFns<History> = {
   },
 };
 
-function createBaseStanding(): Standing {
+function createBaseDirectives(): Directives {
   return { role: "", managers: [], wantedTls: undefined, unlockKey: undefined, roster: undefined };
 }
 
-export const Standing: MessageFns<Standing> = {
-  encode(message: Standing, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+export const Directives: MessageFns<Directives> = {
+  encode(message: Directives, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.role !== "") {
       writer.uint32(10).string(message.role);
     }
@@ -1550,7 +1550,7 @@ export const Standing: MessageFns<Standing> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Standing {
+  decode(input: BinaryReader | Uint8Array, length?: number): Directives {
     const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
@@ -1559,7 +1559,7 @@ export const Standing: MessageFns<Standing> = {
     (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseStanding();
+      const message = createBaseDirectives();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
@@ -1615,11 +1615,11 @@ export const Standing: MessageFns<Standing> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Standing>, I>>(base?: I): Standing {
-    return Standing.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<Directives>, I>>(base?: I): Directives {
+    return Directives.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<Standing>, I>>(object: I): Standing {
-    const message = createBaseStanding();
+  fromPartial<I extends Exact<DeepPartial<Directives>, I>>(object: I): Directives {
+    const message = createBaseDirectives();
     message.role = object.role ?? "";
     message.managers = object.managers?.map((e) => ManagerPeer.fromPartial(e)) || [];
     message.wantedTls = (object.wantedTls !== undefined && object.wantedTls !== null)

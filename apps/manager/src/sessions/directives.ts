@@ -1,10 +1,10 @@
-/** A node's standing: the managers it may turn to, and the certificate it is to hold when its turn to renew has come. Pure. */
+/** Directives for a node: the managers it may connect to, and the certificate it should hold once it may renew. Pure. */
 import type { ClusterView, HeldTls, Node, NodeId } from '#libs/model';
 import { hasIssuer, wantedTls, type ManagerRoster } from '#libs/pki';
 import { managersOf, rosterOf, type ManagerPeer } from '../membership/role.js';
 import { nextRenewals } from '../rotation/index.js';
 
-export interface CommonStanding {
+export interface CommonDirectives {
   managers: ManagerPeer[];
   roster: ManagerRoster;
   wanted: HeldTls | undefined;
@@ -20,11 +20,11 @@ export interface ToldSession {
   toldIssuer?: { publicKey: string; atMs: number };
 }
 
-export function commonStanding(
+export function commonDirectives(
   view: ClusterView,
   connected: ReadonlyMap<NodeId, ToldSession>,
   nowMs: number,
-): CommonStanding {
+): CommonDirectives {
   const managers = managersOf(view);
   const roster = rosterOf(view);
   const managersText = JSON.stringify([managers, roster]);

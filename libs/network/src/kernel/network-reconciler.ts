@@ -38,7 +38,7 @@ const auditIntervalMs = 15_000;
 /** How long a container may wait for the cluster's first word after the node's start. */
 const readyMsMax = 10_000;
 
-export interface KernelKeeperOptions {
+export interface NetworkReconcilerOptions {
   node: NodeNetworkOptions;
   wanted: WantedNetwork;
   withdrawals: Withdrawals;
@@ -51,8 +51,8 @@ export interface KernelKeeperOptions {
   done(program: NetworkProgram, whole: NetworkProgram): void;
 }
 
-export class KernelKeeper {
-  readonly #options: KernelKeeperOptions;
+export class NetworkReconciler {
+  readonly #options: NetworkReconcilerOptions;
   readonly #nft: NftScripts;
   readonly #singleRoutes = new SingleRouteTable();
   /** State that the kernel has for certain; absent at the start and after a failure: then everything is set anew. */
@@ -79,7 +79,7 @@ export class KernelKeeper {
   #auditing: Promise<void> | undefined;
   #closed = false;
 
-  constructor(options: KernelKeeperOptions) {
+  constructor(options: NetworkReconcilerOptions) {
     this.#options = options;
     const { node, wanted, links } = options;
     const warn = (reason: string): void => node.warn?.(reason);
@@ -89,7 +89,7 @@ export class KernelKeeper {
       ipv4: new StaleFlows('ipv4', options.connections, warn),
       ipv6: new StaleFlows('ipv6', options.connections, warn),
     };
-    this.#flows = new FlowTable(node.tag, () => void this.bring().catch(() => undefined));
+    this.#flows = new FlowTable(node.tag, () => void this.reconcile().catch(() => undefined));
     this.#underlayGuard = new UnderlayGuard(node.tag, this.#nft);
     if (node.ports !== undefined && hasOwnIpv6()) this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
     this.#refused = new RefusedOverlays(
@@ -177,7 +177,7 @@ export class KernelKeeper {
   }
 
   /** Resolves when the kernel has the state of now or a newer one. */
-  bring(how: { isUrgent?: boolean } = {}): Promise<void> {
+  reconcile(how: { isUrgent?: boolean } = {}): Promise<void> {
     if (how.isUrgent) this.#work.expedite();
     if (this.#closed)
       return Promise.reject(new EnxameError('unavailable', "this node's network has been shut down"));
@@ -196,7 +196,7 @@ export class KernelKeeper {
 
   async #retryRefused(): Promise<void> {
     if (!this.#refused.hasAny || this.#work.isWorking || this.#closed) return;
-    await this.#refused.tryAgain(() => this.bring());
+    await this.#refused.tryAgain(() => this.reconcile());
   }
 
   /** Devices of the node's own networks, for containers that start before the cluster is heard. */
@@ -250,7 +250,7 @@ export class KernelKeeper {
     await repairDeviceSysctls(node.tag, wanted.bridges);
     const known = this.#hostRoutes;
     this.#overlapping(wanted.program);
-    if (this.#hostRoutes !== known) await this.bring();
+    if (this.#hostRoutes !== known) await this.reconcile();
     if (!this.#balancer || this.#work.isWorking || this.#closed) return;
     const { generation, tag } = this.#balancer.program;
     const { stdout } = await runCommand('nft', ['-j', 'list', 'set', 'ip', tableName(tag), 'generation']);
@@ -259,13 +259,13 @@ export class KernelKeeper {
     const { rules = new Set<string>() } = this.#kernel ?? {};
     const whole = devices.every(hasDevice) && (await hasRules(rules, node.markBase));
     if (whole && readGeneration(stdout) === generation) {
-      if (this.#ipv6Ports?.isWhole === false) await this.bring();
+      if (this.#ipv6Ports?.isWhole === false) await this.reconcile();
       return;
     }
     // A program that came meanwhile has set the kernel anew or is about to.
     if (this.#balancer?.program.generation !== generation || this.#work.isWorking) return;
     this.#forget();
-    await this.bring();
+    await this.reconcile();
   }
 
   async #reconcileOnce(): Promise<void> {
@@ -280,7 +280,7 @@ export class KernelKeeper {
       ...wanted.local.networks.map((network) => network.subnet),
     ]);
     // Routes refer to a device by its index: when the WireGuard device is a new one, everything is set anew.
-    if (await links.bring(whole, wanted.underlayMtu)) this.#kernel = undefined;
+    if (await links.reconcile(whole, wanted.underlayMtu)) this.#kernel = undefined;
     const linked = links.device === undefined ? new Set<string>() : linkedNodes(program);
     const fresh = this.#kernel === undefined;
     const observed = this.#kernel ?? (await readKernelState(tag, markBase));
@@ -331,7 +331,7 @@ export class KernelKeeper {
     });
     const balancer = { ...balanced, isStopping, lostBackends: this.#lost.update(program, Date.now()) };
     const relay = (): Promise<void> | undefined =>
-      this.#ipv6Ports?.bring(ipv6PortsOf(sharedPorts.relayed(wanted.publishedPorts), wanted.local));
+      this.#ipv6Ports?.reconcile(ipv6PortsOf(sharedPorts.relayed(wanted.publishedPorts), wanted.local));
     // The relay goes first here, so that it never leads IPv6 clients to a program that listens on 127.0.0.1 only.
     if (kept.length > 0) await relay();
     // A container may have tens of thousands of ports: each of these steps takes its time then.
@@ -341,10 +341,10 @@ export class KernelKeeper {
     const script = diffRulesets(this.#balancer?.ruleset, ruleset);
     if (script !== '') await this.#nft.run(script);
     await this.#flows.follow(this.#balancer?.ruleset.fixed !== ruleset.fixed);
-    await this.#underlayGuard.bring(program, balancer, { address, linked, fresh });
+    await this.#underlayGuard.reconcile(program, balancer, { address, linked, fresh });
     const ipv6Options = { tag, own: node.own, ipv6Bridge: local.ipv6?.subnet };
     const ipv6 = ipv6ProgramOf(ipv6Options, wanted.local, program, balancer);
-    await this.#ipv6.bring(ipv6, fresh);
+    await this.#ipv6.reconcile(ipv6, fresh);
     await othersHaveTheirTurn();
     await relay();
     await othersHaveTheirTurn();

@@ -1,4 +1,4 @@
-/** The certificate of a node that runs: the next one before it ends, and what the cluster's root asks for. */
+/** Renews the certificate of a running node: before it expires, and when the root CA changes. */
 import { describeError, EnxameError, isEnxameError, type HeldTls } from '#libs/model';
 import {
   createCertificateRequest,
@@ -36,7 +36,7 @@ const notJoining = {
 };
 
 /** Renews the certificate at 50 to 80 % of its life, when it is not valid yet, and when asked, for as long as the process lives. */
-export class IdentityKeeper {
+export class CertificateRenewer {
   readonly #options: IdentityOptions;
   readonly #onRenewed: (identity: NodeIdentity) => void;
   readonly #backoff: Backoff;
