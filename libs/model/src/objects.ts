@@ -215,6 +215,8 @@ export interface Service extends ObjectMeta {
   endpoint?: ServiceEndpoint;
   /** Writer: updater; removed by the user's next change of the spec. */
   updateStatus?: UpdateStatus;
+  /** Writer: updater. While set, the tasks of this revision get this share of the traffic (0 to 100), and all other tasks the rest. */
+  traffic?: { revisionId: RevisionId; percent: number };
 }
 
 /** Registry credentials, in the fields of Docker's `X-Registry-Auth`. */

@@ -26,8 +26,8 @@ import {
   invalidArgument,
 } from '#libs/model';
 import { findPortConflict, ingressNetwork, isOnEveryNode } from '#libs/network';
-import { volumesLabel } from '#libs/orchestrator';
 import { checkTemplate } from '#libs/template';
+import { checkLabels, labelWarnings } from './label-rules.js';
 import { checkMounts } from './mount-rules.js';
 import { pluginRuntime } from './plugin-spec.js';
 import { checkPayloadReferences } from './payload-references.js';
@@ -47,10 +47,10 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
   }
   checkName(spec.Name);
   checkMode(spec);
-  checkVolumesLabel(spec);
   checkTask(spec.TaskTemplate);
   checkPayloadReferences(view, spec.TaskTemplate.ContainerSpec ?? {});
   checkEndpoint(spec);
+  checkLabels(view, spec, serviceId === undefined ? undefined : view.services.get(serviceId)?.spec);
   if (isOnEveryNode(spec) && ingressNetwork(view) === undefined) {
     throw new EnxameError(
       'failed-precondition',
@@ -59,12 +59,6 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
   }
   const conflict = findPortConflict(view, { spec, ...(serviceId === undefined ? {} : { id: serviceId }) });
   if (conflict !== undefined) throw invalidArgument(conflict);
-}
-
-function checkVolumesLabel({ Labels: labels }: ServiceSpec): void {
-  const value = labels?.[volumesLabel];
-  if (value !== undefined && value !== 'pinned')
-    throw invalidArgument(`invalid label ${volumesLabel}=${value}: the only supported value is "pinned"`);
 }
 
 function checkName(name: string): void {
@@ -176,8 +170,12 @@ function checkResources(resources: ResourceRequirements): void {
 }
 
 /** What is taken, but surely not meant so; null as Docker answers where there is nothing to say. */
-export function warningsOf({ TaskTemplate: { Placement: placement } }: ServiceSpec): string[] | null {
-  const warnings = (placement?.Constraints ?? []).flatMap((text) => constraintWarning(text) ?? []);
+export function warningsOf(view: ClusterView, spec: ServiceSpec): string[] | null {
+  const constraints = spec.TaskTemplate.Placement?.Constraints ?? [];
+  const warnings = [
+    ...constraints.flatMap((text) => constraintWarning(text) ?? []),
+    ...labelWarnings(view, spec),
+  ];
   return warnings.length > 0 ? warnings : null;
 }
 

@@ -61,7 +61,7 @@ export class ServicesController {
   ): Promise<unknown> {
     return {
       ID: await this.#writer.create(access, spec, parseRegistryAuth(auth)),
-      Warnings: warningsOf(spec),
+      Warnings: warningsOf(this.store.view(), spec),
     };
   }
 
@@ -102,7 +102,7 @@ export class ServicesController {
         isFromPrevious: authFrom === 'previous-spec',
       });
     } else throw new EnxameError('invalid-argument', 'invalid rollback: must be "previous" or "none"');
-    return { Warnings: warningsOf(spec) };
+    return { Warnings: warningsOf(this.store.view(), spec) };
   }
 
   @Delete(':id')

@@ -1,3 +1,4 @@
 export { planVolumeLocations } from './record-locations.js';
 export * from './tables.js';
 export * from './task-volumes.js';
+export { volumeLabels } from './labels.js';

@@ -1,5 +1,5 @@
 /** `docker build --check`: what a Dockerfile says that works, but hardly as it was meant. Docker's rules, by their names. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, suggestion } from '#libs/model';
 import { parseReference } from '../../reference/reference.js';
 import { variablesOf } from '../run-config.js';
 import { checkDirectiveIn, readCheckOptions } from './check-options.js';
@@ -7,7 +7,6 @@ import type { CheckRule } from './check-rules.js';
 import { DockerfileError } from './dockerfile-error.js';
 import { readInstruction, type Instruction } from './instructions.js';
 import { readLines, type LogicalLine } from './lines.js';
-import { suggestion } from './suggestion.js';
 import { missingIn, substitute } from './substitution.js';
 import { splitWords } from './words.js';
 

@@ -1,7 +1,7 @@
 /** `--name=value` in front of an instruction's words. */
 import { DockerfileError } from './dockerfile-error.js';
 import type { LogicalLine } from './lines.js';
-import { suggestion } from './suggestion.js';
+import { suggestion } from '#libs/model';
 
 /** A switch is on when it has no value; what may be given `often` keeps all its values. */
 export type FlagKind = 'once' | 'often' | 'switch';

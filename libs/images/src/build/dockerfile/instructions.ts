@@ -1,10 +1,9 @@
 /** Parses logical lines into instructions. Words stay as written: variables are replaced when a step is run. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, suggestion } from '#libs/model';
 import { DockerfileError } from './dockerfile-error.js';
 import { flagsOf, readFlags, refuseFlags, type FlagKind } from './flags.js';
 import type { Heredoc, LogicalLine } from './lines.js';
 import { readRunMount } from './run-mount.js';
-import { suggestion } from './suggestion.js';
 import { splitWords } from './words.js';
 
 export interface NameValue {

@@ -1,6 +1,5 @@
 /** `RUN --mount=...`, by the rules of Docker's reference ("RUN --mount"). */
-import { invalidArgument } from '#libs/model';
-import { suggestion } from './suggestion.js';
+import { invalidArgument, suggestion } from '#libs/model';
 
 export type CacheSharing = 'shared' | 'private' | 'locked';
 

@@ -1,9 +1,8 @@
 /** A Dockerfile as a whole: the arguments before the first FROM, and the stages. */
-import { invalidArgument } from '#libs/model';
+import { invalidArgument, suggestion } from '#libs/model';
 import { DockerfileError } from './dockerfile-error.js';
 import { readInstruction, type Instruction } from './instructions.js';
 import { readLines } from './lines.js';
-import { suggestion } from './suggestion.js';
 
 export type FromInstruction = Extract<Instruction, { kind: 'FROM' }>;
 export type StageInstruction = Exclude<Instruction, { kind: 'FROM' }>;

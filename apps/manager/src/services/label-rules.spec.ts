@@ -1,0 +1,79 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { parseDurationMs, type ClusterView, type LabelGroup, type ServiceSpec } from '#libs/model';
+import { expect } from 'chai';
+import { labelGroups } from './label-groups.js';
+import { checkLabels, labelWarnings } from './label-rules.js';
+
+function labelReference(groups: readonly LabelGroup[]): string {
+  const code = (text: string | undefined): string => (text === undefined ? '' : `\`${text}\``);
+  const row = (cells: string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  const sections = groups.flatMap(({ title, page, labels }) => [
+    `## ${title}`,
+    `See [the guide](${page}).`,
+    [
+      '| Label | Example | Default | Meaning |\n|---|---|---|---|',
+      ...labels.map((label) =>
+        row([code(label.name), code(label.example), code(label.default), label.summary]),
+      ),
+    ].join('\n'),
+  ]);
+  return `${[
+    '# Service labels',
+    '<!-- Generated from the code by "npm run fix". -->',
+    'Set these with `--label` on `docker service create`, `--label-add` on `docker service update`, or under `deploy.labels` in a compose file.\nA wrong value is refused, and an unknown `enxame.*` label gets a warning. Durations look like `30s`, `5m` or `1h30m`.',
+    ...sections,
+  ].join('\n\n')}\n`;
+}
+
+describe('service labels', () => {
+  const groups: LabelGroup[] = [
+    {
+      title: 'Stats',
+      page: 'metrics.md',
+      feature: 'stats',
+      labels: ['enxame.zoo', 'enxame.zoo.size'].map((name) => ({ name, summary: '', example: '1' })),
+      check: () => undefined,
+    },
+  ];
+  const view = { managers: () => [{ description: { hostname: 'm2' } }] } as unknown as ClusterView;
+  const specWith = (labels: Record<string, string>, ofContainers = {}): ServiceSpec =>
+    ({
+      Name: 'web',
+      Labels: labels,
+      TaskTemplate: { ContainerSpec: { Image: 'web', Labels: ofContainers } },
+    }) as ServiceSpec;
+
+  it('warns of unknown labels with the nearest known one, and of labels on containers', () => {
+    const spec = specWith({ 'enxame.zoo.sizes': '1', 'Enxame.Zoo': '1', other: '1' }, { 'enxame.zoo': '1' });
+    expect(labelWarnings(view, spec, groups)).to.deep.equal([
+      'unknown label enxame.zoo.sizes is ignored (did you mean enxame.zoo.size?)',
+      'unknown label Enxame.Zoo is ignored (did you mean enxame.zoo?)',
+      'label enxame.zoo is ignored on containers. Set it on the service: --label, or deploy.labels in a compose file',
+    ]);
+  });
+
+  it('refuses a new label while a manager is too old for it, but not one that the service has already', () => {
+    const spec = specWith({ 'enxame.zoo': '1' });
+    expect(() => checkLabels(view, spec, specWith({}), groups)).to.throw(
+      /^label enxame.zoo needs Enxame 0.3.0 or newer on every manager, and manager m2/,
+    );
+    expect(() => checkLabels(view, spec, spec, groups)).not.to.throw();
+  });
+
+  it('reads durations', () => {
+    const valid = ['0', '250ms', '1.5s', ' 1h30m ', '2d'];
+    expect(valid.map(parseDurationMs)).to.deep.equal([0, 250, 1_500, 5_400_000, 172_800_000]);
+    for (const text of ['', '5', '5 m', '-1s', '1x']) expect(parseDurationMs(text), text).to.equal(undefined);
+  });
+
+  it('are all in the manual', () => {
+    // This file runs from dist/apps/manager/src/services.
+    const page = new URL('../../../../../docs/labels.md', import.meta.url);
+    const generated = labelReference(labelGroups);
+    if (process.env['ENXAME_REWRITE'] === '1') writeFileSync(page, generated);
+    expect(readFileSync(page, 'utf8'), 'docs/labels.md is out of date: run "npm run fix"').to.equal(
+      generated,
+    );
+  });
+});
