@@ -30,6 +30,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/sim': { libraries: ['raft'], isPure: true },
   // Takes arguments and prints.
   'libs/sim/src/main.ts': { libraries: ['raft'] },
+  'libs/status': { libraries: ['api-client'], isPure: true },
   'libs/template': { isPure: true },
 };
 

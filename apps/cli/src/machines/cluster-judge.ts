@@ -1,9 +1,7 @@
 /** Checks that a change to one node has caused no new problems in the cluster. */
 import { nodeHealth, type NodeHealth } from '#libs/model';
+import { clusterIn, clusterPaths, findingsOf, type ClusterFacts, type Finding } from '#libs/status';
 import { waitFor } from '../dev/engine-client.js';
-import type { ClusterFacts } from '../status/facts.js';
-import { findingsOf, type Finding } from '../status/findings.js';
-import { clusterIn, clusterPaths } from '../status/read-facts.js';
 import { findingLines } from '../status/screen.js';
 import { UserError } from '../user-error.js';
 import { callNode, type Machine } from './machine.js';

@@ -1,10 +1,10 @@
 /** `enxame migrate`: what dockerd runs on this machine comes to Enxame. Run again, it goes on where it stopped. */
 import { nodeSocket } from '#libs/configuration';
+import { span } from '#libs/status';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { dockerHint } from '../node/installed.js';
-import { span } from '../status/amounts.js';
 import { UserError } from '../user-error.js';
 import type { Engine } from './engine.js';
 import { kinds, type NewEngine, type OldEngine, type ServiceSpec } from './facts.js';

@@ -1,5 +1,5 @@
 /** The preview that `enxame migrate` prints before it changes anything. Pure. */
-import { size } from '../status/amounts.js';
+import { size } from '#libs/status';
 import { aligned } from '../status/screen.js';
 import type { OldEngine } from './facts.js';
 import { namesIn, type MigrationPlan } from './plan.js';

@@ -8,18 +8,10 @@ import {
   type SelfTestStep,
   type TestedNode,
 } from '#libs/model';
+import { advice, forLogin, listed, onNode, problem, type Finding, type Found } from '#libs/status';
 import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { counted, findingLines } from '../status/screen.js';
-import {
-  advice,
-  forLogin,
-  listed,
-  onNode,
-  problem,
-  type Finding,
-  type Found,
-} from '../status/findings/finding.js';
 import { UserError } from '../user-error.js';
 
 export interface SelfTestReport {

@@ -1,11 +1,11 @@
 /** `enxame debug loops`: what the loops of the cluster's leader did last. */
 import type { ReconcilerReport } from '#libs/concurrency';
 import { managerLoops } from '#libs/model';
+import { span } from '#libs/status';
 import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
-import { span } from './amounts.js';
 import { aligned } from './screen.js';
 
 const answerWaitMs = 30_000;

@@ -1,10 +1,16 @@
 /** The output of `enxame status` and `enxame check`. Pure. */
+import {
+  connectivityFindings,
+  size,
+  span,
+  sshCommand,
+  statusOnManager,
+  type ClusterFacts,
+  type Facts,
+  type Finding,
+  type NodeAloneFacts,
+} from '#libs/status';
 import { stripVTControlCharacters } from 'node:util';
-import { size, span } from './amounts.js';
-import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
-import { connectivityFindings, type Finding } from './findings.js';
-import { sshCommand } from './findings/finding.js';
-import { statusOnManager } from './findings/local-node.js';
 
 export function screenOf(facts: Facts, findings: readonly Finding[], login = 'root'): string {
   const parts: string[][] = [];

@@ -1,10 +1,16 @@
 import type { GatheredHealth, LinkFault, NodeId } from '#libs/model';
+import {
+  blockedPorts,
+  blockedWays,
+  findingsOf,
+  productVersionIn,
+  type ClusterFacts,
+  type Facts,
+  type NoNodeFacts,
+  type NodeAloneFacts,
+  type NodeFacts,
+} from '#libs/status';
 import { expect } from 'chai';
-import type { ClusterFacts, Facts, NodeAloneFacts, NodeFacts, NoNodeFacts } from './facts.js';
-import { blockedWays } from './blocked-ways.js';
-import { findingsOf } from './findings.js';
-import { blockedPorts } from './findings/network.js';
-import { productVersionIn } from './read-facts.js';
 import { screenOf } from './screen.js';
 import { sshLogin } from './status.js';
 

@@ -1,10 +1,9 @@
 /** `enxame status` and `enxame check`. Both exit 1 if they find a problem. */
+import { findingsOf, type Facts, type Finding } from '#libs/status';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { selfTestLines, testCluster, testNode } from '../node/self-test.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
-import type { Facts } from './facts.js';
-import { findingsOf, type Finding } from './findings.js';
 import { readFacts } from './read-facts.js';
 import { checkLines, checkResult, screenOf } from './screen.js';
 

@@ -9,7 +9,8 @@ export function serviceStates({ services }: ClusterFacts): Found[] {
     const what = service.isJob ? jobProblem(service) : serviceProblem(service);
     if (what === undefined) return [];
     const details = (service.health?.tasks ?? []).flatMap(taskLines);
-    return [{ ...problem(what, ...commandsFor(service)), ...(details.length === 0 ? {} : { details }) }];
+    const found = { ...problem(what, ...commandsFor(service)), service: service.name };
+    return [{ ...found, ...(details.length === 0 ? {} : { details }) }];
   });
 }
 
@@ -17,10 +18,13 @@ export function replicasOnOneNode({ services }: ClusterFacts): Found[] {
   return services.flatMap(({ name, running, health }) =>
     health?.onlyNode === undefined
       ? []
-      : advice(
-          `All ${running} replicas of service ${name} run on ${health.onlyNode}, so it goes down if that node fails.`,
-          `docker service update --force ${name}   # spreads them with a rolling update`,
-        ),
+      : {
+          ...advice(
+            `All ${running} replicas of service ${name} run on ${health.onlyNode}, so it goes down if that node fails.`,
+            `docker service update --force ${name}   # spreads them with a rolling update`,
+          ),
+          service: name,
+        },
   );
 }
 
@@ -87,7 +91,7 @@ function taskLines(task: TaskTrouble): string[] {
   ];
 }
 
-function taskState({ state, node, sinceMs, error = '' }: TaskTrouble): string {
+export function taskState({ state, node, sinceMs, error = '' }: TaskTrouble): string {
   const where = node === undefined ? '' : ` on ${node.hostname}`;
   const when = `${where} ${span(sinceMs)} ago`;
   if (state === 'complete') return `exited with code 0${when}. A service's command must keep running.`;

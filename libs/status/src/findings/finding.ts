@@ -15,6 +15,9 @@ export interface Finding<Command = string> {
   details?: string[];
   /** Suggested commands, the most likely fix first. A trailing `# comment` says when to use one. */
   commands: Command[];
+  /** The service and the nodes that it is about, by name. The dashboard shows it on their pages. */
+  service?: string;
+  nodes?: string[];
 }
 
 /** What a check returns. */
@@ -34,6 +37,9 @@ export const onNode = ({ address }: { address: string }, command: string): Remot
   address,
   command,
 });
+
+export const aboutNode = ({ name }: { name: string }, found: Found[]): Found[] =>
+  found.map((each) => ({ ...each, nodes: [name] }));
 
 /** Ends a sentence, with the reason if there is one. */
 export const because = (reason: string | undefined): string => (reason ? `: ${reason}` : '.');

@@ -9,9 +9,10 @@ export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Found[
     const key = `${way.into.name} ${way.port} ${way.how}`;
     groups.set(key, [...(groups.get(key) ?? []), way]);
   }
-  return [...groups.values()].map((group) =>
-    blockedPort(group[0]!, listed(group.map(({ from }) => from).sort())),
-  );
+  return [...groups.values()].map((group) => {
+    const sources = group.map(({ from }) => from).sort();
+    return { ...blockedPort(group[0]!, listed(sources)), nodes: [group[0]!.into.name, ...sources] };
+  });
 }
 
 function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string): Found {

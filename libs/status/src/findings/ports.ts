@@ -13,7 +13,10 @@ export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | Node
       groups.set(key, { conflict, holders: [...(groups.get(key)?.holders ?? []), `${holder} on ${name}`] });
     }
   }
-  return [...groups.values()].map(({ conflict, holders }) => finding(conflict, listed(holders)));
+  return [...groups.values()].map(({ conflict, holders }) => ({
+    ...finding(conflict, listed(holders)),
+    service: conflict.service,
+  }));
 }
 
 function finding({ service, port, protocol, address, isKept }: PortConflict, holders: string): Found {

@@ -1,9 +1,13 @@
 import type { NodeId, ServiceHealth, TaskTrouble } from '#libs/model';
+import {
+  forLogin,
+  replicasOnOneNode,
+  serviceStates,
+  type ClusterFacts,
+  type ServiceFacts,
+} from '#libs/status';
 import { expect } from 'chai';
-import type { ClusterFacts, ServiceFacts } from '../facts.js';
-import { findingLines } from '../screen.js';
-import { forLogin } from './finding.js';
-import { replicasOnOneNode, serviceStates } from './services.js';
+import { findingLines } from './screen.js';
 
 const task = (fields: Partial<TaskTrouble>): TaskTrouble => ({
   name: 'web.1',

@@ -2,7 +2,16 @@
 import type { NodeHealth } from '#libs/model';
 import { size, span } from '../amounts.js';
 import type { ClusterFacts, NodeFacts } from '../facts.js';
-import { advice, because, listed, onNode, problem, type Found, type RemoteCommand } from './finding.js';
+import {
+  aboutNode,
+  advice,
+  because,
+  listed,
+  onNode,
+  problem,
+  type Found,
+  type RemoteCommand,
+} from './finding.js';
 
 const clockSkewMsMax = 1_000;
 const defaultCertificateLifeMs = 90 * 24 * 3_600_000;
@@ -32,7 +41,7 @@ export function revive(node: NodeFacts): string | RemoteCommand {
 
 export function nodeStates({ nodes, leaderFault }: ClusterFacts): Found[] {
   // Without a leader the states are unknown, and the quorum check names the silent managers.
-  return leaderFault === undefined ? nodes.flatMap(stateOf) : [];
+  return leaderFault === undefined ? nodes.flatMap((node) => aboutNode(node, stateOf(node))) : [];
 }
 
 function stateOf(node: NodeFacts): Found[] {
@@ -70,13 +79,14 @@ export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): F
   return nodes.flatMap((node) => {
     const { name, health } = node;
     if (health === undefined) return [];
-    return diskAndCertificate({
+    const found = diskAndCertificate({
       name,
       health,
       nowMs,
       certificateLifeMs,
       at: (command) => onNode(node, command),
     });
+    return aboutNode(node, found);
   });
 }
 
@@ -119,7 +129,9 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
     const aheadMs = node.health?.clockAheadMs ?? 0;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
     const skew = `${span(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
-    return [problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true'))];
+    return aboutNode(node, [
+      problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true')),
+    ]);
   });
 }
 

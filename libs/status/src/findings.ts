@@ -10,8 +10,6 @@ import { portConflicts } from './findings/ports.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
 import { displacedVolumes } from './findings/volumes.js';
 
-export type { Finding };
-
 /** On a manager. */
 const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   quorum,

@@ -1,0 +1,10 @@
+/** Finds a cluster's problems and suggests fixes, for `enxame status` and the dashboard. */
+export * from './amounts.js';
+export * from './blocked-ways.js';
+export type * from './facts.js';
+export * from './findings.js';
+export * from './findings/finding.js';
+export { statusOnManager } from './findings/local-node.js';
+export { blockedPorts } from './findings/network.js';
+export { replicasOnOneNode, serviceStates, taskState } from './findings/services.js';
+export * from './read-cluster.js';
