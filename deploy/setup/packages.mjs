@@ -221,7 +221,9 @@ export const benchTools = [
   {
     command: 'dockerd',
     preferPath: false,
-    debianPackages: ['docker.io', 'containerd', 'runc', 'libdevmapper1.02.1'],
+    // The newest dockerd in Debian. That release's runc needs a newer glibc than Debian 12 has.
+    otherRelease: { name: 'forky', packages: ['docker.io', 'containerd'] },
+    debianPackages: ['runc'],
     programs: ['usr/sbin/dockerd'],
   },
   {

@@ -25,6 +25,7 @@ import { fileURLToPath } from 'node:url';
 import { provideClients } from './clients.mjs';
 import { provideMachineRoot } from './machine-root.mjs';
 import { provideOciValidation } from './oci-validation.mjs';
+import { aptOptionsOf } from './other-release.mjs';
 import {
   benchPackages,
   benchTools,
@@ -175,6 +176,12 @@ function provideTool(tool) {
     } catch (error) {
       failures.push(error.message);
     }
+  }
+  if (tool.otherRelease) {
+    const options = aptOptionsOf(tool.otherRelease.name, 'deb', join(folder, 'apt'));
+    run('apt-get', [...options, 'update', '-q']);
+    run('apt-get', [...options, 'download', '-q', ...tool.otherRelease.packages], { cwd: folder });
+    rmSync(join(folder, 'apt'), { recursive: true });
   }
   for (const file of readdirSync(folder).filter((name) => name.endsWith('.deb'))) {
     run('dpkg', ['-x', file, folder], { cwd: folder });
