@@ -7,7 +7,11 @@
  *
  * Environment: DEMO_VERSION, DEMO_SERVICE, DEMO_TASK, DEMO_NODE (shown), DEMO_FAIL_HEALTH=1 (/healthz answers 503),
  * DEMO_EXIT_AFTER=<ms> and DEMO_EXIT_CODE=<n> (the process ends by itself), DEMO_EAT_MIB=<n> (takes that much memory
- * at start, to show a memory limit).
+ * at start, to show a memory limit), DEMO_BUSY=<percent> (uses that share of a CPU all the time).
+ *
+ * Requests for / and /json take ?delay=<ms>, ?burn=<ms of CPU> and ?status=<n>. Their defaults are DEMO_DELAY_MS,
+ * DEMO_BURN_MS, and 500 for DEMO_FAIL_PERCENT of the requests. /number returns DEMO_NUMBER, or what ?set=<n> set last.
+ * /headers returns the request's head. /ws switches protocols and echoes every byte.
  *
  * One thread and one epoll set. A connection is: read -> answer every complete request in the buffer -> write. After
  * SIGTERM each answer carries `Connection: close`; see leave() for the rest.
@@ -53,6 +57,10 @@ struct connection {
   long long skip;
   /* The response being written is the last one. */
   bool last;
+  /* After 101 Switching Protocols. */
+  bool echoing;
+  /* The output waits until then; 0: it does not wait. */
+  long long delayed_until_ms;
   long long active_at_ms;
   uint32_t watched;
   size_t input_length, output_length, output_sent;
@@ -72,7 +80,7 @@ static long long leaving_since_ms;
 static struct {
   char service[shown_bytes_max], task[shown_bytes_max], node[shown_bytes_max], version[shown_bytes_max];
   bool fail_health;
-  long long exit_at_ms;
+  long long exit_at_ms, fail_percent, delay_ms, burn_ms, busy_percent, number;
   int exit_code;
 } settings;
 
@@ -113,6 +121,11 @@ static void read_settings(void) {
   read_setting(settings.task, "DEMO_TASK", hostname);
   read_setting(settings.node, "DEMO_NODE", hostname);
   settings.fail_health = read_number("DEMO_FAIL_HEALTH", 0) != 0;
+  settings.fail_percent = read_number("DEMO_FAIL_PERCENT", 0);
+  settings.delay_ms = read_number("DEMO_DELAY_MS", 0);
+  settings.burn_ms = read_number("DEMO_BURN_MS", 0);
+  settings.busy_percent = read_number("DEMO_BUSY", 0);
+  settings.number = read_number("DEMO_NUMBER", 0);
   settings.exit_code = (int)(read_number("DEMO_EXIT_CODE", 1) & 255);
   long long exit_after_ms = read_number("DEMO_EXIT_AFTER", 0);
   settings.exit_at_ms = exit_after_ms ? now_ms() + exit_after_ms : 0;
@@ -123,6 +136,20 @@ static void eat_memory(void) {
   size_t bytes = (size_t)read_number("DEMO_EAT_MIB", 0) << 20;
   char *memory = bytes ? malloc(bytes) : NULL;
   for (size_t at = 0; memory && at < bytes; at += 4096) ((volatile char *)memory)[at] = 1;
+}
+
+static void burn_cpu(long long ms) {
+  if (ms <= 0) return;
+  for (clock_t until = clock() + ms * (CLOCKS_PER_SEC / 1000); clock() < until;) continue;
+}
+
+/* A child process does it, so that requests are still answered. It ends with the container. */
+static void stay_busy(void) {
+  if (!settings.busy_percent || fork() != 0) return;
+  for (;;) {
+    burn_cpu(settings.busy_percent);
+    if (settings.busy_percent < 100) usleep((useconds_t)(100 - settings.busy_percent) * 1000);
+  }
 }
 
 static void watch_listener(bool on) {
@@ -137,6 +164,7 @@ static void watch(struct connection *c) {
   /* While answers wait for the client to read them no more requests are taken: its pipeline is its own to fill. */
   bool input = c->phase == phase_closing || (!c->last && !output);
   struct epoll_event event = {.events = (input ? EPOLLIN : 0u) | (output ? EPOLLOUT : 0u), .data.ptr = c};
+  if (c->delayed_until_ms) event.events = 0;
   if (event.events == c->watched) return;
   c->watched = event.events;
   epoll_ctl(epoll, EPOLL_CTL_MOD, c->fd, &event);
@@ -189,8 +217,24 @@ static bool header_holds(const char *head, const char *name, const char *word) {
   return found && (!end || found < end);
 }
 
+/* `name` ends with its equals sign. */
+static long long parameter(const char *query, const char *name, long long otherwise) {
+  const char *found = strstr(query, name);
+  return found ? atoll(found + strlen(name)) : otherwise;
+}
+
+/* Spends the time that a page should take, and returns its status. Failures are spread evenly. */
+static int simulate_work(struct connection *c, const char *query) {
+  static long long requests;
+  long long delay_ms = parameter(query, "delay=", settings.delay_ms);
+  burn_cpu(parameter(query, "burn=", settings.burn_ms));
+  if (delay_ms > 0) c->delayed_until_ms = now_ms() + delay_ms;
+  bool fails = ++requests * settings.fail_percent % 100 < settings.fail_percent;
+  return (int)parameter(query, "status=", fails ? 500 : 200);
+}
+
 static void answer(struct connection *c, char *head) {
-  char body[shown_bytes_max * 5];
+  char body[response_bytes_max - 512];
   char *method = head;
   char *target = strchr(head, ' ');
   char *version = target ? strchr(target + 1, ' ') : NULL;
@@ -210,9 +254,11 @@ static void answer(struct connection *c, char *head) {
   c->last = leaving || bad_length || chunked || header_holds(head, "Connection", "close") ||
             (old && !header_holds(head, "Connection", "keep-alive"));
   bool json = header_holds(head, "Accept", "application/json");
+  if (strncmp(target, " /headers", 9) == 0) snprintf(body, sizeof body, "%s", head);
   *target++ = 0;
   *version = 0;
-  target[strcspn(target, "?")] = 0;
+  char *query = target + strcspn(target, "?");
+  if (*query) *query++ = 0;
 
   bool is_head = strcmp(method, "HEAD") == 0;
   if (bad_length) {
@@ -222,15 +268,28 @@ static void answer(struct connection *c, char *head) {
   } else if (strcmp(target, "/healthz") == 0) {
     if (settings.fail_health) respond(c, 503, "Service Unavailable", "text/plain", "failing on request\n", is_head);
     else respond(c, 200, "OK", "text/plain", "ok\n", is_head);
+  } else if (strncmp(target, "/headers", 8) == 0) {
+    respond(c, 200, "OK", "text/plain", body, is_head);
+  } else if (strcmp(target, "/number") == 0) {
+    settings.number = parameter(query, "set=", settings.number);
+    snprintf(body, sizeof body, "%lld\n", settings.number);
+    respond(c, 200, "OK", "text/plain", body, is_head);
+  } else if (strcmp(target, "/ws") == 0) {
+    static const char upgraded[] = "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n";
+    memcpy(c->output + c->output_length, upgraded, sizeof upgraded - 1);
+    c->output_length += sizeof upgraded - 1;
+    c->echoing = true;
   } else if (strcmp(target, "/json") == 0 || (strcmp(target, "/") == 0 && json)) {
     snprintf(body, sizeof body,
              "{\"service\":\"%s\",\"task\":\"%s\",\"node\":\"%s\",\"version\":\"%s\",\"client\":\"%s\"}\n",
              settings.service, settings.task, settings.node, settings.version, c->client);
-    respond(c, 200, "OK", "application/json", body, is_head);
+    int status = simulate_work(c, query);
+    respond(c, status, status == 200 ? "OK" : "Simulated", "application/json", body, is_head);
   } else if (strcmp(target, "/") == 0) {
     snprintf(body, sizeof body, "service %s\ntask    %s\nnode    %s\nversion %s\nclient  %s\n", settings.service,
              settings.task, settings.node, settings.version, c->client);
-    respond(c, 200, "OK", "text/plain", body, is_head);
+    int status = simulate_work(c, query);
+    respond(c, status, status == 200 ? "OK" : "Simulated", "text/plain", body, is_head);
   } else {
     respond(c, 404, "Not Found", "text/plain", "not found\n", is_head);
   }
@@ -245,7 +304,12 @@ static void skip_body(struct connection *c) {
 
 /* Answers every complete request in the buffer that there is room to answer. */
 static void answer_all(struct connection *c) {
-  while (!c->last && output_bytes_max - c->output_length >= response_bytes_max) {
+  if (c->echoing && c->output_length == 0) {
+    memcpy(c->output, c->input, c->input_length);
+    c->output_length = c->input_length;
+    c->input_length = 0;
+  }
+  while (!c->last && !c->echoing && output_bytes_max - c->output_length >= response_bytes_max) {
     skip_body(c);
     /* RFC 9112 2.2: an empty line before a request is ignored. */
     while (c->input_length >= 2 && memcmp(c->input, "\r\n", 2) == 0) {
@@ -274,6 +338,7 @@ static void answer_all(struct connection *c) {
 
 /* False: the connection is gone. */
 static bool write_out(struct connection *c) {
+  if (c->delayed_until_ms) return true;
   while (c->output_sent < c->output_length) {
     ssize_t sent = send(c->fd, c->output + c->output_sent, c->output_length - c->output_sent, MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
@@ -345,7 +410,8 @@ static void accept_all(void) {
     c->phase = phase_open;
     c->fd = fd;
     c->skip = 0;
-    c->last = false;
+    c->last = c->echoing = false;
+    c->delayed_until_ms = 0;
     c->input_length = c->output_length = c->output_sent = 0;
     c->active_at_ms = now_ms();
     char address[INET_ADDRSTRLEN] = "";
@@ -359,14 +425,23 @@ static void accept_all(void) {
   watch_listener(false);
 }
 
-/* Closes what has been silent for too long. Returns when to look again, in ms from now. */
-static int close_silent(void) {
+/* Sends delayed answers that are due, and closes what has been silent for too long. Returns when to look again, in ms from now. */
+static int run_timers(void) {
   long long now = now_ms();
   int wait_ms = connection_count ? 500 : -1;
   if (leaving) wait_ms = 50;
-  for (int i = 0; i < connections_max; i++) {
+  for (int i = 0, left = connection_count; left > 0; i++) {
     struct connection *c = &connections[i];
     if (c->phase == phase_free) continue;
+    left--;
+    if (c->delayed_until_ms && c->delayed_until_ms <= now) {
+      c->delayed_until_ms = 0;
+      proceed(c);
+    }
+    if (c->delayed_until_ms) {
+      if (c->delayed_until_ms - now < wait_ms) wait_ms = (int)(c->delayed_until_ms - now);
+      continue;
+    }
     /* A client that is about to send on this connection must not be cut off: the linger counts from SIGTERM. */
     long long since = leaving && c->active_at_ms < leaving_since_ms ? leaving_since_ms : c->active_at_ms;
     if (c->phase == phase_closing && now - c->active_at_ms >= close_linger_ms) drop(c);
@@ -429,7 +504,7 @@ static int run_server(void) {
 
   for (;;) {
     struct epoll_event events[64];
-    int wait_ms = close_silent();
+    int wait_ms = run_timers();
     if (leave()) break;
     if (settings.exit_at_ms && now_ms() >= settings.exit_at_ms) {
       printf("demo %s: exiting with %d, as DEMO_EXIT_AFTER says\n", settings.version, settings.exit_code);
@@ -480,5 +555,6 @@ int main(int argc, char **argv) {
   }
   read_settings();
   eat_memory();
+  stay_busy();
   return run_server();
 }
