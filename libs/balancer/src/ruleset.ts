@@ -177,6 +177,8 @@ function fixedChains(program: BalancerProgram): string {
     ${adoption}${known}
     # A probe is for a container, even where the machine's own network has the same address.
     tcp dport ${probePort} ip daddr @subnets meta mark set ${inside}
+    # So is a connection from the link-local address: that is how the HTTP gateway reaches tasks.
+    ct state new ip saddr ${gateway} ip daddr @subnets ct mark set ${translated} meta mark set ${inside}
   }
   chain balance_incoming {
     type nat hook prerouting priority -105; policy accept;
@@ -221,7 +223,7 @@ function fixedChains(program: BalancerProgram): string {
   chain way_chosen_local {
     type filter hook output priority -90; policy accept;
     ${chosen}
-    ip daddr @lost_backends ct direction original ct status dnat jump refuse
+    ip daddr @lost_backends ct direction original ct mark ${translated} jump refuse
     ${noteUnanswered}
   }
 ${switchedInput('ip', bridges)}
@@ -270,7 +272,7 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     # A container behind a published port would answer a client on its own bridge directly, too.
     ct status dnat ct mark ${inside} ip saddr @switched_subnets ip daddr @subnets snat to ${program.address}
     ip saddr 127.0.0.0/8 oifname != "lo" ip daddr @subnets snat to ${program.address}
-    ip saddr ${gateway} ct status dnat ip daddr @subnets snat to ${program.address}
+    ip saddr ${gateway} ip daddr @subnets snat to ${program.address}
     # Other nodes do not know this node's own network, and may have one with the same addresses.
     ip saddr @local_subnets oifname ${overlay} snat to ${program.address}
     # Another node as the client may be passed on to a task of its own, where its own address arriving from outside

@@ -142,6 +142,12 @@ export interface PortsProgram {
   socketPath: string;
 }
 
+export interface GatewayPort {
+  port: number;
+  /** `0.0.0.0` and `::`: every address of that family. */
+  address: string;
+}
+
 export interface NodeNetworkOptions {
   /** Names kernel objects; clusters on one machine differ in it. At most 8 characters `[a-z0-9]`. */
   tag: string;
@@ -166,6 +172,11 @@ export interface NodeNetworkOptions {
   resolverSocket?: string;
   /** Absent: containers without IPv6 have no published ports on IPv6 addresses. */
   ports?: PortsProgram;
+  /**
+   * TCP ports that the HTTP gateway listens on. They stay open in the machine's firewall, and count as free for services, because
+   * the gateway gives way to those.
+   */
+  gatewayPorts?(): readonly GatewayPort[];
   /** Every DNS client connection gets a domain. Default: a fault ends the process. */
   faults?: FaultDomains;
   /** Told what of its programs this node cannot do; each reason once. */
@@ -306,6 +317,15 @@ export interface NodeNetwork {
   portConflicts(): Promise<PortConflict[]>;
   /** Throws `conflict`, and names the holder, if a program or a container of this node uses one of these ports. */
   requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void>;
+  /** The programs and containers of this node that use these TCP ports. */
+  portHolders(ports: readonly number[]): Promise<Pick<PortConflict, 'port' | 'address' | 'holder'>[]>;
+  /** Resolves when the machine's firewall follows `gatewayPorts`. */
+  updateFirewall(): Promise<void>;
+  /**
+   * Calls the listener, after each change of the kernel, with the endpoints that this node's balancer leaves out: dead tasks, and
+   * those on unreachable nodes. Returns a function that stops watching.
+   */
+  watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void;
   /**
    * Ports that the machine's own firewall closes to the cluster's other nodes, in words for the user. `tcpPorts`: those at
    * which other nodes reach this one.

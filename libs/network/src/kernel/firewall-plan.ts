@@ -36,6 +36,8 @@ export interface Passage {
   devices: readonly string[];
   /** Where the node answers containers' DNS questions. */
   dnsAddress: string;
+  /** TCP ports on which the HTTP gateway takes clients from anywhere. */
+  gatewayPorts?: readonly number[];
   /** By which packets of other nodes come encrypted, for this UDP port and these of TCP. Absent: none do. */
   links?: { device: string; port: number; tcpPorts: readonly number[] } | undefined;
 }
@@ -107,6 +109,7 @@ function passageRules(base: BaseChain, passage: Passage, table: FirewallTable): 
   return [
     ...(base.family === 'ip6' ? [] : asked),
     ...(base.family === 'ip' ? [] : [`meta mark ${ipv6PortsMark} accept`]),
+    ...(passage.gatewayPorts ?? []).map((port) => `tcp dport ${port} accept`),
   ];
 }
 

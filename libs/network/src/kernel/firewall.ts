@@ -34,13 +34,15 @@ import type { LocalNetworkItem, NodeNetworkOptions, NodePort } from '../contract
 const lookIntervalMs = 5_000;
 
 export function passageOf(
-  { tag, linkLocalGateway }: Pick<NodeNetworkOptions, 'tag' | 'linkLocalGateway'>,
+  { tag, linkLocalGateway, gatewayPorts }: Pick<NodeNetworkOptions, 'tag' | 'linkLocalGateway' | 'gatewayPorts'>,
   networks: readonly LocalNetworkItem[],
   links?: Passage['links'],
 ): Passage {
   const bridges = namedBridges(tag, networks);
   const devices = [`${containerPrefix(tag)}*`, `${overlayPrefix(tag)}*`, ...bridges];
-  return { tag, devices, dnsAddress: linkLocalGateway, links };
+  // Where the gateway listens on single addresses, the same port of the others may be another program's.
+  const open = (gatewayPorts?.() ?? []).filter(({ address }) => address === '0.0.0.0').map(({ port }) => port);
+  return { tag, devices, dnsAddress: linkLocalGateway, links, gatewayPorts: open };
 }
 
 interface SeenChain {
@@ -181,7 +183,13 @@ export class Firewall {
       };
       // firewalld takes no rule of ours for packets to the node itself.
       const closesIpv6 = base.table === firewalldTable && hasGlobalIpv6();
-      return [...warn('other nodes', needed), ...(closesIpv6 ? warn('IPv6 clients', published) : [])];
+      const { gatewayPorts = [] } = base.table === firewalldTable ? this.#passage() : {};
+      const gateway = gatewayPorts.map((port): NodePort => ({ protocol: 'tcp', port }));
+      return [
+        ...warn('other nodes', needed),
+        ...(closesIpv6 ? warn('IPv6 clients', published) : []),
+        ...warn("the gateway's clients", gateway),
+      ];
     });
     return [...ofIptables, ...ofNft];
   }

@@ -40,6 +40,13 @@ describe('containers` way through iptables', () => {
     ]);
   });
 
+  it("opens the gateway's ports in both families", () => {
+    for (const family of ['ip', 'ip6'] as const) {
+      const script = planIptablesPassage(table(['-P INPUT DROP'], family), { ...passage, gatewayPorts: [443] });
+      expect(script).to.include(`-A ${input} -p tcp -m tcp --dport 443 -j ACCEPT`);
+    }
+  });
+
   it('moves its jump before a rule that refuses everything', () => {
     const rules = [`-N ${forward}`, `-A FORWARD ${reject}`, `-A FORWARD -j ${forward}`, ...accepted];
     expect(planIptablesPassage(table(rules), passage).slice(-3, -1)).to.deep.equal([

@@ -41,7 +41,8 @@ function rulesOf({ family, listing }: IptablesTable, hook: BaseChain['hook'], pa
       ...devices.flatMap((device) => [`-i ${device}`, `-o ${device}`]).map(accept),
     ];
   }
-  if (family === 'ip6') return [accept(`-m mark --mark 0x${Number(ipv6PortsMark).toString(16)}`)];
+  const gateway = (passage.gatewayPorts ?? []).map((port) => accept(`-p tcp -m tcp --dport ${port}`));
+  if (family === 'ip6') return [accept(`-m mark --mark 0x${Number(ipv6PortsMark).toString(16)}`), ...gateway];
   const to = (device: string, protocol: string, port: number): string =>
     accept(`-i ${device} -p ${protocol} -m ${protocol} --dport ${port}`);
   return [
@@ -54,6 +55,7 @@ function rulesOf({ family, listing }: IptablesTable, hook: BaseChain['hook'], pa
           to(links.device, 'udp', links.port),
           ...links.tcpPorts.map((port) => to(links.device, 'tcp', port)),
         ]),
+    ...gateway,
   ];
 }
 

@@ -42,6 +42,7 @@ import { peerLinks } from './peer-links.js';
 import { probeTask, readUnanswered } from './peer-probes.js';
 import { noticeMsMax, PeerWatch } from './peer-watch.js';
 import { plug, unplug } from './plug.js';
+import { portName, type PortHolder } from './port-holders.js';
 import { RoutingGuard } from './routing-guard.js';
 import { SavedProgram } from './saved-program.js';
 import { SharedPorts } from './shared-ports.js';
@@ -58,6 +59,7 @@ class KernelNodeNetwork implements NodeNetwork {
   readonly #connections = new ConnectionTable();
   readonly #saved: SavedProgram;
   readonly #withdrawals = new Withdrawals();
+  readonly #withdrawnListeners = new Set<(taskIds: ReadonlySet<string>) => void>();
   readonly #wanted: WantedNetwork;
   readonly #reconciler: NetworkReconciler;
   readonly #peers: PeerWatch;
@@ -106,6 +108,7 @@ class KernelNodeNetwork implements NodeNetwork {
         this.#names.setZone(() => new Zone(this.#withdrawals.without(program), local));
         this.#saved.save(whole);
         this.#peers.follow(program);
+        for (const listener of this.#withdrawnListeners) listener(this.#withdrawals.tasksIn(program));
       },
     });
     this.#firewall = new Firewall(
@@ -349,6 +352,21 @@ class KernelNodeNetwork implements NodeNetwork {
 
   requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void> {
     return this.#sharedPorts.requireFree(ports);
+  }
+
+  portHolders(ports: readonly number[]): Promise<PortHolder[]> {
+    return this.#sharedPorts.holdersOf(new Set(ports.map((port) => portName({ protocol: 'tcp', port }))));
+  }
+
+  async updateFirewall(): Promise<void> {
+    // The first may be a check that began before the change.
+    await this.#firewall.look();
+    await this.#firewall.look();
+  }
+
+  watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void {
+    this.#withdrawnListeners.add(listener);
+    return () => this.#withdrawnListeners.delete(listener);
   }
 
   firewallWarnings(tcpPorts: readonly number[]): string[] {

@@ -189,6 +189,18 @@ describe('subnets of containers that overlap those of the machines', function ()
     expect((await runCommand('ip', lookup)).stdout).to.include('10.0.0.20');
   });
 
+  it("are reached from the node's link-local address, as the HTTP gateway does", async () => {
+    const askAsGateway = async (node: string, address: string): Promise<string> => {
+      const client = `const socket = net.connect({ host: '${address}', port: 80, localAddress: '${gateway}' });
+        socket.once('data', (text) => { console.log(String(text)); socket.destroy(); }).write('hello\\n');`;
+      const command = ['netns', 'exec', world.name(node), process.execPath, '-e', client];
+      return (await runCommand('ip', command)).stdout.trim();
+    };
+    expect(await askAsGateway('a', '10.0.0.5')).to.equal(`web1 ${addresses.a} hello`);
+    expect(await askAsGateway('a', database)).to.equal(`web2 ${addresses.a} hello`);
+    expect(await askAsGateway('b', '10.0.2.5')).to.equal(`app ${addresses.b} hello`);
+  });
+
   it('have packets that every node takes, or as large as the user wants them', () => {
     // VXLAN takes 50 bytes of what the narrowest node has.
     expect([...mtus]).to.deep.equal([

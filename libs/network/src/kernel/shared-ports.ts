@@ -20,7 +20,7 @@ const checkIntervalMs = 2_000;
 const relayDelayMs = 10 * 60_000;
 
 export interface SharedPortsOptions
-  extends Pick<NodeNetworkOptions, 'stateDir' | 'linkLocalGateway' | 'warn'> {
+  extends Pick<NodeNetworkOptions, 'stateDir' | 'linkLocalGateway' | 'gatewayPorts' | 'warn'> {
   local(): LocalProgram;
   /** `follow` would return something else now. */
   changed(): void;
@@ -101,7 +101,7 @@ export class SharedPorts {
   }
 
   async conflicts(services: readonly BalanceItem[]): Promise<PortConflict[]> {
-    const holders = await this.#holdersOf(this.#published);
+    const holders = await this.holdersOf(this.#published);
     const conflicts = holders.flatMap((holder) => {
       const serviceId = this.#published.get(portName(holder))?.serviceId;
       const service = services.find(({ id }) => id === serviceId)?.name;
@@ -113,7 +113,7 @@ export class SharedPorts {
   }
 
   async requireFree(ports: readonly Pick<PortHolder, 'protocol' | 'port'>[]): Promise<void> {
-    const [used] = await this.#holdersOf(new Set(ports.map(portName)));
+    const [used] = await this.holdersOf(new Set(ports.map(portName)));
     if (used === undefined) return;
     const place = `${used.address ?? '0.0.0.0'}:${portName(used)}`;
     throw new EnxameError(
@@ -122,7 +122,7 @@ export class SharedPorts {
     );
   }
 
-  async #holdersOf(names: { has(name: string): boolean; size: number }): Promise<PortHolder[]> {
+  async holdersOf(names: { has(name: string): boolean; size: number }): Promise<PortHolder[]> {
     if (names.size === 0) return [];
     const isWanted = (holder: PortHolder): boolean => names.has(portName(holder));
     const listeners = (await this.#readListeners(false)).some(isWanted)
@@ -131,16 +131,19 @@ export class SharedPorts {
     return [...containerPorts(this.#options.local()), ...listeners].filter(isWanted);
   }
 
-  /** Without the node's DNS server, whose port the balancer never takes. */
+  /** Without the node's DNS server, whose port the balancer never takes, and without the HTTP gateway, which gives way. */
   async #readListeners(withNames: boolean): Promise<PortHolder[]> {
     // The balancer and the tasks must work even if this does not.
     const listeners = await readListeners(withNames).catch((error: unknown) => {
       this.#options.warn?.(`cannot check whether published ports are in use: ${describeError(error)}`);
       return [];
     });
-    return listeners.filter(
-      ({ address, port }) => address !== this.#options.linkLocalGateway || port !== dnsServerPort,
-    );
+    const own = this.#options.gatewayPorts?.() ?? [];
+    const isGateway = ({ protocol, port, address = '0.0.0.0' }: PortHolder): boolean =>
+      protocol === 'tcp' && own.some((each) => each.port === port && each.address === address);
+    const isDns = ({ address, port }: PortHolder): boolean =>
+      address === this.#options.linkLocalGateway && port === dnsServerPort;
+    return listeners.filter((listener) => !isDns(listener) && !isGateway(listener));
   }
 
   #kept(): PortHolder[] {
