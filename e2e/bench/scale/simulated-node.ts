@@ -218,7 +218,7 @@ export class SimulatedNode {
     if (complete) this.#keepOnly(tasks, more);
     if (more) return;
     this.#generation = generation;
-    if (!silent) this.#send({ $case: 'applied', applied: { generation } });
+    if (!silent) this.#send({ $case: 'applied', applied: { generation, busyTaskIds: [] } });
   }
 
   #beatEvery(periodMs: number): void {

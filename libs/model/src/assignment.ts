@@ -29,6 +29,13 @@ export interface TaskItem {
   /** Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
   desiredState: DesiredState;
+  /** Set when a task of a service behind the HTTP gateway is told to stop. */
+  leftGateway?: {
+    /** How much of its stop grace period the gateways' requests have used. */
+    drainedMs: number;
+    /** No service publishes port 80 or 443, so no other proxy is in front of the task. */
+    isOnlyProxy: boolean;
+  };
 }
 
 /** A task template that at least one task of this node refers to. */

@@ -65,6 +65,8 @@ export interface NodeConfig {
   apiListeners?: ApiListener[];
   /** Where a manager accepts API tokens. */
   publicApi?: PublicApiConfig;
+  /** Addresses on which the HTTP gateway listens. Absent: all of the machine's. */
+  gatewayAddresses?: string[];
   /** `<runDir>/manager.sock`: the manager process's private HTTP socket. */
   managerSocket: string;
   /** Underlay IPv4 address the other nodes reach this one at. */

@@ -131,6 +131,8 @@ export interface NodeDescription {
   engine: { version: string; labels: Record<string, string>; volumePlugins?: string[] };
   /** Names from `features.ts`. Absent: the node supports none, or it reported to a leader too old to record them. */
   features?: string[];
+  /** The ports that the node's HTTP gateway listens on, and what keeps it from working. Absent: it is off. */
+  gateway?: { ports: number[]; errors?: string[] };
 }
 
 export interface Node extends ObjectMeta {

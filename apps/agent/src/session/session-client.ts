@@ -56,6 +56,8 @@ export interface SessionClientOptions {
   images(): session.ImageList;
   /** Containers that are to be on networks of the cluster. */
   claims(): readonly AttachmentClaim[];
+  /** Tasks that have left this node's gateway but still have requests in flight there. */
+  busyTasks?(): string[];
   /** Why the node cannot start containers now; absent when it can. */
   startFault(): string | undefined;
   onAssignment(delta: AssignmentDelta): void;
@@ -207,7 +209,14 @@ export class SessionClient implements LeaderSession {
     if (!this.#registered || this.#awaitedGeneration > generation) return;
     if (this.#awaitedGeneration <= this.#toldGeneration) return;
     this.#toldGeneration = generation;
-    this.#send({ $case: 'applied', applied: { generation } });
+    this.busyTasksChanged();
+  }
+
+  /** Repeats the last acknowledgement with the current list of busy tasks. */
+  busyTasksChanged(): void {
+    if (this.#toldGeneration === 0) return;
+    const busyTaskIds = this.#options.busyTasks?.() ?? [];
+    this.#send({ $case: 'applied', applied: { generation: this.#toldGeneration, busyTaskIds } });
   }
 
   publishEvent(event: ClusterEvent): void {

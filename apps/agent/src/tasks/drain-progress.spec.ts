@@ -88,6 +88,13 @@ describe("the time for Traefik to drop a task's address", () => {
       expect(drainLimitsOf(revision).proxyMs).to.equal(proxyMs);
     });
   }
+
+  it('is none behind the gateway alone, whose own wait counts against the grace period', () => {
+    const revision = { serviceLabels: enabled as object, taskTemplate: {} } as RevisionItem;
+    const limits = (isOnlyProxy: boolean) => drainLimitsOf(revision, { drainedMs: 4_000, isOnlyProxy });
+    expect(limits(true)).to.deep.equal({ graceMs: 6_000, proxyMs: 0 });
+    expect(limits(false)).to.deep.equal({ graceMs: 6_000, proxyMs: 18_000 });
+  });
 });
 
 describe('the last task of a service', () => {

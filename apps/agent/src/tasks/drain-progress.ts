@@ -35,8 +35,9 @@ const lastTaskMs = 2_000;
 /** Traefik reads the tasks' addresses every 15 s, and applies a change up to 2 s later. */
 const traefikRefreshMs = 18_000;
 
-export function drainLimitsOf(revision: RevisionItem): DrainLimits {
-  const graceMs = stopGraceMsOf(revision);
+export function drainLimitsOf(revision: RevisionItem, leftGateway?: TaskItem['leftGateway']): DrainLimits {
+  const graceMs = Math.max(0, stopGraceMsOf(revision) - (leftGateway?.drainedMs ?? 0));
+  if (leftGateway?.isOnlyProxy) return { graceMs, proxyMs: 0 };
   const labels = Object.entries(revision.serviceLabels).filter(([name]) => /^traefik\./i.test(name));
   const has = (name: RegExp, value: RegExp): boolean =>
     labels.some((label) => name.test(label[0]) && value.test(label[1]));

@@ -302,7 +302,7 @@ export class TaskController {
     const { runtime, serverSockets, balanceOf, nowMs } = this.#deps;
     if (!this.#revision || !balanceOf(this.#task.serviceId)) return;
     await drain({
-      ...drainLimitsOf(this.#revision),
+      ...drainLimitsOf(this.#revision, this.#task.leftGateway),
       isLast: () => isLastTask(this.#task, balanceOf(this.#task.serviceId)),
       isOver: () => this.#closed || this.#removed || runtime.get(this.#containerId)?.phase !== 'running',
       count: () => this.#countConnections(),

@@ -109,6 +109,10 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
         enginePort: 2378,
         // The first nodes of all local clusters share the machine's ports.
         publicApi: { address: `${underlay}.${number}` },
+        // For the same reason only the cluster of `npm start` answers at localhost.
+        ...(first
+          ? { gatewayAddresses: [`${underlay}.1`, ...(name === 'dev' ? ['127.0.0.1', '::1'] : [])] }
+          : {}),
         // The underlay is reachable from this machine alone, so metrics need no further guard.
         metricsAddress: `${underlay}.${number}:9323`,
         cgroupParent: `/enxame/${name}/${nodeName}`,

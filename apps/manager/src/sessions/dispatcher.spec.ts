@@ -28,6 +28,7 @@ class Follower {
   #generation = 0;
   isFull = false;
   changes = 0;
+  #busyTasks: string[] = [];
 
   constructor(dispatcher: Dispatcher, nodeId: NodeId, readsChanges: boolean) {
     this.#dispatcher = dispatcher;
@@ -63,6 +64,11 @@ class Follower {
     if (this.#feed) this.#dispatcher.drained(this.#feed);
   }
 
+  reportBusy(taskIds: string[]): void {
+    this.#busyTasks = taskIds;
+    if (this.#feed) this.#dispatcher.acknowledge(this.#feed, this.#generation, taskIds);
+  }
+
   get isConnected(): boolean {
     return this.#feed !== undefined;
   }
@@ -90,7 +96,7 @@ class Follower {
     }
     for (const { kind, id } of remove) this.#items.delete(`${kind}:${id}`);
     const feed = this.#feed;
-    if (feed && !silent) setImmediate(() => this.#dispatcher.acknowledge(feed, generation));
+    if (feed && !silent) setImmediate(() => this.#dispatcher.acknowledge(feed, generation, this.#busyTasks));
     return !this.isFull;
   }
 }
@@ -146,7 +152,7 @@ async function settled(store: MemoryStore, followers: readonly Follower[]): Prom
 }
 
 /** All nodes and networks of the example, and whoever leads them. */
-async function newCluster(topicEntriesMax: number) {
+async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
   const store = new MemoryStore(() => 1);
   await store.propose(firstChanges);
   for (const index of nodes.keys()) await store.propose(step(store.view(), [0, index, 0, 0]));
@@ -154,7 +160,7 @@ async function newCluster(topicEntriesMax: number) {
   const lead = async (): Promise<Dispatcher> => {
     const options = { store, clock: { nowMs: () => 1 }, log: () => undefined };
     const limits = { reach, topicEntriesMax };
-    const leader = new Dispatcher({ ...options, gateWaitMsMax: () => 1e9, limits, featureKinds: [notes] });
+    const leader = new Dispatcher({ ...options, gateWaitMsMax: () => 1e9, limits, featureKinds });
     await leader.start(++term, new AbortController().signal);
     return leader;
   };
@@ -242,6 +248,39 @@ describe('the dispatcher', () => {
       await settled(store, followers);
       const told = followers.map(({ changes }, index) => changes - before[index]!);
       expect(told).to.deep.equal([1, 0, 1, 0, 1, 0, 1, 0]);
+    } finally {
+      leader.stop();
+    }
+  });
+
+  it('leads every node to a routed service, and stops its task only when no gateway uses it', async () => {
+    const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
+    const { store, lead } = await newCluster(1_000, [routes]);
+    const leader = await lead();
+    const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+    const [host, far] = [followers[0]!, followers[4]!];
+    const until = async (isTrue: () => boolean): Promise<void> => {
+      const deadline = performance.now() + settleMsMax;
+      while (!isTrue() && performance.now() < deadline) await delay(1);
+      expect(isTrue(), String(isTrue)).to.equal(true);
+    };
+    const has = (key: string): boolean => far.items.some((item) => keyOf(item) === key);
+    const told = () => host.items.find((item) => item.kind === 'task');
+    try {
+      for (const follower of followers) follower.connect();
+      await store.propose(step(store.view(), [1, 0, 0, 0]));
+      const networks = [{ networkId: 'back' as never, address: '10.0.0.1' }];
+      const task = { ...plainTask('t0', 'n0', 'running', 'running'), serviceId: 'web' as never, networks };
+      await store.propose([{ op: 'put', table: 'tasks', object: task }]);
+      await until(() => has('network:back') && has('peer:n0'));
+      far.reportBusy(['t0']);
+      await store.propose(stopped(store, 't0'));
+      await until(() => far.items.some((item) => item.kind === 'balance' && item.endpoints.length === 0));
+      await delay(20 * roundMs);
+      expect(told()).to.include({ desiredState: 'running' });
+      far.reportBusy([]);
+      await until(() => told()?.desiredState === 'shutdown');
+      expect(told()?.leftGateway).to.deep.equal({ drainedMs: 0, isOnlyProxy: true });
     } finally {
       leader.stop();
     }

@@ -7,12 +7,13 @@ import type { Log } from '#libs/log';
 import {
   type AppliedChange,
   type AssignmentItem,
-  type AssignmentKind,
   type ClusterStore,
   type ClusterView,
   compareTaskStates,
+  nanosecondsPerMillisecond,
   type NodeId,
   type ServiceId,
+  stopGracePeriodDefault,
   type StoreEvent,
   type Task,
   type TaskId,
@@ -32,6 +33,7 @@ import { NodeFeed, type FeedOptions, type Sources } from './node-feed.js';
 import { NodeNeeds, type NeedsListener, type Topic } from './node-needs.js';
 import { mustLeaveFirst, RemovalGate, type GateNodes } from './removal-gate.js';
 import { RoundPace } from './round-pace.js';
+import { hasOtherProxy, RoutedServices } from './routed-services.js';
 import { SharedItems } from './shared-items.js';
 import { TaskNews } from './task-news.js';
 import { Topics } from './topics.js';
@@ -114,6 +116,9 @@ export class Dispatcher {
   #kinds: { of: ItemKind; rebuild: (id: string) => void }[] = [];
   #kindWatches: (() => void)[] = [];
   readonly #leaving = new Set<TaskId>();
+  /** By node: the removed tasks to which its gateway still has requests in flight. No entry is empty. */
+  readonly #busyTasks = new Map<NodeId, ReadonlySet<string>>();
+  #routed = new RoutedServices();
   #sources: Sources;
   #generation = 0;
   #flushScheduled = false;
@@ -140,6 +145,7 @@ export class Dispatcher {
    */
   async start(term: number, lost: AbortSignal): Promise<void> {
     this.#generation = firstGeneration(term);
+    this.#routed = new RoutedServices();
     this.#sources = this.#newSources();
     this.#kinds = [...swarmItemKinds, ...this.#featureKinds].map((of) => ({
       of,
@@ -181,7 +187,16 @@ export class Dispatcher {
     const { needs, items } = this.#sources;
     const { kind } = of;
     const item = of.build(view, id);
-    if (kind === 'balance') needs.service(id as ServiceId, item?.kind === 'balance' ? item : undefined);
+    const follow = (serviceId: ServiceId, balance: AssignmentItem | undefined): void =>
+      needs.service(
+        serviceId,
+        balance?.kind === 'balance' ? balance : undefined,
+        this.#routed.has(serviceId),
+      );
+    if (kind === 'balance') follow(id as ServiceId, item);
+    if (of.reaches !== undefined)
+      for (const serviceId of this.#routed.set(`${kind}:${id}`, item === undefined ? [] : of.reaches(item)))
+        follow(serviceId, items.get(`balance:${serviceId}`)?.source);
     if (of.audience !== undefined) needs.featureItem(kind, id, item !== undefined);
     return items.set(`${kind}:${id}`, item);
   }
@@ -193,6 +208,7 @@ export class Dispatcher {
     clearTimeout(this.#restTimer);
     clearTimeout(this.#taskTimer);
     this.#feeds.clear();
+    this.#busyTasks.clear();
     this.#due.clear();
     this.#taskNews.clear();
     this.#dueTopics.clear();
@@ -213,14 +229,18 @@ export class Dispatcher {
   }
 
   detach(feed: Feed): void {
-    if (this.#feeds.get(feed.nodeId) === feed) this.#feeds.delete(feed.nodeId);
+    if (this.#feeds.get(feed.nodeId) !== feed) return;
+    this.#feeds.delete(feed.nodeId);
+    this.#busyTasks.delete(feed.nodeId);
   }
 
-  /** The node's kernel has a generation. */
-  acknowledge(feed: Feed, applied: number): void {
+  /** The node's kernel and gateway have a generation. The same one comes again when `busyTaskIds` has changed. */
+  acknowledge(feed: Feed, applied: number, busyTaskIds: readonly string[] = []): void {
     const generation = applied - feed.generationOffset;
-    if (generation > this.#generation || generation <= feed.acknowledged) return;
+    if (generation > this.#generation || generation < feed.acknowledged) return;
     feed.acknowledged = generation;
+    if (busyTaskIds.length === 0) this.#busyTasks.delete(feed.nodeId);
+    else this.#busyTasks.set(feed.nodeId, new Set(busyTaskIds));
     this.#check(this.#gate.waitingFor(feed.nodeId));
   }
 
@@ -252,11 +272,22 @@ export class Dispatcher {
       const nodes = ofServices.get(task?.serviceId) ?? {
         all: () => (task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : []),
         isBehind,
+        requestsTo: (id: TaskId) => this.#requestsTo(id, view),
         found: new Map(),
       };
       ofServices.set(task?.serviceId, nodes);
       if (this.#gate.check(taskId, nodes, nowMs).open) this.#markOwn(task);
     }
+  }
+
+  #requestsTo(taskId: TaskId, view: ClusterView): { nodeId: NodeId; graceMs: number } | undefined {
+    for (const [nodeId, busy] of this.#busyTasks) {
+      if (!busy.has(taskId)) continue;
+      const revision = view.revisions.get(view.tasks.get(taskId)?.revisionId ?? '');
+      const grace = revision?.taskTemplate.ContainerSpec?.StopGracePeriod ?? stopGracePeriodDefault;
+      return { nodeId, graceMs: grace / nanosecondsPerMillisecond };
+    }
+    return undefined;
   }
 
   #newSources(): Sources {
@@ -404,10 +435,10 @@ export class Dispatcher {
   }
 
   /** Brings shared items up to date and notes for the nodes that need them what changed. `isWanted`: those that cannot wait. */
-  #refreshShared(view: ClusterView, isWanted?: (kind: AssignmentKind) => boolean): void {
+  #refreshShared(view: ClusterView, isWanted?: (of: ItemKind) => boolean): void {
     const { needs } = this.#sources;
     for (const [key, { of, id }] of this.#dirtyShared) {
-      if (isWanted?.(of.kind) === false) continue;
+      if (isWanted?.(of) === false) continue;
       this.#dirtyShared.delete(key);
       if (!this.#build(view, of, id)) continue;
       for (const topic of needs.topicsWith(key)) this.#tell(topic, key, true);
@@ -431,11 +462,19 @@ export class Dispatcher {
   #itemsOf(taskId: TaskId): AssignmentItem[] {
     const view = this.#store.view();
     const task = view.tasks.get(taskId);
-    return task === undefined ? [] : itemsOfTask(view, task, this.#shown);
+    if (task === undefined) return [];
+    const items = itemsOfTask(view, task, this.#shown);
+    const drainedMs = this.#gate.waitedMs(taskId);
+    if (drainedMs !== undefined && this.#routed.has(task.serviceId) && items[0]?.kind === 'task')
+      items[0].leftGateway = { drainedMs: Math.round(drainedMs), isOnlyProxy: !hasOtherProxy(view) };
+    return items;
   }
 }
 
-/** A task's network must be there with it. How services are balanced, which changes with every task, is told in rounds. */
-function isNeededByTasks(kind: AssignmentKind): boolean {
-  return kind !== 'balance';
+/**
+ * A task's network must be there with it. How services are balanced, which changes with every task, is told in rounds. So are the
+ * gateways' endpoints: the networks that lead to them follow from the balance items.
+ */
+function isNeededByTasks({ kind, reaches }: ItemKind): boolean {
+  return kind !== 'balance' && reaches === undefined;
 }

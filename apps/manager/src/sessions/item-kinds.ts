@@ -9,6 +9,7 @@ import {
   type AssignmentKind,
   type ClusterView,
   type Node,
+  type ServiceId,
   type Task,
 } from '#libs/model';
 import {
@@ -34,6 +35,11 @@ export interface ItemKind {
   watch?(rebuild: (id: string) => void): () => void;
   /** The nodes that receive all items of the kind. Absent for Swarm's kinds, which follow the traffic: see `NodeNeeds`. */
   audience?(node: Readonly<Node>): boolean;
+  /**
+   * The services whose tasks the audience connects to because of this item. All nodes get the networks and peers that lead to them,
+   * and those tasks stop only when no node has a request in flight to them.
+   */
+  reaches?(item: AssignmentItem): readonly ServiceId[];
 }
 
 function* idsOf(objects: Iterable<{ id: string }>): Iterable<string> {

@@ -274,12 +274,15 @@ export class NodeNeeds {
     }
   }
 
-  /** `item`: what nodes are told of the service now. Undefined: there is nothing to tell. */
-  service(id: ServiceId, item: BalanceItem | undefined): void {
+  /**
+   * `item`: what nodes are told of the service now; undefined: there is nothing to tell. `isRouted`: gateways connect to its tasks,
+   * so it is reached from every node, like one with a published port.
+   */
+  service(id: ServiceId, item: BalanceItem | undefined, isRouted = false): void {
     const key: ItemKey = `balance:${id}`;
     const before = this.#reachOf(id);
-    const after = item === undefined ? nowhere : reachOf(item);
-    if (item === undefined) this.#reaches.delete(id);
+    const after = item === undefined ? { ...nowhere, isPublished: isRouted } : reachOf(item, isRouted);
+    if (item === undefined && !isRouted) this.#reaches.delete(id);
     else this.#reaches.set(id, after);
     for (const network of before.networks) {
       if (after.networks.has(network)) continue;
@@ -383,8 +386,8 @@ function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): s
   return [runsService(serviceId), ...(isOnHost ? [unconfined] : own)];
 }
 
-function reachOf({ endpoint, endpoints }: BalanceItem): Reach {
-  const isPublished = endpoint.ports.some(({ PublishMode }) => PublishMode !== 'host');
+function reachOf({ endpoint, endpoints }: BalanceItem, isRouted: boolean): Reach {
+  const isPublished = isRouted || endpoint.ports.some(({ PublishMode }) => PublishMode !== 'host');
   const networks = new Set(endpoint.virtualIps.map(({ networkId }) => networkId));
   const entries = new Set<NetworkId>();
   for (const { networks: own } of endpoints) {

@@ -52,6 +52,22 @@ describe('removal gate', () => {
     });
   }
 
+  it('waits for requests in flight beyond the limit for silent nodes, but not beyond the grace period', () => {
+    const idle = nodesOf(node('a', 'ready', 7));
+    const busy = { ...idle, requestsTo: () => ({ nodeId: 'a' as NodeId, graceMs: 10_000 }) };
+    const [finishing, endless] = [gate(), gate()];
+    expect(finishing.check(task, busy, 6000)).to.deep.equal({
+      open: false,
+      waitingFor: 'a',
+      untilMs: 11_000,
+    });
+    expect(finishing.waitingFor('a' as NodeId)).to.deep.equal([task]);
+    expect(finishing.check(task, idle, 7000)).to.deep.equal({ open: true });
+    expect(finishing.waitedMs(task)).to.equal(6000);
+    expect(endless.check(task, busy, 10_999).open).to.equal(false);
+    expect(endless.check(task, busy, 11_000).open).to.equal(true);
+  });
+
   it('stays open once opened, whatever nodes come later, until the task is forgotten', () => {
     const opened = gate();
     expect(opened.isOpen(task)).to.equal(false);

@@ -5,6 +5,9 @@
  * Waited for are all nodes that may still send it connections: every node that is not down. A node whose session
  * broke still balances with what its kernel has, so it is waited for until it comes back and acknowledges, or is
  * declared down; and no node, whatever is wrong with it, holds up a stop for longer than `waitMsMax`.
+ *
+ * HTTP gateways also report the removed tasks that still have requests in flight. Such a task waits until those have ended, for its
+ * stop grace period at most.
  */
 import type { NodeId, Task, TaskId } from '#libs/model';
 
@@ -13,6 +16,8 @@ export interface GateNodes {
   all(): Iterable<NodeId>;
   /** True: the node still sends connections by an older set than that of this generation. */
   isBehind(nodeId: NodeId, generation: number): boolean;
+  /** A node whose gateway still has a request in flight to the task, and how long the task may wait for it. */
+  requestsTo?(taskId: TaskId): { nodeId: NodeId; graceMs: number } | undefined;
   /** What a look at all of them gave, by generation: a hundred tasks of a service leave together, and ask in one go. */
   found?: Map<number, NodeId | undefined>;
 }
@@ -39,7 +44,8 @@ export class RemovalGate {
   readonly #excluded = new Map<TaskId, Exclusion>();
   /** The same tasks by the node that each was last seen waiting for; undefined: nobody has looked yet. */
   readonly #behind = new Map<NodeId | undefined, Set<TaskId>>();
-  readonly #opened = new Set<TaskId>();
+  /** How long each task that may stop has waited. */
+  readonly #opened = new Map<TaskId, number>();
 
   constructor(options: { waitMsMax: () => number }) {
     this.#waitMsMax = options.waitMsMax;
@@ -75,6 +81,11 @@ export class RemovalGate {
     return this.#opened.has(taskId);
   }
 
+  /** Undefined until the gate is open. */
+  waitedMs(taskId: TaskId): number | undefined {
+    return this.#opened.get(taskId);
+  }
+
   /** Asks again for one task. An opened gate stays open. */
   check(taskId: TaskId, nodes: GateNodes, nowMs: number): GateVerdict {
     if (this.#opened.has(taskId)) return { open: true };
@@ -86,8 +97,13 @@ export class RemovalGate {
       this.#wait(taskId, excluded, waitingFor);
       return { open: false, waitingFor, untilMs };
     }
+    const requests = nodes.requestsTo?.(taskId);
+    if (requests !== undefined && nowMs < excluded.atMs + requests.graceMs) {
+      this.#wait(taskId, excluded, requests.nodeId);
+      return { open: false, waitingFor: requests.nodeId, untilMs: excluded.atMs + requests.graceMs };
+    }
     this.#end(taskId);
-    this.#opened.add(taskId);
+    this.#opened.set(taskId, nowMs - excluded.atMs);
     return { open: true };
   }
 

@@ -349,7 +349,7 @@ export class SessionServer {
         }
         return;
       case 'applied':
-        this.#dispatcher.acknowledge(live.feed, body.applied.generation);
+        this.#dispatcher.acknowledge(live.feed, body.applied.generation, body.applied.busyTaskIds);
         return;
       case 'images':
         this.#images.set(live.nodeId, body.images);

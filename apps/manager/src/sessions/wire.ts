@@ -35,6 +35,7 @@ export function itemField(item: AssignmentItem): Buffer {
 }
 
 /** What nodes say goes into the replicated log and the managers' memory. */
+const gatewayEntriesMax = 8;
 const documentBytesMax = 256 * 1024;
 
 function parse(bytes: Buffer, what: string): Record<string, unknown> {
@@ -152,7 +153,14 @@ export function decodeDescription(bytes: Buffer): NodeDescription {
       ...volumePlugins(part('engine')['volumePlugins']),
     },
     ...(Array.isArray(value['features']) ? { features: decodeFeatures(value['features']) } : {}),
+    ...(value['gateway'] ? { gateway: decodeGateway(part('gateway')) } : {}),
   };
+}
+
+function decodeGateway({ ports, errors }: Record<string, unknown>): NonNullable<NodeDescription['gateway']> {
+  const few = (list: unknown): unknown[] => (Array.isArray(list) ? list.slice(0, gatewayEntriesMax) : []);
+  const reasons = few(errors).map(text);
+  return { ports: few(ports).map(count), ...(reasons.length === 0 ? {} : { errors: reasons }) };
 }
 
 /** A status as an agent may report it: a state that agents own, and words of bounded length. */

@@ -34,14 +34,20 @@ import type { LocalNetworkItem, NodeNetworkOptions, NodePort } from '../contract
 const lookIntervalMs = 5_000;
 
 export function passageOf(
-  { tag, linkLocalGateway, gatewayPorts }: Pick<NodeNetworkOptions, 'tag' | 'linkLocalGateway' | 'gatewayPorts'>,
+  {
+    tag,
+    linkLocalGateway,
+    gatewayPorts,
+  }: Pick<NodeNetworkOptions, 'tag' | 'linkLocalGateway' | 'gatewayPorts'>,
   networks: readonly LocalNetworkItem[],
   links?: Passage['links'],
 ): Passage {
   const bridges = namedBridges(tag, networks);
   const devices = [`${containerPrefix(tag)}*`, `${overlayPrefix(tag)}*`, ...bridges];
   // Where the gateway listens on single addresses, the same port of the others may be another program's.
-  const open = (gatewayPorts?.() ?? []).filter(({ address }) => address === '0.0.0.0').map(({ port }) => port);
+  const open = (gatewayPorts?.() ?? [])
+    .filter(({ address }) => address === '0.0.0.0')
+    .map(({ port }) => port);
   return { tag, devices, dnsAddress: linkLocalGateway, links, gatewayPorts: open };
 }
 

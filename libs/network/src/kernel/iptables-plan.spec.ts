@@ -42,7 +42,10 @@ describe('containers` way through iptables', () => {
 
   it("opens the gateway's ports in both families", () => {
     for (const family of ['ip', 'ip6'] as const) {
-      const script = planIptablesPassage(table(['-P INPUT DROP'], family), { ...passage, gatewayPorts: [443] });
+      const script = planIptablesPassage(table(['-P INPUT DROP'], family), {
+        ...passage,
+        gatewayPorts: [443],
+      });
       expect(script).to.include(`-A ${input} -p tcp -m tcp --dport 443 -j ACCEPT`);
     }
   });

@@ -226,6 +226,8 @@ export interface StatusBatch {
 
 export interface Applied {
   generation: number;
+  /** Tasks that have left this node's gateway but still have requests in flight there. Sent again when the list changes. */
+  busyTaskIds: string[];
 }
 
 export interface Assignment {
@@ -2259,13 +2261,16 @@ export const StatusBatch: MessageFns<StatusBatch> = {
 };
 
 function createBaseApplied(): Applied {
-  return { generation: 0 };
+  return { generation: 0, busyTaskIds: [] };
 }
 
 export const Applied: MessageFns<Applied> = {
   encode(message: Applied, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.generation !== 0) {
       writer.uint32(8).uint64(message.generation);
+    }
+    for (const v of message.busyTaskIds) {
+      writer.uint32(18).string(v!);
     }
     return writer;
   },
@@ -2291,6 +2296,14 @@ export const Applied: MessageFns<Applied> = {
             message.generation = longToNumber(reader.uint64());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.busyTaskIds.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2309,6 +2322,7 @@ export const Applied: MessageFns<Applied> = {
   fromPartial<I extends Exact<DeepPartial<Applied>, I>>(object: I): Applied {
     const message = createBaseApplied();
     message.generation = object.generation ?? 0;
+    message.busyTaskIds = object.busyTaskIds?.map((e) => e) || [];
     return message;
   },
 };
