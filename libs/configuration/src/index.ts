@@ -1,3 +1,4 @@
+export { findHaproxy } from './haproxy.js';
 export { readIpv6Addresses } from './ipv6-addresses.js';
 export { ipv4Address, routedAddress } from './machine.js';
 export { machineNode, settingsFile, type MachineNode } from './machine-node.js';

@@ -3,6 +3,7 @@ export * from './backup.js';
 export * from './health.js';
 export * from './self-test.js';
 export * from './histogram.js';
+export * from './certificate-items.js';
 export * from './changes.js';
 export * from './constraint.js';
 export * from './container-interface.js';

@@ -8,10 +8,21 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { bitsOf, contextTag, der, derBits, derObjectId, elementsOf, membersOf, tags } from './der.js';
+import {
+  bitsOf,
+  contextTag,
+  der,
+  derBits,
+  derObjectId,
+  dnsNamesExtension,
+  elementsOf,
+  membersOf,
+  tags,
+} from './der.js';
 
 export const requestBytesMax = 16 * 1024;
 
+const extensionRequest = derObjectId('1.2.840.113549.1.9.14');
 const ecdsaWithSha256 = derObjectId('1.2.840.10045.4.3.2');
 /** Signatures that a request may have, by their DER. */
 const hashes: Readonly<Record<string, string>> = {
@@ -25,9 +36,10 @@ export function pemOf(label: string, bytes: Buffer): string {
   return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`;
 }
 
-/** A fresh private key and a signed request for a certificate. The subject is left to the issuer. */
+/** A fresh private key and a signed request for a certificate for the host `names`, if any. The subject is left to the issuer. */
 export async function createCertificateRequest(
   existingKeyPem?: string,
+  names: readonly string[] = [],
 ): Promise<{ keyPem: string; requestPem: string }> {
   const key =
     existingKeyPem === undefined || existingKeyPem === ''
@@ -35,7 +47,11 @@ export async function createCertificateRequest(
       : createPrivateKey(existingKeyPem);
   const publicKey = createPublicKey(key).export({ type: 'spki', format: 'der' });
   const version = der(tags.integer, Buffer.of(0));
-  const info = der(tags.sequence, version, der(tags.sequence), publicKey, der(contextTag(0)));
+  const attributes =
+    names.length === 0
+      ? []
+      : [der(tags.sequence, extensionRequest, der(tags.set, der(tags.sequence, dnsNamesExtension(names))))];
+  const info = der(tags.sequence, version, der(tags.sequence), publicKey, der(contextTag(0), ...attributes));
   const request = der(
     tags.sequence,
     info,

@@ -95,6 +95,16 @@ export function bitsOf(element: Element | undefined): Buffer {
   return element.content.subarray(1);
 }
 
+export function extension(id: string, value: Buffer, isCritical = false): Buffer {
+  const critical = isCritical ? [der(tags.boolean, Buffer.of(0xff))] : [];
+  return der(tags.sequence, derObjectId(id), ...critical, der(tags.octetString, value));
+}
+
+/** subjectAltName with a dNSName, [2] of GeneralName, for each name. */
+export function dnsNamesExtension(names: readonly string[]): Buffer {
+  return extension('2.5.29.17', der(tags.sequence, ...names.map((name) => der(0x82, Buffer.from(name)))));
+}
+
 /** The certificate's fields from its subject on: subject, public key, and what may follow. */
 function fieldsOf(certificatePem: string): Element[] {
   const [certificate] = elementsOf(new X509Certificate(certificatePem).raw);

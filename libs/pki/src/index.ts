@@ -27,5 +27,6 @@ export * from './manager-roster.js';
 export * from './node-certificate.js';
 export * from './renewal.js';
 export * from './root-ca.js';
+export * from './site-certificate.js';
 export * from './storage-keys.js';
 export * from './unlock-key.js';

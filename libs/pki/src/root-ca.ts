@@ -29,15 +29,15 @@ function caStartOf(nowMs: number): Date {
   return new Date(Math.min(nowMs - backdateMs, Date.UTC(2025, 0, 1)));
 }
 
-/** Makes the cluster's own certificate authority: CN `swarm-ca`, P-256, 20 years, as SwarmKit's. */
-export async function createRootCa(options: { nowMs: number }): Promise<RootCa> {
+/** Makes the cluster's own certificate authority: by default CN `swarm-ca`, P-256, 20 years, as SwarmKit's. */
+export async function createRootCa(options: { nowMs: number; name?: string }): Promise<RootCa> {
   const keys = await generateKeys();
   const notAfter = new Date(options.nowMs);
   notAfter.setUTCFullYear(notAfter.getUTCFullYear() + rootCaLifeYears);
   const x509 = await loadX509();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: randomSerialNumber().toString('hex'),
-    name: [{ CN: ['swarm-ca'] }],
+    name: [{ CN: [options.name ?? 'swarm-ca'] }],
     notBefore: caStartOf(options.nowMs),
     notAfter,
     signingAlgorithm,
