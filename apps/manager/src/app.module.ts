@@ -9,6 +9,7 @@ import { LogsModule } from './logs/logs.module.js';
 import { NetworksModule } from './networks/networks.module.js';
 import { NodesModule } from './nodes/nodes.module.js';
 import { OpenApiModule } from './openapi/openapi.module.js';
+import { PlacementModule } from './placement/placement.module.js';
 import { SecretsAndConfigsModule } from './secrets-and-configs/secrets-and-configs.module.js';
 import { ServicesModule } from './services/services.module.js';
 import { StatsModule } from './stats/stats.module.js';
@@ -16,6 +17,7 @@ import { SwarmModule } from './swarm/swarm.module.js';
 import { TasksModule } from './tasks/tasks.module.js';
 import { TokensModule } from './tokens/tokens.module.js';
 import { VolumesModule } from './volumes/volumes.module.js';
+import { WhyModule } from './why/why.module.js';
 
 @Module({
   imports: [
@@ -28,6 +30,7 @@ import { VolumesModule } from './volumes/volumes.module.js';
     NetworksModule,
     NodesModule,
     OpenApiModule,
+    PlacementModule,
     SecretsAndConfigsModule,
     ServicesModule,
     StatsModule,
@@ -35,6 +38,7 @@ import { VolumesModule } from './volumes/volumes.module.js';
     TasksModule,
     TokensModule,
     VolumesModule,
+    WhyModule,
   ],
 })
 export class AppModule {}

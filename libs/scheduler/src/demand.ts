@@ -31,7 +31,10 @@ export interface Demand {
 }
 
 /** Undefined when the service or the revision is gone: such a task waits for the orchestrator to remove it. */
-export function demandOf(view: ClusterView, task: Readonly<Task>): Demand | undefined {
+export function demandOf(
+  view: ClusterView,
+  task: Pick<Task, 'serviceId' | 'revisionId'>,
+): Demand | undefined {
   const service = view.services.get(task.serviceId);
   const revision = view.revisions.get(task.revisionId);
   if (service === undefined || revision === undefined) return undefined;

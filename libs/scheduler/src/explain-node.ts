@@ -1,4 +1,4 @@
-/** Why one node cannot take a task, with names and amounts, for `enxame status`. */
+/** Why one node cannot take a task, with names and amounts, for `enxame status` and `enxame why`. */
 import { satisfiesConstraints, type ClusterView, type Node, type Task } from '#libs/model';
 import { hasFree } from './claims.js';
 import { demandOf, type Demand } from './demand.js';
@@ -25,17 +25,23 @@ const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => strin
   'max replicas': ({ maxReplicasPerNode }) => `it has reached the limit of ${maxReplicasPerNode} per node`,
 };
 
+export interface NodeRefusal {
+  /** The name of the filter. */
+  filter: string;
+  reason: string;
+}
+
 /** Undefined if the node can take the task. Costs one pass over the node's tasks. */
 export function whyNodeRefuses(
   view: ClusterView,
-  task: Readonly<Task>,
+  task: Pick<Task, 'serviceId' | 'revisionId'> & Partial<Pick<Task, 'id'>>,
   node: Readonly<Node>,
-): string | undefined {
+): NodeRefusal | undefined {
   const demand = demandOf(view, task);
-  if (demand === undefined) return 'the service no longer exists';
+  if (demand === undefined) return { filter: 'service', reason: 'the service no longer exists' };
   const load = NodeLoads.measureWithout(view, node, ({ id }) => id === task.id);
   const filter = refusingFilter(demand, load);
-  return filter && (reasons[filter.name]?.(demand, load) ?? filter.explain(1));
+  return filter && { filter: filter.name, reason: reasons[filter.name]?.(demand, load) ?? filter.explain(1) };
 }
 
 function missingResources(demand: Demand, load: NodeLoad): string {

@@ -1,5 +1,6 @@
 /** Commands that report on the health of a cluster. */
 import { check, status } from '../status/status.js';
+import { why } from '../why/why.js';
 import type { CliCommand } from './command.js';
 
 export function addStatusCommands(program: CliCommand): void {
@@ -10,6 +11,14 @@ export function addStatusCommands(program: CliCommand): void {
     .example('enxame status')
     .example("enxame status --json | jq '.problems'")
     .action(status);
+
+  program
+    .command('why')
+    .description('Explain why a service is not running as declared, and what to try. Exits 1 if it is not')
+    .argument('<service>', 'Service name or ID')
+    .option('--json', 'Print JSON', false)
+    .example('enxame why shop_web')
+    .action(why);
 
   program
     .command('check')

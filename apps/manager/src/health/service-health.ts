@@ -1,4 +1,4 @@
-/** Works out from a service's tasks why it is not running, for `enxame status`. Pure. */
+/** Works out from a service's tasks why it is not running, for `enxame status` and `enxame why`. Pure. */
 import {
   isJob,
   isTerminal,
@@ -22,6 +22,16 @@ const nodesExplainedMax = 10;
 type Slot = Readonly<Task>[];
 
 export function serviceHealth(view: ClusterView, service: Readonly<Service>, nowMs: number): ServiceHealth {
+  const { tasks, ...health } = assessService(view, service, nowMs);
+  return { ...health, tasks: tasks.map((task) => troubleOf(view, service, task, nowMs)) };
+}
+
+/** `serviceHealth` with the troubled tasks as the store has them. */
+export function assessService(
+  view: ClusterView,
+  service: Readonly<Service>,
+  nowMs: number,
+): Omit<ServiceHealth, 'tasks'> & { tasks: Readonly<Task>[] } {
   const slots = slotsOf(view, service);
   const live = slots.flatMap((slot) => slot.filter(isLive));
   const finished = slots.filter((slot) => !willRun(slot));
@@ -44,7 +54,7 @@ export function serviceHealth(view: ClusterView, service: Readonly<Service>, now
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
     ...(onlyNode === undefined ? {} : { onlyNode }),
-    tasks: [exit, waiting].flatMap((task) => (task ? [troubleOf(view, service, task, nowMs)] : [])),
+    tasks: [exit, waiting].filter((task) => task !== undefined),
   };
 }
 
@@ -52,7 +62,8 @@ const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(
 const isUp = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 const hasFailed = ({ status }: Readonly<Task>): boolean =>
   status.state === 'failed' || status.state === 'rejected';
-const hasExited = (task: Readonly<Task>): boolean => hasFailed(task) || task.status.state === 'complete';
+export const hasExited = (task: Readonly<Task>): boolean =>
+  hasFailed(task) || task.status.state === 'complete';
 
 /** An ended task that is still wanted is waiting for its restart, unless it has completed a job. */
 function willRun(slot: Slot): boolean {
@@ -125,7 +136,7 @@ function firstNodes(view: ClusterView): Readonly<Node>[] {
   );
 }
 
-function troubleOf(
+export function troubleOf(
   view: ClusterView,
   service: Readonly<Service>,
   task: Readonly<Task>,
@@ -135,7 +146,7 @@ function troubleOf(
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
   const refusals = candidates.flatMap((candidate) => {
-    const reason = whyNodeRefuses(view, task, candidate);
+    const reason = whyNodeRefuses(view, task, candidate)?.reason;
     return reason === undefined ? [] : [{ hostname: candidate.description.hostname, reason }];
   });
   return {

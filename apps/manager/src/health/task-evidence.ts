@@ -1,10 +1,10 @@
-/** Fetches a troubled task's last log line and health check output from its node. */
+/** Fetches a troubled task's last log lines and health check output from its node. */
 import { Demultiplexer } from '#libs/docker-api';
 import type { TaskTrouble } from '#libs/model';
 import type { EngineClient } from '../api/engine/engine-client.js';
 
 const answerWaitMs = 3_000;
-const logLines = 5;
+const logLinesMax = 10;
 const logBytesMax = 128 * 1024;
 const textLengthMax = 300;
 
@@ -13,29 +13,41 @@ interface Inspected {
   State: { Health?: { Log?: { ExitCode: number; Output: string }[] } };
 }
 
-/** Adds what it can get: the node may be down, the container removed, or its log driver unreadable. */
-export async function addEvidence(
-  client: Pick<EngineClient, 'call' | 'open'>,
-  task: TaskTrouble,
-): Promise<void> {
-  const { node, containerId } = task;
-  if (node === undefined || containerId === undefined) return;
+export interface Evidence extends Pick<TaskTrouble, 'healthCheck'> {
+  logLines: string[];
+}
+
+type Client = Pick<EngineClient, 'call' | 'open'>;
+
+export async function addEvidence(client: Client, task: TaskTrouble): Promise<void> {
+  const { healthCheck, logLines } = await readEvidence(client, task);
+  if (healthCheck !== undefined) task.healthCheck = healthCheck;
+  if (logLines.length > 0) task.lastLogLine = logLines.at(-1)!.trim();
+}
+
+/** Returns what it can get: the node may be down, the container removed, or its log driver unreadable. */
+export async function readEvidence(client: Client, { node, containerId }: TaskTrouble): Promise<Evidence> {
+  const evidence: Evidence = { logLines: [] };
+  if (node === undefined || containerId === undefined) return evidence;
   const signal = AbortSignal.timeout(answerWaitMs);
   const path = `/containers/${encodeURIComponent(containerId)}`;
   try {
     const { status, body } = await client.call(node.id, 'GET', `${path}/json`, undefined, signal);
-    if (status !== 200) return;
+    if (status !== 200) return evidence;
     const { Config, State } = body as Inspected;
     const check = State.Health?.Log?.at(-1);
     if (check !== undefined && check.ExitCode !== 0)
-      task.healthCheck = { exitCode: check.ExitCode, output: lastLine(check.Output) };
-    const answer = await client.open(node.id, `${path}/logs?stdout=1&stderr=1&tail=${logLines}`, signal);
-    if (answer.statusCode !== 200) return void answer.destroy();
-    const line = lastLine(await readLog(answer, Config.Tty));
-    if (line !== '') task.lastLogLine = line;
+      evidence.healthCheck = {
+        exitCode: check.ExitCode,
+        output: lastLines(check.Output).at(-1)?.trim() ?? '',
+      };
+    const answer = await client.open(node.id, `${path}/logs?stdout=1&stderr=1&tail=${logLinesMax}`, signal);
+    if (answer.statusCode === 200) evidence.logLines = lastLines(await readLog(answer, Config.Tty));
+    else answer.destroy();
   } catch {
     // The task's own error is still shown.
   }
+  return evidence;
 }
 
 async function readLog(stream: AsyncIterable<Buffer>, isTty: boolean): Promise<string> {
@@ -50,7 +62,11 @@ async function readLog(stream: AsyncIterable<Buffer>, isTty: boolean): Promise<s
   return Buffer.concat(parts).toString('utf8');
 }
 
-function lastLine(text: string): string {
-  const line = text.trimEnd().split('\n').at(-1)!.trim();
-  return line.length > textLengthMax ? `${line.slice(0, textLengthMax)}...` : line;
+function lastLines(text: string): string[] {
+  return text
+    .split('\n')
+    .map((line) => line.trimEnd())
+    .filter((line) => line !== '')
+    .slice(-logLinesMax)
+    .map((line) => (line.length > textLengthMax ? `${line.slice(0, textLengthMax)}...` : line));
 }

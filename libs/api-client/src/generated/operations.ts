@@ -27,6 +27,21 @@ export interface AuditPage {
   items: Array<AuditEntry>;
 }
 
+export interface Cause {
+  kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule';
+  message: string;
+  /** Such as web.2 */
+  task?: string;
+  /** Hostname */
+  node?: string;
+  /** Such as each node's reason to refuse the task */
+  details: Array<string>;
+  /** The task's last output. Empty for viewers */
+  logLines: Array<string>;
+  /** The most likely fix first */
+  suggestions: Array<Suggestion>;
+}
+
 export interface Change {
   type: 'service' | 'task' | 'node' | 'rollout';
   action: 'create' | 'update' | 'remove';
@@ -81,6 +96,14 @@ export interface CreatedToken {
   warnings: Array<string>;
 }
 
+export interface Explanation {
+  service: string;
+  /** True if there are no causes */
+  asDeclared: boolean;
+  summary: string;
+  causes: Array<Cause>;
+}
+
 export interface Feature {
   name: string;
   /** The first version of Enxame that has it */
@@ -93,6 +116,18 @@ export interface Feature {
 
 export interface FeatureList {
   items: Array<Feature>;
+}
+
+export interface Fit {
+  fits: boolean;
+  services: Array<ServiceFit>;
+}
+
+export interface FitRequest {
+  /** Service specs as for POST /services/create. Each replaces the service of its name */
+  services: Array<Record<string, unknown>>;
+  /** Names of services to count as removed */
+  remove?: Array<string>;
 }
 
 export interface Identity {
@@ -150,6 +185,25 @@ export interface NodeSummary {
   memoryBytes: number;
 }
 
+export interface NodeTasks {
+  /** Hostname */
+  node: string;
+  tasks: number;
+}
+
+export interface ServiceFit {
+  name: string;
+  fits: boolean;
+  /** Tasks that run at the same time */
+  wanted: number;
+  placed: number;
+  /** One possible placement */
+  nodes: Array<NodeTasks>;
+  reason?: string;
+  /** Each node's reason to refuse the remaining tasks */
+  details: Array<string>;
+}
+
 export interface ServicePage {
   /** Pass as `after` for the next page. Absent on the last page */
   next?: string;
@@ -189,6 +243,12 @@ export interface StatsPage {
   items: Array<Stats>;
   /** Why the configured Redis is not storing history */
   redisProblem?: string;
+}
+
+export interface Suggestion {
+  text: string;
+  /** Words in capitals are for the user to fill in */
+  command?: string;
 }
 
 export interface TaskPage {
@@ -348,6 +408,22 @@ export interface Operations {
     request: object;
     response: Record<string, unknown>;
   };
+  /** Check whether the tasks of some services would fit. Changes nothing */
+  checkPlacement: {
+    request: {
+      body: FitRequest;
+    };
+    response: Fit;
+  };
+  /** Explain why a service is not as declared */
+  explainService: {
+    request: {
+      params: {
+        id: string;
+      };
+    };
+    response: Explanation;
+  };
   /** List services, ordered by id */
   listServices: {
     request: {
@@ -488,6 +564,8 @@ export const routes = {
   listFeatures: ['GET', '/enxame/v1/features'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
+  checkPlacement: ['POST', '/enxame/v1/placement/check'],
+  explainService: ['GET', '/enxame/v1/services/{id}/why'],
   listServices: ['GET', '/enxame/v1/services'],
   getStats: ['GET', '/enxame/v1/stats'],
   listTasks: ['GET', '/enxame/v1/tasks'],

@@ -14,10 +14,15 @@ export function bodyOf<T extends object>(Dto: new () => T): new () => PipeTransf
         throw new EnxameError('invalid-argument', 'the request body is empty');
       }
       if (body instanceof IncomingMessage) refuseOtherTypes(body.headers);
-      return plainOf(validateBody(Dto, await readJson(body, undefined)));
+      return documentOf(Dto, await readJson(body, undefined));
     }
   }
   return BodyPipe;
+}
+
+/** The same for a document inside a body. */
+export function documentOf<T extends object>(Dto: new () => T, value: unknown): unknown {
+  return plainOf(validateBody(Dto, value));
 }
 
 /** Plain data. Nulls that are left stand in maps of texts, such as labels, and are no text to Go. */

@@ -1,0 +1,109 @@
+/** Why a service is not as declared: its update, its tasks and its ports. Pure. */
+import { isJob, type ClusterView, type PortConflict, type Service, type Task } from '#libs/model';
+import { assessService, hasExited } from '../health/service-health.js';
+import { serviceStatus } from '../services/service.presenter.js';
+import { cause, otherPort, suggest } from './cause.js';
+import { explainRefusals } from './node-refusals.js';
+import { taskCause, type Suspect } from './task-cause.js';
+import type { CauseDto, ExplanationDto } from './why.dto.js';
+
+export interface NodePortConflict extends PortConflict {
+  /** Hostname. */
+  node: string;
+}
+
+export interface ServiceFacts {
+  view: ClusterView;
+  service: Readonly<Service>;
+  nowMs: number;
+  /** Those of `suspectsOf`, with what their nodes say about them. */
+  suspects: readonly Suspect[];
+  portConflicts: readonly NodePortConflict[];
+}
+
+/** The few tasks that show what is wrong. After a rollback, the first is the one that failed in the abandoned version. */
+export function suspectsOf(view: ClusterView, service: Readonly<Service>, nowMs: number): Readonly<Task>[] {
+  const { tasks } = assessService(view, service, nowMs);
+  const status = service.updateStatus;
+  if (!status?.state.startsWith('rollback')) return tasks;
+  const updatedAtMs = view.revisions.get(service.revisionId)?.createdAtMs ?? 0;
+  const [culprit] = view
+    .tasksOfService(service.id)
+    .filter((task) => task.revisionId !== service.revisionId && hasExited(task))
+    .filter((task) => (view.revisions.get(task.revisionId)?.createdAtMs ?? 0) >= updatedAtMs)
+    .sort((a, b) => b.createdAtMs - a.createdAtMs);
+  return culprit === undefined ? tasks : [culprit, ...tasks];
+}
+
+export function explainService(facts: ServiceFacts): ExplanationDto {
+  const { view, service, nowMs, suspects, portConflicts } = facts;
+  const { Name: name } = service.spec;
+  const health = assessService(view, service, nowMs);
+  const { RunningTasks: running, DesiredTasks: desired } = serviceStatus(view, service);
+  const causes = [
+    ...suspects.map((suspect) => taskCause(view, service, suspect)),
+    ...portCauses(name, portConflicts),
+    ...rolloutCauses(service, suspects.length > 0),
+    ...(desired === 0 && health.abandoned === 0 ? globalCauses(view, service) : []),
+  ];
+  const count = isJob(service.spec)
+    ? `Job ${name} has ${running} running and ${health.completed} completed tasks`
+    : `Service ${name} has ${running}/${desired} replicas running`;
+  if (causes.length === 0 && !isJob(service.spec) && running + health.completed < desired)
+    causes.push(cause('starting', 'Its tasks are being created or replaced.'));
+  const outlook =
+    health.abandoned > 0
+      ? `: ${health.abandoned} failed and will not be restarted`
+      : health.isCrashLooping
+        ? ' and keeps restarting'
+        : '';
+  return { service: name, asDeclared: causes.length === 0, summary: `${count}${outlook}.`, causes };
+}
+
+function rolloutCauses(
+  { updateStatus: status, spec: { Name: name } }: Readonly<Service>,
+  hasSuspects: boolean,
+): CauseDto[] {
+  if (status === undefined || status.state === 'completed') return [];
+  const details = [status.message];
+  switch (status.state) {
+    case 'updating':
+      return [cause('rollout', 'An update is in progress.', { details })];
+    case 'rollback_started':
+      return [cause('rollout', 'The last update is being rolled back.', { details })];
+    case 'rollback_completed':
+      // A rollback that somebody asked for leaves no failed task, and the service is as they declared.
+      return hasSuspects ? [cause('rollout', 'The last update was rolled back.')] : [];
+    case 'paused':
+    case 'rollback_paused':
+      return [
+        cause('rollout', 'The update is paused until you deploy a fix or roll back.', {
+          details,
+          suggestions: [suggest('Return to the previous version', `docker service rollback ${name}`)],
+        }),
+      ];
+  }
+}
+
+function portCauses(service: string, conflicts: readonly NodePortConflict[]): CauseDto[] {
+  // Clients outside never use a loopback address, and a program that came later does not take the port from the service.
+  const harmful = conflicts.filter(({ isKept, address }) => isKept && !address?.startsWith('127.'));
+  const portOf = ({ port, protocol }: PortConflict): string => `${port}/${protocol}`;
+  return [...new Set(harmful.map(portOf))].map((port) =>
+    cause('port', `Port ${port} is taken on some nodes, so the service does not get it there.`, {
+      details: harmful
+        .filter((each) => portOf(each) === port)
+        .map(({ node, holder }) => `${node}: used by ${holder}`),
+      suggestions: [otherPort(service)],
+    }),
+  );
+}
+
+/** A global service that no node accepts has no task to ask about. */
+function globalCauses(view: ClusterView, { id, revisionId, spec }: Readonly<Service>): CauseDto[] {
+  if (spec.Mode?.Global === undefined) return [];
+  const { details, suggestions } = explainRefusals(view, { serviceId: id, revisionId });
+  return details.length === 0
+    ? []
+    : [cause('no-node', 'No node can run this global service.', { details, suggestions })];
+}

@@ -1,0 +1,157 @@
+/** What went wrong with one task, and what to try. Pure. */
+import { isTerminal, type ClusterView, type Service, type Task, type TaskTrouble } from '#libs/model';
+import { dataPlacementOf } from '#libs/orchestrator';
+import { cause, otherPort, suggest } from './cause.js';
+import { explainRefusals } from './node-refusals.js';
+import type { CauseDto, SuggestionDto } from './why.dto.js';
+
+export interface Suspect {
+  task: Readonly<Task>;
+  trouble: TaskTrouble;
+  logLines: string[];
+}
+
+interface Case extends Suspect {
+  view: ClusterView;
+  service: string;
+  /** `Task web.2` */
+  subject: string;
+  /** ` on node-1`, or nothing. */
+  where: string;
+}
+
+/** Docker's text for a container that ended. */
+const exitPattern = /^task: non-zero exit \((-?\d+)\)(?:: (.*))?$/s;
+const portPattern = /address already in use|port is already allocated/i;
+const imagePattern = /\b(image|pull|manifest|registry|repository|resolve reference)\b|\/v2\//i;
+
+export function taskCause(view: ClusterView, service: Readonly<Service>, suspect: Suspect): CauseDto {
+  const { name, node, state } = suspect.trouble;
+  const subject = `Task ${name}`;
+  const where = node === undefined ? '' : ` on ${node.hostname}`;
+  const facts: Case = { ...suspect, view, service: service.spec.Name, subject, where };
+  const found = isTerminal(state) ? ended(facts) : state === 'pending' ? unplaced(facts) : notStarted(facts);
+  return { ...found, task: name, ...(node && { node: node.hostname }), logLines: suspect.logLines };
+}
+
+function ended(facts: Case): CauseDto {
+  const { service, subject, where, trouble } = facts;
+  if (trouble.state === 'complete') {
+    return cause('exit', `${subject} exited with code 0${where}. A service's command must keep running.`, {
+      suggestions: [
+        suggest('Run the program in the foreground, not as a daemon'),
+        suggest('If it is meant to run once, create the service with --mode replicated-job'),
+      ],
+    });
+  }
+  const [, code, reason] = exitPattern.exec(trouble.error ?? '') ?? [];
+  if (code === undefined) return couldNotStart(facts);
+  if (reason === 'dockerexec: unhealthy container')
+    return unhealthy(facts, `${subject} was stopped${where} because it was unhealthy.`);
+  if (reason?.includes('out of memory')) {
+    return cause('out-of-memory', `${subject} ran out of memory${where} and was killed.`, {
+      suggestions: [
+        suggest('Raise its memory limit', `docker service update --limit-memory SIZE ${service}`),
+      ],
+    });
+  }
+  const isBadCommand = code === '126' || code === '127';
+  return cause('exit', `${subject} exited with code ${code}${where}${reason ? `: ${reason}` : '.'}`, {
+    suggestions: [...(isBadCommand ? [checkCommand(service)] : []), readLogs(service)],
+  });
+}
+
+function couldNotStart({ view, task, trouble, service, subject, where }: Case): CauseDto {
+  const error = trouble.error ?? 'no reason was reported';
+  const message = `${subject} could not start${where}: ${error}`;
+  if (portPattern.test(error)) return cause('port', message, { suggestions: [otherPort(service)] });
+  if (/\b(mount|volume)\b/i.test(error)) {
+    return cause('volume', message, {
+      suggestions: [
+        suggest('Create the path or volume on every node that may run the task, or correct the mount'),
+      ],
+    });
+  }
+  const image = view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Image;
+  if (trouble.state === 'rejected' && imagePattern.test(error)) {
+    return cause('image', `${subject} could not get the image ${image}${where}: ${error}`, {
+      suggestions: [
+        suggest("Check the image's name and tag", `docker service update --image IMAGE ${service}`),
+        suggest(
+          'For a private image, run "docker login" and pass the credentials on',
+          `docker service update --with-registry-auth ${service}`,
+        ),
+        suggest(
+          'For an image that is in no registry, build or load it on a manager',
+          'docker load -i IMAGE.tar',
+        ),
+      ],
+    });
+  }
+  const isBadCommand = /\bexec\b|executable/.test(error);
+  return cause('start', message, {
+    suggestions: [isBadCommand ? checkCommand(service) : listTasks(service)],
+  });
+}
+
+function unhealthy({ trouble: { healthCheck }, service }: Case, message: string): CauseDto {
+  const output = healthCheck?.output ? `: ${healthCheck.output}` : '.';
+  return cause('unhealthy', message, {
+    details: healthCheck ? [`The health check exited with code ${healthCheck.exitCode}${output}`] : [],
+    suggestions: [
+      suggest("Check that the health check's command exists in the image and uses the right port"),
+      suggest(
+        'If the program starts slowly, give it more time',
+        `docker service update --health-start-period 60s ${service}`,
+      ),
+      readLogs(service),
+    ],
+  });
+}
+
+function unplaced(facts: Case): CauseDto {
+  const { view, task, trouble, subject } = facts;
+  if (!trouble.error) return notStarted(facts);
+  const message = `${subject} cannot be scheduled: ${trouble.error}`;
+  // The scheduler's message says what to do about a volume.
+  const data = dataPlacementOf(view, task);
+  if (data !== undefined && trouble.error.startsWith(data.waitsFor))
+    return cause('volume', message, {
+      suggestions: [suggest('See where the volumes are', 'enxame volume ls')],
+    });
+  const { filters, ...explained } = explainRefusals(view, task);
+  return cause(filters.join() === 'host port' ? 'port' : 'no-node', message, explained);
+}
+
+function notStarted(facts: Case): CauseDto {
+  const { task, trouble, service, subject, where } = facts;
+  if (task.waitsFor !== undefined) return cause('dependency', `${subject} is ${task.waitsFor}`);
+  if (trouble.healthCheck) return unhealthy(facts, `${subject} has not passed its health check yet${where}.`);
+  const activity =
+    trouble.state === 'preparing'
+      ? 'is pulling its image or preparing its container'
+      : `is in state "${trouble.state}"`;
+  return cause(
+    'starting',
+    `${subject} ${activity}${where}, for ${Math.floor(trouble.sinceMs / 1000)} s so far.`,
+    {
+      details: trouble.error ? [trouble.error] : [],
+      suggestions: [listTasks(service)],
+    },
+  );
+}
+
+function readLogs(service: string): SuggestionDto {
+  return suggest('Read more of its output', `docker service logs --tail 50 ${service}`);
+}
+
+function listTasks(service: string): SuggestionDto {
+  return suggest('See all its tasks', `docker service ps --no-trunc ${service}`);
+}
+
+function checkCommand(service: string): SuggestionDto {
+  return suggest(
+    'Check that the command exists in the image and is executable',
+    `docker service inspect --pretty ${service}`,
+  );
+}
