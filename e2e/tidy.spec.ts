@@ -99,6 +99,29 @@ describe('tidiness', () => {
     expect(pages.filter((page) => page !== 'README.md' && !index.includes(`](${page})`))).to.deep.equal([]);
   });
 
+  it('has no link to a page or heading that does not exist', () => {
+    const anchorsOf = (page: string): string[] =>
+      [...read(page).matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>
+        title
+          .toLowerCase()
+          .replace(/[^\w -]/g, '')
+          .replaceAll(' ', '-'),
+      );
+    const broken = files
+      .filter((file) => file.endsWith('.md'))
+      .flatMap((page) =>
+        [...read(page).matchAll(/\]\((?!\w+:)([^)#\s]*)(?:#([^)]+))?\)/g)]
+          .filter(([, path, anchor]) => {
+            const target = path ? join(dirname(page), path) : page;
+            return (
+              !existsSync(join(root, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor))
+            );
+          })
+          .map(([link]) => `${page}: ${link}`),
+      );
+    expect(broken).to.deep.equal([]);
+  });
+
   it('keeps members private by #: at run time, too', () => {
     // Constructors have no such name, and NestJS injects into parameters.
     const byWord = /^ *private (?!constructor\b)|[(]private /m;

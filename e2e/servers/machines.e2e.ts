@@ -137,7 +137,7 @@ describe('machines as people have them', function () {
     const third = cluster.machine(3);
     expect(await third.sh('docker info 2>&1')).to.not.include('firewall');
     await third.sh('ufw delete allow 2378/tcp');
-    const warning = 'The firewall keeps other nodes from 2378/tcp: chain INPUT of table ip filter';
+    const warning = 'The firewall blocks 2378/tcp for other nodes: chain INPUT of table ip filter';
     await third.until(`docker info 2>&1 | grep "${warning}"`, 20_000);
     await third.sh('ufw allow 2378/tcp');
   });

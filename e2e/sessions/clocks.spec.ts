@@ -8,7 +8,7 @@ import {
   type NodeIdentity,
 } from '#libs/pki';
 import { expect } from 'chai';
-import { clockWords } from '../../apps/agent/src/node/refusal-words.js';
+import { clockMessage } from '../../apps/agent/src/node/refusal-messages.js';
 import { LiveAgent, LiveCluster, until } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
@@ -82,7 +82,7 @@ describe('a clock that was ahead', function () {
     const { client } = new TestAgent(renewer.identity, cluster.port, '127.0.0.1');
     client.start();
     await until('the refusal', () => client.refusal !== undefined).finally(() => client.stop());
-    expect(clockWords(renewer.identity, client.refusal, Date.now())).to.match(
+    expect(clockMessage(renewer.identity, client.refusal, Date.now())).to.match(
       /^the manager's certificate is not yet valid by this machine's clock.*this clock says 2/,
     );
   });
@@ -100,7 +100,7 @@ describe('a clock that was ahead', function () {
     agent.start();
     await until('two attempts', () => failures >= 2);
     expect(agent.renewals).to.equal(0);
-    expect(clockWords(identity, undefined, nowMs())).to.match(
+    expect(clockMessage(identity, undefined, nowMs())).to.match(
       /^this node's certificate is valid from .*, and this clock says /,
     );
   });

@@ -30,13 +30,13 @@ export async function printScreen(
   console.log(`\nTalk to it with the docker CLI\n  export DOCKER_HOST=unix://${socketPath}\n`);
   const tries = options.demo
     ? [
-        ['docker service ps demo', 'where the replicas run'],
-        ['docker service scale demo=10', 'seven more, spread over the nodes'],
+        ['docker service ps demo', 'see where the replicas run'],
+        ['docker service scale demo=10', 'add seven replicas'],
         ['docker service update --image enxame/demo:2 demo', 'a rolling update without a dropped request'],
       ]
     : [
         ['docker node ls', 'the nodes'],
-        ['docker load -i IMAGE.tar', 'an image for all nodes'],
+        ['docker load -i IMAGE.tar', 'load your own image; all nodes can use it'],
         ['docker service create --name web --publish 8080:80 IMAGE', 'a service'],
       ];
   console.log('Try next');

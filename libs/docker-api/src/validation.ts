@@ -83,7 +83,7 @@ export function stringsOf(
   const entries = Object.entries(map ?? {}).map(([name, given]) => {
     const value = given ?? '';
     if (typeof value !== 'string') {
-      throw new EnxameError('invalid-argument', `invalid ${field}: must hold strings`);
+      throw new EnxameError('invalid-argument', `invalid ${field}: must contain only strings`);
     }
     return [name, value] as const;
   });

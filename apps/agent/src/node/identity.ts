@@ -121,7 +121,7 @@ function expiredFor({ notAfterMs }: NodeIdentity, cause: EnxameError): EnxameErr
   );
 }
 
-/** False for errors that trying again cannot mend, such as a wrong token. */
+/** False for errors that trying again cannot fix, such as a wrong token. */
 function mayHeal(error: EnxameError): boolean {
   const final = ['invalid-argument', 'unauthorized', 'forbidden', 'not-implemented', 'data-damaged'];
   return !final.includes(error.code);

@@ -18,7 +18,7 @@ import type { Log } from '#libs/log';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Backoff } from '#libs/concurrency';
 import { callManager, readManagerFailure } from './manager-socket.js';
-import { refusalWords } from './refusal-words.js';
+import { refusalMessage } from './refusal-messages.js';
 
 export interface OwnManagerOptions {
   config: NodeConfig;
@@ -86,10 +86,10 @@ export async function certifiedByOwnManager(
       return await askOwnManagerAnew(config, unlockKey);
     } catch (error) {
       if (isEnxameError(error) && error.code === 'forbidden')
-        throw new EnxameError(error.code, refusalWords(error, 'manager'));
+        throw new EnxameError(error.code, refusalMessage(error, 'manager'));
       const reason =
         isEnxameError(error) && error.code === 'unauthorized'
-          ? refusalWords(error, 'manager')
+          ? refusalMessage(error, 'manager')
           : (readManagerFailure(config)?.message ?? describeError(error));
       log('debug', 'no certificate yet', { reason });
       waitsFor?.(reason);

@@ -30,7 +30,7 @@ import { CertificateRenewer } from '../node/certificate-renewer.js';
 import { obtainIdentity } from '../node/identity.js';
 import type { ManagerProcess } from '../node/manager-process.js';
 import { readManagerFailure } from '../node/manager-socket.js';
-import { clockWords, refusalWords } from '../node/refusal-words.js';
+import { clockMessage, refusalMessage } from '../node/refusal-messages.js';
 import { untilManagerSeals, type ObtainedIdentity } from '../node/own-manager.js';
 import { ClusterConnection, type ClusterConnectionOptions } from '../session/cluster-connection.js';
 import type { NodeDirectives } from '../session/session-client.js';
@@ -131,8 +131,8 @@ export class ClusterMember {
       const nowMs = this.#options.nowMs();
       const isSuspect = refusal !== undefined || nowMs < held.notBeforeMs;
       const error =
-        (isSuspect ? clockWords(held, refusal, nowMs) : undefined) ??
-        (refusal === undefined ? (failure ?? this.#connection?.startFault) : refusalWords(refusal, role));
+        (isSuspect ? clockMessage(held, refusal, nowMs) : undefined) ??
+        (refusal === undefined ? (failure ?? this.#connection?.startFault) : refusalMessage(refusal, role));
       return { ...common, state: 'active', nodeId, role, ...(error === undefined ? {} : { error }) };
     }
     if (this.#error !== undefined) return { ...common, state: 'error', error: this.#error };

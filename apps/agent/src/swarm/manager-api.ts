@@ -2,7 +2,7 @@
 import { EnxameError } from '#libs/model';
 import type { NodeStatus } from '../node/node-status.js';
 import { callManager, type ManagerAnswer } from '../node/manager-socket.js';
-import type { ManagerCounts } from './leave-words.js';
+import type { ManagerCounts } from './leave-messages.js';
 import type { SwarmInitDto } from '../engine/front-door/swarm-requests.dto.js';
 
 interface ApiNode {

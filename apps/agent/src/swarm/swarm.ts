@@ -26,7 +26,7 @@ import {
 } from './addresses.js';
 import { memberStateIn, removeMemberState, type ClusterMember } from './cluster-member.js';
 import { initMembership } from './init-request.js';
-import { leaveWarning } from './leave-words.js';
+import { leaveWarning } from './leave-messages.js';
 import type { ManagerApi } from './manager-api.js';
 import { readSwarmState, writeSwarmState, type SwarmState } from './swarm-file.js';
 import type { SwarmInitDto, SwarmJoinDto } from '../engine/front-door/swarm-requests.dto.js';

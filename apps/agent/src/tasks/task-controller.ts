@@ -135,7 +135,7 @@ export class TaskController {
     const next = new TaskController(this.#deps, { task: this.#task, revision: this.#revision, known });
     next.#removed = this.#removed;
     next.#evicted = this.#evicted;
-    this.#deps.log('info', 'task continues with a new controller', { task: id, state: known.state });
+    this.#deps.log('info', 'resuming a task', { task: id, state: known.state });
     return next;
   }
 
@@ -327,7 +327,7 @@ export class TaskController {
         direct: counts.flatMap(({ direct }) => direct),
       };
     } catch (error) {
-      this.#deps.log('warn', 'connections cannot be counted; not waiting for them', {
+      this.#deps.log('warn', 'cannot count open connections; stopping without waiting for them', {
         task: this.#task.id,
         error,
       });

@@ -233,7 +233,9 @@ export class TaskWorker {
     const tasks = [...this.#controllers.values()].filter((task) => task instanceof PluginTask);
     this.#options.plugins
       .keepOnly(new Set(tasks.map(({ serviceId }) => serviceId)))
-      .catch((error: unknown) => this.#options.log('error', 'remove plugins of earlier services', { error }));
+      .catch((error: unknown) =>
+        this.#options.log('error', 'cannot remove the plugins of deleted services', { error }),
+      );
   }
 }
 

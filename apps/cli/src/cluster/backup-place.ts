@@ -71,7 +71,7 @@ mkdir -p "$1"
 cd "$1"
 trap 'rm -f ".$2.part"' EXIT
 cat > ".$2.part"
-[ "$(wc -c < ".$2.part")" -eq "$3" ] || { echo "the backup broke off" >&2; exit 1; }
+[ "$(wc -c < ".$2.part")" -eq "$3" ] || { echo "the backup is incomplete" >&2; exit 1; }
 if command -v sha256sum > /dev/null; then echo "$4  .$2.part" | sha256sum -c - > /dev/null; fi
 sync
 mv ".$2.part" "$2"

@@ -7,7 +7,7 @@ import { runRoot } from '../dev/layout.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
 import { placeAt } from './backup-place.js';
-import { fetchBackup, tellBackup } from './fetch-backup.js';
+import { fetchBackup, reportBackup } from './fetch-backup.js';
 import { nodeOfState } from './node-of-state.js';
 
 const secrecy = "Keep it secret: it contains the cluster's CA key.";
@@ -71,7 +71,7 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
   const series = `enxame-${head.clusterId}${restoredAtMs === 0 ? '' : `.${restoredAtMs}`}-`;
   const name = `${series}${new Date(head.atMs).toISOString().replace(/[-:]|\.\d+/g, '')}.backup`;
   await place.put({ name, bytes, keep, series });
-  await tellBackup(managerSocket, {
+  await reportBackup(managerSocket, {
     to: place.address,
     keep,
     lastAtMs: head.atMs,

@@ -22,7 +22,7 @@ export async function fetchBackup(managerSocket: string): Promise<Buffer> {
 }
 
 /** Reports a backup for `enxame status`, and to the leader where it is to be repeated. */
-export async function tellBackup(managerSocket: string, made: Partial<BackupPlan>): Promise<void> {
+export async function reportBackup(managerSocket: string, made: Partial<BackupPlan>): Promise<void> {
   await buffer((await call(managerSocket, 'POST', backupMade, made)).body);
 }
 

@@ -1,7 +1,7 @@
 /** Commands for the node on this machine. */
 import { refuseNodeCommand } from '../node/client-only.js';
 import { runDaemon } from '../node/daemon.js';
-import { tellInstalled } from '../node/installed.js';
+import { finishInstallation } from '../node/installed.js';
 import { sweepNode } from '../node/sweep.js';
 import type { CliCommand } from './command.js';
 
@@ -26,5 +26,5 @@ export function addNodeCommands(program: CliCommand): void {
   program
     .command('installed', { hidden: true })
     .option('--self-test', 'Run a test container', false)
-    .action(tellInstalled);
+    .action(finishInstallation);
 }

@@ -1,6 +1,6 @@
 /** Completion for bash, zsh and fish: each knows the command that the words before lead to, and offers what may follow. */
 import type { Command } from 'commander';
-import { wordsOf, type CommandWords, type Word } from './words.js';
+import { wordsOf, type CommandHelp, type Word } from './words.js';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof shells)[number];
@@ -14,14 +14,14 @@ function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
-function patternOf(commands: readonly CommandWords[]): string {
+function patternOf(commands: readonly CommandHelp[]): string {
   return commands
     .slice(1)
     .map(({ path }) => quoted(path))
     .join('|');
 }
 
-function bash(name: string, commands: readonly CommandWords[]): string {
+function bash(name: string, commands: readonly CommandHelp[]): string {
   const offers = commands.map(({ path, commands: below, operands, options }) => {
     const choices = operands.flatMap(({ meaning }) =>
       /^\w+(, \w+)+$/.test(meaning) ? meaning.split(', ') : [],
@@ -46,7 +46,7 @@ complete -o bashdefault -o default -F _${name} ${name}
 `;
 }
 
-function zsh(name: string, commands: readonly CommandWords[]): string {
+function zsh(name: string, commands: readonly CommandHelp[]): string {
   const described = ({ text, meaning }: Word): string => quoted(`${text}:${meaning.replaceAll(':', '\\:')}`);
   const offers = commands.map(({ path, commands: below, options }) => {
     const flags = options.flatMap((option) => option.flags.map((text) => described({ ...option, text })));
@@ -73,7 +73,7 @@ _${name} "$@"
 `;
 }
 
-function fish(name: string, commands: readonly CommandWords[]): string {
+function fish(name: string, commands: readonly CommandHelp[]): string {
   const lines = commands.flatMap(({ path, commands: below, options }) => {
     const here = `complete -c ${name} -n ${quoted(`__${name}_at ${quoted(path)}`).replaceAll("'\\''", "\\'")}`;
     return [

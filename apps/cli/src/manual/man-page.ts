@@ -1,9 +1,9 @@
 /** `man enxame`. */
 import type { Command } from 'commander';
-import { wordsOf, type CommandWords } from './words.js';
+import { wordsOf, type CommandHelp } from './words.js';
 
 export function manPage(program: Command): string {
-  const [whole, ...commands] = wordsOf(program) as [CommandWords, ...CommandWords[]];
+  const [whole, ...commands] = wordsOf(program) as [CommandHelp, ...CommandHelp[]];
   const name = program.name();
   return [
     `.TH ${name.toUpperCase()} 1 "" "${name} ${program.version() ?? ''}"`,
@@ -32,7 +32,7 @@ export function manPage(program: Command): string {
   ].join('\n');
 }
 
-function sectionOf({ path, meaning, operands, options, examples }: CommandWords): string[] {
+function sectionOf({ path, meaning, operands, options, examples }: CommandHelp): string[] {
   const entries = [...operands, ...options.filter(({ flags }) => !flags.includes('--help'))];
   return [
     `.SS ${plain(path)}`,

@@ -1,6 +1,6 @@
 /** Renders `docs/cli.md`. */
 import type { Command } from 'commander';
-import { wordsOf, type CommandWords } from './words.js';
+import { wordsOf, type CommandHelp } from './words.js';
 
 export function cliReference(program: Command): string {
   const commands = wordsOf(program).filter((command) => command.commands.length === 0);
@@ -18,7 +18,7 @@ export function cliReference(program: Command): string {
     .concat('\n');
 }
 
-function section({ path, meaning, usage, operands, options, examples }: CommandWords): string[] {
+function section({ path, meaning, usage, operands, options, examples }: CommandHelp): string[] {
   const rows = [
     ...operands.map((operand) => [`\`${operand.text}\``, operand.meaning]),
     ...options

@@ -7,7 +7,7 @@ export interface Word {
   meaning: string;
 }
 
-export interface CommandWords {
+export interface CommandHelp {
   /** `enxame dev up`. */
   path: string;
   meaning: string;
@@ -20,11 +20,11 @@ export interface CommandWords {
 }
 
 /** The program's own first, then each of its commands before those below it. */
-export function wordsOf(program: Command, before = ''): CommandWords[] {
+export function wordsOf(program: Command, before = ''): CommandHelp[] {
   const path = `${before}${program.name()}`;
   const help = program.createHelp();
   const shown = help.visibleCommands(program).filter((command) => command.name() !== 'help');
-  const own: CommandWords = {
+  const own: CommandHelp = {
     path,
     meaning: program.description(),
     usage: `${path} ${program.usage()}`.trim(),

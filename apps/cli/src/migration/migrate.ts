@@ -11,7 +11,7 @@ import { kinds, type NewEngine, type OldEngine, type ServiceSpec } from './facts
 import { beTheOnlyOne, JournalFile, nothing, type Journal } from './journal.js';
 import { namesIn, nameOf, planMigration, type MigrationPlan } from './plan.js';
 import { newWorkload, prepare, volumeCopies, type Preparation } from './preparation.js';
-import { comingLines, differences, pauseWords, sizeWords } from './preview.js';
+import { comingLines, differences, downtimeNotice, diskUseNotice } from './preview.js';
 import { engineAt, readNewEngine, readOldEngine } from './read-engines.js';
 import { askFor, readFromContainers, readGiven, type SecretValue } from './secret-values.js';
 import { begin, end } from './switch-over.js';
@@ -112,8 +112,8 @@ function tellPlan(
     'What will differ',
     ...[...differences(plan, old, to.socket), ...sources].map((line) => `  ${line}`),
     '',
-    sizeWords(plan),
-    pauseWords(plan),
+    diskUseNotice(plan),
+    downtimeNotice(plan),
     '',
   ];
   console.log(lines.join('\n'));

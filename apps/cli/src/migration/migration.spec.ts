@@ -20,7 +20,7 @@ import { containerBody } from './container-body.js';
 import type { Container, Image, NewEngine, OldEngine, ServiceSpec } from './facts.js';
 import { ImageNames } from './image-names.js';
 import { planMigration, type MigrationRequest } from './plan.js';
-import { comingLines, differences, pauseWords } from './preview.js';
+import { comingLines, differences, downtimeNotice } from './preview.js';
 import { secretPlace } from './secret-values.js';
 import { atRest, withIds } from './service-spec.js';
 import { copyAll, copyChanges } from './volume-copy.js';
@@ -150,7 +150,7 @@ describe('migration', () => {
     const said = differences(made, old, '/run/enxame/docker.sock').join('\n');
     expect(said).to.contain('trial: stays on dockerd').and.to.contain('unused: this secret is skipped');
     expect(said).to.contain('2387/tcp');
-    expect(pauseWords(made)).to.contain('up to 30 more');
+    expect(downtimeNotice(made)).to.contain('up to 30 more');
   });
 
   const many = { ...old, swarm: { ...old.swarm!, nodes: 3 } };

@@ -70,7 +70,7 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
 }
 
 /** Volumes are copied while all runs; what has changed then is copied again in the pause. */
-export function pauseWords({ graceSeconds, volumes, services, containers }: MigrationPlan): string {
+export function downtimeNotice({ graceSeconds, volumes, services, containers }: MigrationPlan): string {
   if (services.length + containers.length === 0) return 'Nothing is stopped.';
   const copies = volumes.some(({ isCopied }) => isCopied)
     ? ', plus the time to copy volume data that changed since the first copy'
@@ -81,6 +81,6 @@ export function pauseWords({ graceSeconds, volumes, services, containers }: Migr
   );
 }
 
-export function sizeWords({ bytes }: MigrationPlan): string {
+export function diskUseNotice({ bytes }: MigrationPlan): string {
   return `Copying images and volumes needs up to ${size(bytes)}. Nothing is deleted from dockerd.`;
 }

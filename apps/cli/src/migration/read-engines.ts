@@ -37,9 +37,9 @@ export async function engineAt(socket: string, product: 'dockerd' | 'Enxame'): P
   } catch (error) {
     if (error instanceof UserError) throw error;
     const why = error instanceof Error ? error.message : String(error);
-    const mend =
+    const fix =
       product === 'dockerd' ? 'start it, or pass its socket with --from FILE' : 'systemctl start enxame';
-    throw new UserError(`cannot reach ${product} at ${socket} (${why}): ${mend}`, { cause: error });
+    throw new UserError(`cannot reach ${product} at ${socket} (${why}): ${fix}`, { cause: error });
   }
   const isEnxame = version.Components?.some(({ Name }) => Name === productName.toLowerCase()) === true;
   if (isEnxame === (product === 'Enxame')) return engine;

@@ -1,7 +1,7 @@
 /** `enxame installed`: the last step of an installation. Waits for the node, says how to use it, and tests it. */
 import { spawnSync } from 'node:child_process';
-import { request } from 'node:http';
 import { machineNode, productName, productVersion, usualSocket } from '#libs/configuration';
+import { socketClient } from '../api.js';
 import { readEngine, waitFor } from '../dev/engine-client.js';
 import { readContext, writeContext } from '../endpoint/docker-contexts.js';
 import { UserError } from '../user-error.js';
@@ -15,7 +15,7 @@ interface Info {
   Swarm: { LocalNodeState: string };
 }
 
-export async function tellInstalled({ selfTest }: { selfTest: boolean }): Promise<void> {
+export async function finishInstallation({ selfTest }: { selfTest: boolean }): Promise<void> {
   const { config } = machineNode();
   const { Swarm } = await waitForNode(config.apiSocket);
   console.log(`${productName} ${productVersion} is running on ${config.nodeName} (${config.address}).`);
@@ -69,16 +69,13 @@ export async function dockerHint(socket: string): Promise<string> {
   return `${notOurs} Use: docker --context enxame ...`;
 }
 
-function isEnxameAt(socketPath: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const signal = AbortSignal.timeout(30_000);
-    request({ socketPath, path: '/_ping', agent: false, signal }, (response) => {
-      response.resume();
-      resolve(String(response.headers.server).startsWith(productName));
-    })
-      .on('error', () => resolve(false))
-      .end();
-  });
+function isEnxameAt(socket: string): Promise<boolean> {
+  return socketClient(socket, 30_000)
+    .json<{ Platform?: { Name: string } }>('GET', '/version')
+    .then(
+      ({ Platform }) => Platform?.Name.startsWith(productName) === true,
+      () => false,
+    );
 }
 
 function isInDockerGroup(user: string): boolean {

@@ -127,7 +127,7 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
 function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
   const { Name, Labels = {}, Driver = '', Internal, Attachable, Options, IPAM, ConfigFrom } = body;
   if (body.Ingress === true)
-    throw new EnxameError('invalid-argument', `invalid Ingress: not with the driver ${Driver}`);
+    throw new EnxameError('invalid-argument', `invalid Ingress: not supported with the driver ${Driver}`);
   if (body.ConfigOnly === true)
     throw new EnxameError('invalid-argument', 'invalid ConfigOnly: configuration networks have scope local');
   const from = ConfigFrom?.Network ?? '';

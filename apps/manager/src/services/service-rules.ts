@@ -77,7 +77,7 @@ function checkMode(spec: ServiceSpec): void {
   if (modes.length > 1)
     throw invalidArgument(`invalid Mode: must specify only one service mode, not ${modes.join(' and ')}`);
   if (isJob(spec) && spec.UpdateConfig !== undefined) {
-    throw invalidArgument('invalid UpdateConfig: a job has none, every update runs it again');
+    throw invalidArgument('invalid UpdateConfig: jobs have no rolling updates; an update runs the job again');
   }
 }
 

@@ -420,7 +420,7 @@ describe('/services', () => {
       'a job that is updated in steps',
       { ...web, Mode: { GlobalJob: {} }, UpdateConfig: {} },
       400,
-      'a job has none',
+      'jobs have no rolling updates',
     ],
     [
       'many replicas',

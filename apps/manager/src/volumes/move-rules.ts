@@ -42,7 +42,7 @@ export function checkTarget(view: ClusterView, move: MoveRequest, target: Readon
   const { hostname } = move.to;
   if (target.spec.Availability !== 'active') {
     throw refuse(
-      `node ${hostname} takes no tasks. Run "docker node update --availability active ${hostname}" first`,
+      `node ${hostname} is not accepting tasks. Run "docker node update --availability active ${hostname}" first`,
     );
   }
   for (const location of locationsOfVolume(view, move.id)) {

@@ -5,7 +5,7 @@ import { isLasting, verbOf } from '../outbound/transport-error.js';
 const wordsLengthMax = 500;
 
 /** Code and message of a registry's error body: `{"errors":[{"code","message","detail"}]}`. */
-export function registryWords(body: string): { code: string; words: string } | undefined {
+export function registryErrorOf(body: string): { code: string; words: string } | undefined {
   let document: unknown;
   try {
     document = JSON.parse(body);
@@ -62,7 +62,7 @@ export interface FailedAnswer {
 
 export function answerError(answer: FailedAnswer): EnxameError {
   const { status, body, repository, image, ownWords } = answer;
-  const said = registryWords(body);
+  const said = registryErrorOf(body);
   const words = said?.words ?? '';
   if (ownWords === true && status === 401) {
     return new EnxameError('unauthorized', words || 'unauthorized: authentication required');

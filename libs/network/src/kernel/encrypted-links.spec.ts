@@ -177,7 +177,7 @@ PersistentKeepalive = 25
       { what: 'traffic with 1 of 1 nodes and networks that ask for it', warnings: [] },
       {
         warnings: [
-          `WARNING: this node is not on the encrypted networks net2: ${lacking}`,
+          `WARNING: this node cannot join the encrypted networks net2: ${lacking}`,
           `WARNING: traffic between this node and public addresses is not encrypted: ${lacking}`,
         ],
       },

@@ -88,7 +88,7 @@ export class Ipv6Ports {
   }
 
   /**
-   * Must not be called again before it resolves. A failure is a warning, and for the next call to mend: IPv4 works without
+   * Must not be called again before it resolves. A failure is a warning, and for the next call to fix: IPv4 works without
    * it.
    */
   async reconcile(ports: readonly string[]): Promise<void> {

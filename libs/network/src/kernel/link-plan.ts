@@ -179,7 +179,9 @@ export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
     return {
       warnings: [
         ...(encrypted.length > 0
-          ? [`WARNING: this node is not on the encrypted networks ${encrypted.join(', ')}: it has ${lacking}`]
+          ? [
+              `WARNING: this node cannot join the encrypted networks ${encrypted.join(', ')}: it has ${lacking}`,
+            ]
           : []),
         ...(isPlain && others.length > 0
           ? [`WARNING: traffic between this node and public addresses is not encrypted: it has ${lacking}`]

@@ -20,7 +20,7 @@ import type { BuildPlan } from './build-plan.js';
 import type { BuildRequest } from './build-request.js';
 import { classicRules } from './build-rules.js';
 import { beginStage, buildKey, noOperation, variablesIn, type StageState } from './build-state.js';
-import { copyInWords, prepareCopy, type CopyStep } from './copy-step.js';
+import { describeCopy, prepareCopy, type CopyStep } from './copy-step.js';
 import type { BuildDependencies } from './dependencies.js';
 import { ownerOf } from './ownership.js';
 import { prepareRun } from './run-instruction.js';
@@ -262,7 +262,7 @@ export class Build {
   ): Promise<void> {
     this.#parts.output.cached();
     const variables = variablesIn(state);
-    const createdBy = copyInWords(instruction, (text) => substitute(text, variables, this.#escape));
+    const createdBy = describeCopy(instruction, (text) => substitute(text, variables, this.#escape));
     const before = state.key;
     state.key = source.before ?? before;
     const history = { createdBy, mark: state.key, buildKey: state.key };

@@ -70,7 +70,7 @@ export async function prepareCopy(deps: BuildDependencies, step: CopyStep): Prom
   return {
     comment: `${kind} ${ownershipIn(instruction, expand)}${hashOfItems(items)} in ${destination} `,
     key: mode?.ofNewFolders === undefined ? [] : ['folders have the mode'],
-    told: copyInWords(instruction, expand),
+    told: describeCopy(instruction, expand),
     async layer(image) {
       const layers = image === undefined ? [] : await deps.images.rootLayers(image);
       const owner = chown === undefined ? undefined : await ownerOf(step.work, layers, chown, rules);
@@ -98,7 +98,7 @@ function ownershipIn({ chown, chmod }: CopyInstruction, expand: (text: string) =
 }
 
 /** An instruction in BuildKit's words for an image's history: `COPY a b /to # buildkit`. */
-export function copyInWords(instruction: CopyStep['instruction'], expand: (text: string) => string): string {
+export function describeCopy(instruction: CopyStep['instruction'], expand: (text: string) => string): string {
   const { kind, parents, sources, destination } = instruction;
   const flags = `${parents ? '--parents ' : ''}${ownershipIn(instruction, expand)}`;
   return `${kind} ${flags}${[...sources, destination].map(expand).join(' ')} # buildkit`;

@@ -125,7 +125,10 @@ function keptBytes(sizes: Omit<BuildCacheLimit, 'filters'>): PruneChoice['keepBy
 function bytesOf(query: URLSearchParams, name: string): number {
   const text = query.get(name) || '0';
   if (!/^\d{1,15}$/.test(text))
-    throw new EnxameError('invalid-argument', `${name} is a number of bytes, not ${JSON.stringify(text)}`);
+    throw new EnxameError(
+      'invalid-argument',
+      `${name} must be a number of bytes, not ${JSON.stringify(text)}`,
+    );
   return Number(text);
 }
 

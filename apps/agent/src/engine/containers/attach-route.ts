@@ -6,7 +6,7 @@ import type { Duplex } from 'node:stream';
 import { existingContainer } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { parseDetachKeys } from './detach-keys.js';
-import { awaitFirstWords } from './first-words.js';
+import { awaitFirstOutput } from './first-output.js';
 import { drained, frameLines } from './log-frames.js';
 import { delayFirstOutput } from './slow-heads.js';
 import { bridge } from './stream-bridge.js';
@@ -106,7 +106,7 @@ async function attach(
     // Who wants nothing but the log can wait, also on a busy machine.
     await delayFirstOutput(request, attaching === undefined ? logWaitMs : undefined);
     const state = runtime.get(config.id);
-    if (attaching === undefined && state !== undefined) await awaitFirstWords(deps, state, request.signal);
+    if (attaching === undefined && state !== undefined) await awaitFirstOutput(deps, state, request.signal);
     for await (const lines of runtime.logs(config.id, { follow: false, stdout, stderr })) {
       if (!connection.write(frameLines(lines, { tty }))) await drained(connection, request.signal);
     }

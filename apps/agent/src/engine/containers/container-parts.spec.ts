@@ -9,7 +9,7 @@ import { hostLineOf } from './request/container-config.js';
 import { parseSystemNanoseconds } from './stats-route.js';
 import { bridge } from './stream-bridge.js';
 import { selectProcesses } from './top-route.js';
-import { durationWords } from './view/duration-words.js';
+import { durationText } from './view/duration-text.js';
 
 describe('durations in words', () => {
   const second = 1_000;
@@ -28,7 +28,7 @@ describe('durations in words', () => {
     [24 * 90 * hour, '3 months'],
     [24 * 800 * hour, '2 years'],
   ] as const) {
-    it(words, () => expect(durationWords(ms)).to.equal(words));
+    it(words, () => expect(durationText(ms)).to.equal(words));
   }
 });
 

@@ -3,7 +3,7 @@ import { parseTimestamp, queryFlag, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { existingContainer } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
-import { awaitFirstWords } from './first-words.js';
+import { awaitFirstOutput } from './first-output.js';
 import { drained, frameLines, linePrefix } from './log-frames.js';
 import { keepsLog, logAttributes } from './request/log-attributes.js';
 
@@ -27,7 +27,7 @@ export function logRoute(deps: ContainerRouteDependencies): Route {
       const untilNano = parseTimestamp(query.get('until'), 'until');
       const tail = tailOf(query.get('tail'));
       const follow = queryFlag(query, 'follow');
-      if (!follow) await awaitFirstWords(deps, state, request.signal);
+      if (!follow) await awaitFirstOutput(deps, state, request.signal);
       const batches = runtime.logs(state.config.id, {
         follow,
         // Parameter of our own: managers that follow the logs of tasks set it.

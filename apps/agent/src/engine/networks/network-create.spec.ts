@@ -129,7 +129,7 @@ describe('a new network of one node', () => {
       [{ Driver: 'macvlan', IPAM: { Driver: 'null' } }, 'ipv4 pool is empty'],
       [{ Driver: 'host' }, 'only one instance of "host" network is allowed'],
       [{ Driver: 'weave' }, 'could not find plugin weave'],
-      [{ Driver: 'macvlan', Options: { parent: 'no/device' } }, 'not the name of a device'],
+      [{ Driver: 'macvlan', Options: { parent: 'no/device' } }, 'not a valid interface name'],
     ];
     for (const [body, expected] of table) expect(await refusal(body), expected).to.include(expected);
   });

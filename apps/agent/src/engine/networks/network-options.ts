@@ -97,7 +97,7 @@ export function parentOptionsOf(driver: 'macvlan' | 'ipvlan', options: Options):
   matching(options, names.mtu, /^\d{2,5}$/);
   const { parent } = options;
   if (parent && !devicePattern.test(parent))
-    throw invalidArgument(`invalid parent ${parent}: not the name of a device`);
+    throw invalidArgument(`invalid parent ${parent}: not a valid interface name`);
   return {
     ...(parent ? { device: parent } : {}),
     kind:

@@ -95,7 +95,7 @@ async function bytesOf(source: AsyncIterable<Buffer>, bytesMax: number): Promise
   let length = 0;
   for await (const chunk of source) {
     length += chunk.length;
-    if (length > bytesMax) throw invalidArgument(`the plugin's config has over ${bytesMax} bytes`);
+    if (length > bytesMax) throw invalidArgument(`the plugin's config is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -64,7 +64,8 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     }
   };
   const commit = async (name: string, { moveId, digest, labels }: CommitDto): Promise<string | null> => {
-    if (staged.get(name) !== digest) throw new EnxameError('conflict', `the copy of volume ${name} is gone`);
+    if (staged.get(name) !== digest)
+      throw new EnxameError('conflict', `the copy of volume ${name} no longer exists`);
     const existing = volumes.get(name);
     if (existing !== undefined) requireIdle(deps, name);
     staged.delete(name);

@@ -10,7 +10,7 @@ import {
   type NetworkContext,
 } from './network-view.js';
 import { olderConfig, olderHostConfig } from './older-tasks.js';
-import { presentState, stateWord, statusWords } from './state-view.js';
+import { presentState, stateWord, statusText } from './state-view.js';
 
 export interface ContainerSizes {
   /** Bytes in the container's own layer. */
@@ -42,7 +42,7 @@ export function presentSummary(state: ContainerState, context: SummaryContext): 
     ...sizesOf(context.sizes),
     Labels: config.labels,
     State: stateWord(state),
-    Status: statusWords(state, context.nowMs),
+    Status: statusText(state, context.nowMs),
     HostConfig: { NetworkMode: networkModeOf(config), ...annotationsOf(config) },
     NetworkSettings: { Networks: networksOf(state, context.unnamed) },
     Mounts: presentMounts(config),

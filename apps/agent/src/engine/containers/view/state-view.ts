@@ -1,7 +1,7 @@
 /** A container's state in Docker's words. */
 import { rfc3339Nano, zeroTime } from '#libs/docker-api';
 import type { ContainerState, HealthState } from '#libs/runtime';
-import { durationWords } from './duration-words.js';
+import { durationText } from './duration-text.js';
 
 export type StateWord = 'created' | 'running' | 'paused' | 'restarting' | 'exited';
 
@@ -16,9 +16,9 @@ function hasRun({ startedAtMs, lastFinishedAtMs }: ContainerState): boolean {
   return startedAtMs !== undefined || lastFinishedAtMs !== undefined;
 }
 
-export function statusWords(state: ContainerState, nowMs: number): string {
-  const ago = (): string => `${durationWords(nowMs - (state.exit?.finishedAtMs ?? nowMs))} ago`;
-  const up = (): string => `Up ${durationWords(nowMs - (state.startedAtMs ?? nowMs))}`;
+export function statusText(state: ContainerState, nowMs: number): string {
+  const ago = (): string => `${durationText(nowMs - (state.exit?.finishedAtMs ?? nowMs))} ago`;
+  const up = (): string => `Up ${durationText(nowMs - (state.startedAtMs ?? nowMs))}`;
   switch (stateWord(state)) {
     case 'created':
       return 'Created';

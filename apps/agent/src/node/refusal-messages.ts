@@ -4,7 +4,7 @@ import { notYetValid, type NodeIdentity, type NodeRole } from '#libs/pki';
 import { isClockError } from '#libs/rpc';
 
 /** `refusal`: a manager's words, which knows nothing of what this node has missed. */
-export function refusalWords({ code, message }: EnxameError, role: NodeRole): string {
+export function refusalMessage({ code, message }: EnxameError, role: NodeRole): string {
   if (code !== 'forbidden' && code !== 'unauthorized') return `the cluster refuses this node: ${message}`;
   const leave = role === 'manager' ? 'docker swarm leave --force' : 'docker swarm leave';
   const remedy = `run "${leave}" here and join again with a fresh token`;
@@ -14,7 +14,7 @@ export function refusalWords({ code, message }: EnxameError, role: NodeRole): st
 }
 
 /** Undefined unless a clock keeps the node from its cluster, or would at the next connection. */
-export function clockWords(
+export function clockMessage(
   identity: NodeIdentity,
   refusal: EnxameError | undefined,
   nowMs: number,

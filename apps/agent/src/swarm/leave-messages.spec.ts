@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { leaveWarning, type ManagerCounts } from './leave-words.js';
+import { leaveWarning, type ManagerCounts } from './leave-messages.js';
 
 describe('warning before a manager leaves', () => {
   const cases: [ManagerCounts | undefined, string][] = [

@@ -7,7 +7,7 @@ import type { ContainerRouteDependencies } from './dependencies.js';
 
 const youngForMs = 250;
 
-export async function awaitFirstWords(
+export async function awaitFirstOutput(
   { runtime, nowMs }: Pick<ContainerRouteDependencies, 'runtime' | 'nowMs'>,
   { config, phase, startedAtMs = 0 }: ContainerState,
   signal: AbortSignal,

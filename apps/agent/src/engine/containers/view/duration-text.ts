@@ -1,5 +1,5 @@
 /** A duration as docker shows it: `Less than a second`, `About a minute`, `3 hours`. */
-export function durationWords(ms: number): string {
+export function durationText(ms: number): string {
   const seconds = Math.floor(ms / 1_000);
   if (seconds < 1) return 'Less than a second';
   if (seconds === 1) return '1 second';
