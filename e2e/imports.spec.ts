@@ -40,6 +40,7 @@ const rules: Readonly<Record<string, Rule>> = {
  */
 const agentFolders = [
   'node/',
+  'traffic/',
   'engine/events/',
   'engine/system/',
   'engine/front-door/',

@@ -2,7 +2,7 @@
 import type { ClusterEvent, NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
-import type { SessionClientOptions } from '../../apps/agent/src/session/session-client.js';
+import type { SessionClientOptions } from '../../apps/agent/src/session/session-options.js';
 import { LiveCluster, until } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 

@@ -4,7 +4,8 @@ import type { NodeIdentity } from '#libs/pki';
 import type { session } from '#libs/rpc';
 import { AssignmentSet } from '../../apps/agent/src/session/assignment-set.js';
 import { FollowedCluster } from '../../apps/agent/src/session/followed-cluster.js';
-import { SessionClient, type SessionClientOptions } from '../../apps/agent/src/session/session-client.js';
+import { SessionClient } from '../../apps/agent/src/session/session-client.js';
+import type { SessionClientOptions } from '../../apps/agent/src/session/session-options.js';
 import { KnownManagers } from '../../apps/agent/src/session/known-managers.js';
 
 /** The set that it was told, and what it does when told. */

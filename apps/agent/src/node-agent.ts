@@ -6,7 +6,13 @@ import { engineVersion } from '#libs/configuration';
 import type { Route } from '#libs/docker-api';
 import type { ProcessFaults } from '#libs/faults';
 import type { ImageStore } from '#libs/images';
-import { type MachineStop, type NodeConfig, type SwarmCounts, joinHostPort } from '#libs/model';
+import {
+  type MachineStop,
+  type NodeConfig,
+  type SwarmCounts,
+  joinHostPort,
+  trafficReportKind,
+} from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { nameRuntimes, type ContainerRuntime, type NodePlugins, type VolumeStore } from '#libs/runtime';
 import type { Telemetry } from '#libs/telemetry';
@@ -21,7 +27,7 @@ import { predefinedNetworkIds } from './engine/networks/network-ids.js';
 import { networkRoutes } from './engine/networks/network-routes.js';
 import { engineIdOf } from './engine/system/engine-id.js';
 import type { Log } from '#libs/log';
-import { EngineMetrics, MetricsServer, renderMetrics } from './metrics/index.js';
+import { EngineMetrics, GatewayMetrics, MetricsServer, renderMetrics } from './metrics/index.js';
 import { ClusterAccess } from './node/cluster-access.js';
 import { callManager } from './node/manager-socket.js';
 import type { ManagerProcess } from './node/manager-process.js';
@@ -40,6 +46,7 @@ import { ManagerApi } from './swarm/manager-api.js';
 import { memberConfig, type SwarmState } from './swarm/swarm-file.js';
 import { Swarm } from './swarm/swarm.js';
 import { clearWorkload, idleProgram } from './swarm/workload.js';
+import { TrafficCounter } from './traffic/traffic-counter.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
@@ -75,6 +82,8 @@ export class NodeAgent {
   readonly #selfTest: SelfTest;
   readonly #links: LinkCheck;
   readonly #metrics = new EngineMetrics();
+  readonly #gatewayMetrics = new GatewayMetrics();
+  readonly #traffic: TrafficCounter;
   readonly #metricsServer: MetricsServer | undefined;
   readonly #swarm: Swarm;
   #ending: Promise<void> | undefined;
@@ -108,6 +117,12 @@ export class NodeAgent {
       links: () => network.peerLinks(),
       managers: () => this.#swarm.status().managers,
       enginePort: config.enginePort,
+    });
+    this.#traffic = new TrafficCounter({
+      publish: (report) => this.#cluster.session?.publishReport(trafficReportKind, report),
+      observer: config.metricsAddress === undefined ? undefined : this.#gatewayMetrics,
+      nowMs: () => performance.now(),
+      log,
     });
     this.#selfTest = new SelfTest(options);
     const privateRoutes: Route[] = [shutdownRoute((how) => this.#end(how))];
@@ -206,6 +221,7 @@ export class NodeAgent {
       renderMetrics({
         ...this.#options,
         engine: this.#metrics,
+        gateway: this.#gatewayMetrics,
         stateDir: config.stateDir,
         hostname: config.nodeName,
         version: engineVersion,
@@ -300,6 +316,7 @@ export class NodeAgent {
       }),
       cluster: this.#cluster,
       events: this.#events,
+      traffic: this.#traffic,
       containers: this.#engine.containers,
       servicePlugins: this.#engine.servicePlugins,
       attachments: this.#engine.networks.ofCluster,

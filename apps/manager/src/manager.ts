@@ -53,8 +53,9 @@ import { Latencies } from './latencies.js';
 import { idSource, type Random } from './random.js';
 import { readOrMakeRaftId } from './raft-id.js';
 import { RotationReconciler } from './rotation/index.js';
-import { LeaderCall, SessionServer, steadyClock } from './sessions/index.js';
+import { LeaderCall, NodeReports, SessionServer, steadyClock } from './sessions/index.js';
 import { StatsCollector } from './stats/stats-collector.js';
+import { TrafficFeed } from './stats/traffic-feed.js';
 
 const clock: Clock = { nowMs: () => Date.now() };
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
@@ -91,6 +92,8 @@ export class Manager {
   readonly #telemetry: Telemetry;
   readonly #membership: Membership;
   readonly #peers: GroupPeers;
+  readonly #reports = new NodeReports();
+  readonly #traffic: TrafficFeed;
   readonly #stats: StatsCollector;
   readonly #sessions: SessionServer;
   readonly #duties: LeaderDuties;
@@ -189,7 +192,8 @@ export class Manager {
       setPeers: (addresses) => this.#transport.setPeers(addresses),
       log,
     });
-    this.#stats = new StatsCollector({ store, telemetry: this.#telemetry, clock });
+    this.#traffic = new TrafficFeed({ store, reports: this.#reports, clock: steadyClock });
+    this.#stats = new StatsCollector({ store, telemetry: this.#telemetry, traffic: this.#traffic, clock });
     this.#sessions = new SessionServer({
       store: leaderStore,
       membership: this.#membership,
@@ -197,6 +201,7 @@ export class Manager {
       telemetry: this.#telemetry,
       featureKinds: [this.#stats.itemKind],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
+      reports: this.#reports,
       clock: steadyClock,
       log,
     });
@@ -208,6 +213,8 @@ export class Manager {
     this.#reconcilers = [...loops.map(({ reconciler }) => reconciler), ...this.#sessions.reconcilers];
     this.#duties = new LeaderDuties({
       duties: [
+        // Before the sessions, which begin with a traffic report.
+        this.#traffic,
         this.#sessions,
         this.#leaderCall(),
         ...loops,
@@ -307,6 +314,8 @@ export class Manager {
         leadership: this.#leaders,
         telemetry: this.#telemetry,
         stats: this.#stats,
+        reports: this.#reports,
+        traffic: this.#traffic,
         engines: this.#engines(),
         log: this.#log,
         latencies: this.#latencies.all,

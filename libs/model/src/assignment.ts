@@ -188,6 +188,9 @@ export interface FeatureItem {
   id: string;
 }
 
+/** Names what a feature reports from a node to the leader: `FEATURE/NOUN`. */
+export type ReportKind = `${string}/${string}`;
+
 export type AssignmentItem =
   | FeatureItem
   | TaskItem

@@ -19,3 +19,15 @@ export function observe(histogram: HistogramState, seconds: number): void {
   histogram.counts[index] = (histogram.counts[index] ?? 0) + 1;
   histogram.sum += seconds;
 }
+
+/** Estimates a quantile as Prometheus' `histogram_quantile` does: linear within a bucket, and the last bound at most. 0 if empty. */
+export function quantile({ counts, bounds }: HistogramState, share: number): number {
+  let rank = share * counts.reduce((sum, count) => sum + count, 0);
+  if (rank === 0) return 0;
+  for (const [at, bound] of bounds.entries()) {
+    const [count, lower] = [counts[at] ?? 0, bounds[at - 1] ?? 0];
+    if (rank <= count) return lower + ((bound - lower) * rank) / count;
+    rank -= count;
+  }
+  return bounds.at(-1) ?? 0;
+}

@@ -1,4 +1,5 @@
 export * from './assignment.js';
+export * from './autoscaling.js';
 export * from './backup.js';
 export * from './health.js';
 export * from './self-test.js';

@@ -205,6 +205,14 @@ export interface UpdateStatus {
   message: string;
 }
 
+/** A change of an autoscaled service's replica count. */
+export interface ScaleDecision {
+  atMs: number;
+  from: number;
+  to: number;
+  reason: string;
+}
+
 export interface Service extends ObjectMeta {
   id: ServiceId;
   /** Writer: user, and the updater when it rolls back (guarded by the version it read). */
@@ -213,6 +221,11 @@ export interface Service extends ObjectMeta {
   /** The revision that holds `spec.TaskTemplate`; written together with `spec`. */
   revisionId: RevisionId;
   previousRevisionId?: RevisionId;
+  /**
+   * Writer: autoscaler, and the user who sets a count (both guarded by the version they read). The last few, oldest first. The newest
+   * holds the replica count: see `wantedReplicas`.
+   */
+  scaleDecisions?: ScaleDecision[];
   /** Writer: allocator. Absent until allocated; its ports follow the spec. */
   endpoint?: ServiceEndpoint;
   /** Writer: updater; removed by the user's next change of the spec. */

@@ -1,14 +1,21 @@
 /** What gateways report about the requests that they pass to services. Never stored in the Raft log. */
-import type { HistogramState } from './histogram.js';
+import { emptyHistogram, type HistogramState } from './histogram.js';
 import type { RevisionId, ServiceId } from './ids.js';
 
-/** Requests to one revision of a service that finished since the gateway's previous report. */
+export const trafficReportKind = 'gateway/traffic';
+
+/** How often a gateway reports. An idle one keeps reporting, so that the leader can tell it from a silent one. */
+export const trafficPeriodsMs = { busy: 1_000, idle: 5_000 } as const;
+
+/** Requests to one revision or route of a service that finished since the gateway's previous report. */
 export interface RevisionTraffic {
   requests: number;
   /** Those that got a 5xx status or no response. A failed try counts even if a retry on another revision succeeded. */
   errors: number;
   /** Seconds until the response headers, so that streams do not count as slow. */
   latency: HistogramState;
+  /** Requests that are open now. Absent: none. */
+  open?: number;
 }
 
 export interface ServiceTraffic {
@@ -16,7 +23,11 @@ export interface ServiceTraffic {
   open: number;
   /** Requests that wait because the service has no task. */
   held: number;
+  /** The total duration of the finished requests, each counted for one period at most. */
+  busyMs?: number;
   revisions: Record<RevisionId, RevisionTraffic>;
+  /** What clients saw, by route name: without tries that were retried, and with requests that reached no task. */
+  routes?: Record<string, RevisionTraffic>;
 }
 
 export interface TrafficReport {
@@ -24,4 +35,18 @@ export interface TrafficReport {
   periodMs: number;
   /** Only services with finished or open requests. */
   services: Record<ServiceId, ServiceTraffic>;
+  /** The node has no gateway, so no more reports follow. */
+  isOff?: true;
+}
+
+export function emptyTraffic(): RevisionTraffic {
+  return { requests: 0, errors: 0, latency: emptyHistogram() };
+}
+
+/** Adds the finished requests of `traffic` to `sum`. */
+export function addTraffic(sum: RevisionTraffic, traffic: Readonly<RevisionTraffic>): void {
+  sum.requests += traffic.requests;
+  sum.errors += traffic.errors;
+  sum.latency.sum += traffic.latency.sum;
+  for (const [at, count] of traffic.latency.counts.entries()) sum.latency.counts[at]! += count;
 }

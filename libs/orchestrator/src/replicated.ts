@@ -1,5 +1,5 @@
-/** A replicated service has as many slots as its spec says. Source: SwarmKit `orchestrator/replicated`. */
-import { isWanted, type NodeId } from '#libs/model';
+/** A replicated service has as many slots as its spec or its autoscaler says. Source: SwarmKit `orchestrator/replicated`. */
+import { isWanted, wantedReplicas, type NodeId } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
 
 /**
@@ -9,7 +9,7 @@ import type { ServiceBoard, Slot } from './service-board.js';
 const slotsPerPass = 2_000;
 
 export function planReplicas(board: ServiceBoard): void {
-  const replicas = board.service.spec.Mode?.Replicated?.Replicas ?? 1;
+  const replicas = wantedReplicas(board.service) ?? 1;
   const isOccupied = (slot: Slot) => slot.tasks.some(isWanted) || board.isFinished(slot);
   const occupied = board.sortedSlots().filter(isOccupied);
   const kept = new Set(

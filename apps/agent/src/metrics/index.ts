@@ -9,15 +9,18 @@ import type { NodeCounts, NodeStatus } from '../node/node-status.js';
 import { addContainer } from './container-metrics.js';
 import type { EngineMetrics } from './engine-metrics.js';
 import { Exposition, labelsText } from './exposition.js';
+import type { GatewayMetrics } from './gateway-metrics.js';
 import { addMachine } from './machine-metrics.js';
 import { addSwarm } from './swarm-metrics.js';
 
 export { EngineMetrics } from './engine-metrics.js';
+export { GatewayMetrics } from './gateway-metrics.js';
 export { MetricsServer } from './metrics-server.js';
 
 export interface MetricsSources {
   runtime: Pick<ContainerRuntime, 'list' | 'counters'>;
   engine: EngineMetrics;
+  gateway: GatewayMetrics;
   stateDir: string;
   hostname: string;
   version: string;
@@ -40,6 +43,7 @@ export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {
   engine.add(out, { counts: counts(), status: status(), machine: readMachine(), version });
   for (const [part, count] of sources.faults())
     out.add('counter', 'enxame_faults_total', labelsText({ part }), count);
+  sources.gateway.add(out, nowMs());
   addSwarm(out, { status: status(), hostname, cluster: await sources.clusterCounts() });
   const filesystems = await Promise.all(['/', sources.stateDir].map(filesystemOf));
   const [stat = '', loadavg = '', meminfo = '', diskstats = ''] = [

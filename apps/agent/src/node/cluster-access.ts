@@ -1,6 +1,6 @@
 /** The way to the cluster's leader, for parts of the agent that are there before the node has a cluster. */
 import type { ClusterImages, LocatedImage } from '#libs/images';
-import type { ClusterHistory, NodeLocalNetwork } from '#libs/model';
+import type { ClusterHistory, NodeLocalNetwork, ReportKind } from '#libs/model';
 import type { session } from '#libs/rpc';
 
 /** A network of the cluster, as the leader knows it. */
@@ -30,6 +30,8 @@ export interface LeaderSession extends ClusterImages {
   removableImages(images: session.UnusedImage[]): Promise<string[]>;
   /** Other containers than before are to be on networks of the cluster. */
   claimsChanged(): void;
+  /** Sends JSON to the leader's `NodeReports`. It is dropped while there is no session. */
+  publishReport(kind: ReportKind, body: unknown): void;
   /** A manager says that it leads now. */
   leaderIs(address: string, history?: ClusterHistory): void;
   /** Tells the leader that this agent is restarted. */

@@ -34,7 +34,9 @@ import type { FollowedCluster } from './followed-cluster.js';
 import { Consumers, type Consumer } from './consumers.js';
 import { networkConsumer } from './network-consumer.js';
 import { imageListOf } from './image-queries.js';
-import { SessionClient, type NodeDirectives } from './session-client.js';
+import { SessionClient } from './session-client.js';
+import type { NodeDirectives } from './session-options.js';
+import type { TrafficCounter } from '../traffic/traffic-counter.js';
 
 export interface ClusterConnectionOptions {
   config: NodeConfig;
@@ -53,6 +55,7 @@ export interface ClusterConnectionOptions {
   /** The node's containers on networks of the cluster. */
   attachments: Pick<ClusterNetworks, 'claims' | 'take'>;
   events: NodeEvents;
+  traffic: TrafficCounter;
   sessionBegun(): void;
   onDirectives(directives: NodeDirectives): void;
   nowMs(): number;
@@ -140,6 +143,7 @@ export class ClusterConnection {
       onConnection: (connected) => {
         log('info', connected ? 'session begun' : 'session ended');
         if (connected) options.sessionBegun();
+        if (connected) options.traffic.report();
         this.#tryKeys(connected);
       },
       nowMs: () => options.nowMs(),

@@ -4,20 +4,18 @@
  */
 import {
   EnxameError,
-  type AssignmentDelta,
-  type AttachmentClaim,
   type ClusterEvent,
   type ClusterHistory,
   type HeldTls,
   type MachineStop,
   type NodeDescription,
+  type ReportKind,
   type StatsReport,
   type TaskId,
   type TaskStatusReport,
 } from '#libs/model';
 import type { LocatedImage } from '#libs/images';
-import type { LearnedLinks } from '#libs/network';
-import { heldTls, managerServerName, type NodeIdentity, type NodeRole } from '#libs/pki';
+import { heldTls, managerServerName } from '#libs/pki';
 import { createRpcClient, fromServiceError, isClockError, session, unpackedAssignment } from '#libs/rpc';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { isDeepStrictEqual } from 'node:util';
@@ -27,59 +25,8 @@ import { assignmentOf, json, linksOf, networkOf, type AgentBody } from './messag
 import { ImageQueries } from './image-queries.js';
 import { Outbox } from './outbox.js';
 import { Questions } from './questions.js';
-import type { KnownManagers } from './known-managers.js';
 import { Backoff } from '#libs/concurrency';
-import type { FollowedCluster } from './followed-cluster.js';
-
-export interface SessionClientOptions {
-  managers: KnownManagers;
-  followed: FollowedCluster;
-  /** Read at every connection: certificates are renewed. */
-  identity(): NodeIdentity;
-  address: string;
-  enginePort: number;
-  /** Where overlay traffic to this node goes, where that is not its address. */
-  dataPathAddress?: string;
-  /** MTU of the device that has that address. Absent: not told. */
-  dataPathMtu?(): number;
-  /** Of its encrypted links; undefined where it can have none. */
-  linkKey?(): string | undefined;
-  /** Where its own connections to IPv4 addresses come from, if overlay traffic goes by IPv6. */
-  ipv4Address?(): string | undefined;
-  /** A manager that does not lead tells how to reach the others. Resolves when the kernel has it. */
-  learnLinks?(links: LearnedLinks): Promise<void>;
-  describe(): NodeDescription;
-  /** Newest generation this node has applied. */
-  appliedGeneration(): number;
-  /** Statuses of all tasks, which every session begins with. */
-  statuses(): TaskStatusReport[];
-  images(): session.ImageList;
-  /** Containers that are to be on networks of the cluster. */
-  claims(): readonly AttachmentClaim[];
-  /** Tasks that have left this node's gateway but still have requests in flight there. */
-  busyTasks?(): string[];
-  /** Why the node cannot start containers now; absent when it can. */
-  startFault(): string | undefined;
-  onAssignment(delta: AssignmentDelta): void;
-  onUnknownTasks(taskIds: TaskId[]): void;
-  /** Called with this node's directives. The managers are known to `managers` already. */
-  onDirectives(directives: NodeDirectives): void;
-  onConnection(connected: boolean): void;
-  nowMs(): number;
-  /** A random number in [0, 1). */
-  fraction(): number;
-  log: Log;
-}
-
-/** What the leader tells this node: its role, and the certificate and keys that it should hold. */
-export interface NodeDirectives {
-  role: NodeRole;
-  managersChanged: boolean;
-  /** The certificate that the node is to have; absent where it may keep the one it has. */
-  wantedTls?: HeldTls;
-  /** Key that is to seal the node's private key on disk, empty for none; absent where it is to stay as it is. */
-  unlockKey?: string;
-}
+import { registerMessage, takeDirectives, type SessionClientOptions } from './session-options.js';
 
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
@@ -227,6 +174,10 @@ export class SessionClient implements LeaderSession {
     if (this.#registered) this.#send({ $case: 'stats', stats: { report: json(report) } });
   }
 
+  publishReport(kind: ReportKind, body: unknown): void {
+    if (this.#registered) this.#send({ $case: 'report', report: { kind, body: json(body) } });
+  }
+
   /** Why a manager has refused this node, since its last session. */
   get refusal(): EnxameError | undefined {
     return this.#refusal;
@@ -333,24 +284,8 @@ export class SessionClient implements LeaderSession {
     this.#silentTarget = undefined;
     this.#toldTls = heldTls(identity);
     this.#toldDescription = this.#options.describe();
-    this.#send({
-      $case: 'register',
-      register: {
-        description: json(this.#toldDescription),
-        address: this.#options.address,
-        enginePort: this.#options.enginePort,
-        appliedGeneration: this.#options.appliedGeneration(),
-        tls: this.#toldTls,
-        dataPathAddress: this.#options.dataPathAddress ?? '',
-        dataPathMtu: this.#options.dataPathMtu?.() ?? 0,
-        linkKey: this.#options.linkKey?.() ?? '',
-        linksNodes: true,
-        ipv4Address: this.#options.ipv4Address?.() ?? '',
-        readsChanges: true,
-        unpacks: true,
-        stopping: this.#stopping ?? '',
-      },
-    });
+    const node = { description: this.#toldDescription, tls: this.#toldTls, stopping: this.#stopping };
+    this.#send({ $case: 'register', register: registerMessage(this.#options, node) });
   }
 
   #reconnectLater(): void {
@@ -410,20 +345,9 @@ export class SessionClient implements LeaderSession {
         case 'networkAnswer':
           this.#questions.answered(body.networkAnswer);
           break;
-        case 'directives': {
-          const { managers } = this.#options;
-          const hasNewList = managers.replace(body.directives.managers);
-          const managersChanged = managers.replaceRoster(body.directives.roster) || hasNewList;
-          const role = body.directives.role === 'manager' ? 'manager' : 'worker';
-          const { wantedTls, unlockKey } = body.directives;
-          this.#options.onDirectives({
-            role,
-            managersChanged,
-            ...(wantedTls ? { wantedTls } : {}),
-            ...(unlockKey === undefined ? {} : { unlockKey }),
-          });
+        case 'directives':
+          this.#options.onDirectives(takeDirectives(this.#options.managers, body.directives));
           break;
-        }
         case 'redirect':
           if (!this.#isFollowed(body.redirect.history)) return this.#reconnectLater();
           this.#redirected(body.redirect);

@@ -33,7 +33,7 @@ import { readManagerFailure } from '../node/manager-socket.js';
 import { clockMessage, refusalMessage } from '../node/refusal-messages.js';
 import { untilManagerSeals, type ObtainedIdentity } from '../node/own-manager.js';
 import { ClusterConnection, type ClusterConnectionOptions } from '../session/cluster-connection.js';
-import type { NodeDirectives } from '../session/session-client.js';
+import type { NodeDirectives } from '../session/session-options.js';
 import type { KnownManagers, ManagerPeer } from '../session/known-managers.js';
 
 export interface ClusterMemberOptions

@@ -12,11 +12,13 @@ import {
   leadershipToken,
   randomToken,
   storeToken,
+  trafficToken,
   type ApiDependencies,
 } from './edge/providers.js';
 import { SelfNode } from './edge/self-node.js';
 import { EngineClient } from './engine/engine-client.js';
 import { EngineProxy } from './engine/engine-proxy.js';
+import { LeaderClient } from './engine/leader-client.js';
 import { ApiRouter } from './routing/api-router.js';
 
 @Module({})
@@ -33,12 +35,14 @@ export class CoreModule {
       { provide: ExternalSigner, useValue: new ExternalSigner({ tls: () => deps.engines.tls() }) },
       { provide: leaderStoreToken, useValue: deps.leaderStore },
       { provide: telemetryToken, useValue: deps.telemetry },
+      { provide: trafficToken, useValue: deps.traffic },
       { provide: logToken, useValue: deps.log },
       { provide: dependenciesToken, useValue: deps },
       { provide: ApiRouter, useValue: router },
       { provide: EngineClient, useValue: client },
       { provide: EngineProxy, useValue: new EngineProxy(deps.store, client) },
       SelfNode,
+      LeaderClient,
     ];
     return { module: CoreModule, global: true, providers, exports: providers };
   }

@@ -7,7 +7,6 @@ import type { Log } from '#libs/log';
 import {
   EnxameError,
   heartbeatPeriodDefault,
-  historyOf,
   nanosecondsPerMillisecond,
   siteOf,
   type AppliedChange,
@@ -39,29 +38,21 @@ import {
   requireOwnAddresses,
   type Claimant,
 } from '../membership/node-claims.js';
-import { managersOf, roleOf } from '../membership/role.js';
-import { managerLinks } from './assignment-items.js';
+import { roleOf } from '../membership/role.js';
 import { AttachmentWriter } from './attachment-writer.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
 import { ImageDirectory } from './image-directory.js';
 import type { ItemKind } from './item-kinds.js';
 import { networkAnswer } from './network-answer.js';
+import { noteFact, type NodeFact } from './node-facts.js';
 import { NodeObserver } from './node-observer.js';
+import type { NodeReports } from './node-reports.js';
 import { missedPeriodsMax } from './node-states.js';
+import { historyMessage, redirectToLeader } from './redirect.js';
 import { protocolError, SessionStream, type AgentBody } from './session-stream.js';
 import { DirectiveSender, type DirectedSession } from './directive-sender.js';
 import { StatusWriter } from './status-writer.js';
-import {
-  decodeClaims,
-  decodeRegistration,
-  decodeDescription,
-  decodeEvent,
-  decodeMachineStop,
-  decodeReport,
-  decodeTls,
-  encodeItem,
-  text,
-} from './wire.js';
+import { decodeClaims, decodeEvent, decodeRegistration, decodeReport } from './wire.js';
 
 export interface SessionServerOptions {
   store: ClusterStore;
@@ -70,6 +61,7 @@ export interface SessionServerOptions {
   telemetry: Pick<Telemetry, 'publishEvent'>;
   featureKinds?: readonly ItemKind[];
   onStats?(nodeId: NodeId, report: Buffer): void;
+  reports?: Pick<NodeReports, 'receive'>;
   /** Monotonic: see `steadyClock`. */
   clock: Clock;
   log: Log;
@@ -88,8 +80,6 @@ interface LiveSession extends DirectedSession, Claimant {
 type Call = ServerDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const registerTimeoutMs = 5_000;
-/** Shorter than an agent waits for a first word. */
-const redirectWaitMsMax = 3_000;
 const checkIntervalMsMax = 1_000;
 /** In clusters so large that more would come, nodes are asked for them more rarely: these alone cost a seventh of a processor. */
 export const heartbeatsPerSecondMax = 1_000;
@@ -143,7 +133,10 @@ export class SessionServer {
       implementation: {
         connect: (call: Call) => {
           if (this.#leading) this.#connect(call);
-          else this.#redirect(call).catch((error: unknown) => call.emit('error', toServiceError(error)));
+          else
+            redirectToLeader(call, this.#options).catch((error: unknown) =>
+              call.emit('error', toServiceError(error)),
+            );
         },
       },
     };
@@ -215,42 +208,6 @@ export class SessionServer {
     return this.#answer.message;
   }
 
-  #history(): session.History {
-    const { atMs, takesOver } = historyOf(this.#options.store.view().cluster);
-    return { restoredAtMs: atMs, takesOver };
-  }
-
-  /** Holds the agent for a moment where there is no leader: an election is shorter than a search. */
-  async #redirect(call: Call): Promise<void> {
-    const gone = new AbortController();
-    call.once('close', () => gone.abort());
-    call.on('error', () => gone.abort());
-    call.on('data', () => undefined);
-    const { leaders, store } = this.#options;
-    const leaderAddress = await leaders.whenKnown({ waitMs: redirectWaitMsMax, signal: gone.signal });
-    if (gone.signal.aborted) return;
-    // Without a leader this manager's list may be an old one, and the agent would turn to nobody else.
-    const redirect =
-      leaderAddress === undefined
-        ? { leaderAddress: '', managers: [], links: [] }
-        : {
-            leaderAddress,
-            managers: managersOf(store.view()),
-            history: this.#history(),
-            links: this.#linksFor(call),
-          };
-    call.write({ body: { $case: 'redirect', redirect } });
-    call.end();
-  }
-
-  /** Keys are told to nodes of the cluster alone; one that joined just now may not be known here yet. */
-  #linksFor(call: Call): session.Item[] {
-    const view = this.#options.store.view();
-    const caller = certifiedCaller(call);
-    const node = caller?.clusterId === view.cluster?.id ? view.nodes.get(caller?.nodeId ?? '') : undefined;
-    return node === undefined ? [] : managerLinks(view, node).map(encodeItem);
-  }
-
   #connect(call: Call): void {
     let caller: CertifiedIdentity;
     try {
@@ -297,7 +254,11 @@ export class SessionServer {
     }
     this.#nodes.registered(nodeId, registration);
     const periodMs = this.heartbeatPeriodMs();
-    const registered = { heartbeatPeriodMs: periodMs, history: this.#history(), checksImageAccess: true };
+    const registered = {
+      heartbeatPeriodMs: periodMs,
+      history: historyMessage(this.#options.store.view()),
+      checksImageAccess: true,
+    };
     stream.send({ $case: 'registered', registered });
     const feed = this.#dispatcher.attach(nodeId, {
       appliedGeneration: register.appliedGeneration,
@@ -362,37 +323,19 @@ export class SessionServer {
       case 'stats':
         this.#options.onStats?.(live.nodeId, body.stats.report);
         return;
-      case 'tls': {
-        const tls = decodeTls(body.tls);
-        if (observation && tls) observation.registration = { ...observation.registration, tls };
-        void this.#nodes.reconcile(live.nodeId);
+      case 'report':
+        this.#options.reports?.receive(live.nodeId, body.report);
         return;
-      }
-      case 'startFault': {
-        const reason = text(body.startFault.reason);
-        if (observation && reason === '') delete observation.startFault;
-        else if (observation) observation.startFault = reason;
-        void this.#nodes.reconcile(live.nodeId);
-        return;
-      }
-      case 'described': {
-        const description = decodeDescription(body.described.description);
-        if (observation) observation.registration = { ...observation.registration, description };
-        void this.#nodes.reconcile(live.nodeId);
-        return;
-      }
       case 'linkKey':
         checkLinkKey(body.linkKey.linkKey);
-        if (!this.#mayUseKey(live, body.linkKey.linkKey)) return;
-        if (observation) observation.registration = { ...observation.registration, ...body.linkKey };
-        void this.#nodes.reconcile(live.nodeId);
+        if (this.#mayUseKey(live, body.linkKey.linkKey)) this.#noteFact(live.nodeId, body);
         return;
-      case 'stopping': {
-        const stopping = decodeMachineStop(body.stopping.reason);
-        if (observation) observation.registration = { ...observation.registration, stopping };
-        void this.#nodes.reconcile(live.nodeId);
+      case 'tls':
+      case 'startFault':
+      case 'described':
+      case 'stopping':
+        this.#noteFact(live.nodeId, body);
         return;
-      }
       case 'farewell':
         if (observation) observation.left = true;
         return;
@@ -424,6 +367,12 @@ export class SessionServer {
         });
         return;
     }
+  }
+
+  #noteFact(nodeId: NodeId, fact: NodeFact): void {
+    const observation = this.#nodes.of(nodeId);
+    if (observation) noteFact(observation, fact);
+    void this.#nodes.reconcile(nodeId);
   }
 
   #forget(nodeId: NodeId, taskId: TaskId): void {

@@ -18,6 +18,7 @@ describe('the stats collector', () => {
     const stats = new StatsCollector({
       store: { view: () => view },
       telemetry,
+      traffic: { subscribe: () => () => undefined, latestReports: () => [] },
       clock: { nowMs: () => time.nowMs },
     });
     const report = (node: string, parts: object): void =>

@@ -14,6 +14,8 @@ import type { Telemetry } from '#libs/telemetry';
 import type { Clock } from '../clock.js';
 import type { ItemKind } from '../sessions/index.js';
 import { CurrentUsage, type Subject } from './current-usage.js';
+import type { TrafficFeed } from './traffic-feed.js';
+import { TrafficRates, type Rates, type ServiceRates } from './traffic-rates.js';
 
 /** In a cluster with more tasks than this per period, nodes report less often, so that the leader's work stays bounded. */
 const tasksPerPeriodMax = 200_000;
@@ -27,12 +29,14 @@ const usageMax = 2 ** 46;
 export interface StatsCollectorOptions {
   store: Pick<ClusterStore, 'view'>;
   telemetry: Pick<Telemetry, 'recordUsage'>;
+  traffic: Pick<TrafficFeed, 'subscribe' | 'latestReports'>;
   clock: Clock;
 }
 
 export class StatsCollector {
   readonly #options: StatsCollectorOptions;
   #current = new CurrentUsage();
+  #rates: TrafficRates;
   /** When each service's tasks were last asked for, oldest first. */
   readonly #watched = new Map<ServiceId, number>();
   #requestChanged: (() => void) | undefined;
@@ -56,15 +60,22 @@ export class StatsCollector {
 
   constructor(options: StatsCollectorOptions) {
     this.#options = options;
+    this.#rates = new TrafficRates(options.clock.nowMs());
+    options.traffic.subscribe((_nodeId, report) => this.#rates.add(report));
+  }
+
+  start(): void {
+    this.#rates = new TrafficRates(this.#options.clock.nowMs());
+    this.#scheduleTick();
   }
 
   /** Ticks in the middle of each step of the history, so that a late timer neither skips a step nor hits one twice. */
-  start(): void {
+  #scheduleTick(): void {
     const untilMiddleMs = statsPeriodMs - ((this.#options.clock.nowMs() + statsPeriodMs / 2) % statsPeriodMs);
     this.#timer = setTimeout(
       () => {
         this.tick();
-        this.start();
+        this.#scheduleTick();
       },
       untilMiddleMs < 100 ? untilMiddleMs + statsPeriodMs : untilMiddleMs,
     );
@@ -77,10 +88,12 @@ export class StatsCollector {
   }
 
   tick(): void {
-    const { store, telemetry, clock } = this.#options;
+    const { store, telemetry, traffic, clock } = this.#options;
     const nowMs = clock.nowMs();
     this.#current.expire(nowMs - missedReportsMax * periodOf(store.view()));
     telemetry.recordUsage(nowMs, this.#current.all());
+    const exists = (id: ServiceId): boolean => store.view().services.get(id) !== undefined;
+    telemetry.recordUsage(nowMs, this.#rates.endStep(traffic.latestReports(), nowMs, exists));
     for (const [id, atMs] of this.#watched) if (nowMs - atMs > watchMs) this.#watched.delete(id);
     this.#requestChanged?.();
   }
@@ -94,6 +107,16 @@ export class StatsCollector {
 
   current(subject: Subject, id: string): Readonly<Usage> | undefined {
     return this.#current.of(subject, id);
+  }
+
+  serviceTraffic(id: ServiceId): ServiceRates | undefined {
+    const { traffic, clock } = this.#options;
+    return this.#rates.ofService(id, traffic.latestReports(), clock.nowMs());
+  }
+
+  clusterTraffic(): Rates {
+    const { traffic, clock } = this.#options;
+    return this.#rates.ofCluster(traffic.latestReports(), clock.nowMs());
   }
 
   /** Asks the nodes for the service's single tasks. True if they were not sending those already. */

@@ -1,6 +1,7 @@
 /** Answers questions about usage on the leader, which is where the nodes report. */
 import { findNode, findService, findTask } from '#libs/docker-api';
-import { EnxameError, invalidArgument, taskNameOf, type Node, type ServiceId, type Usage } from '#libs/model';
+import { EnxameError, invalidArgument, noUsage, taskNameOf, type ServiceId, type Usage } from '#libs/model';
+import type { HistoryRange } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
@@ -8,10 +9,20 @@ import { SelfNode } from '../api/edge/self-node.js';
 import { inScope, rootAccess, serviceOfTask, type Named } from '../api/routing/index.js';
 import { pageOf } from '../api/routing/page.js';
 import type { Subject } from './current-usage.js';
-import type { StatsDto, StatsPageDto, StatsQueryDto, UsageDto } from './stats.dto.js';
+import type {
+  StatsDto,
+  StatsPageDto,
+  StatsQueryDto,
+  RatesPointDto,
+  TrafficDto,
+  UsageDto,
+} from './stats.dto.js';
+import { parts, ratesOfPoint, trafficSubject, type Rates } from './traffic-rates.js';
 
 /** Nodes answer a new watch at once, with their last measurement. */
 const firstReportWait = { pollMs: 50, pollsMax: 20 };
+/** Of one service's routes, and of its revisions, only the first ones come with their history. */
+const partHistoriesMax = 20;
 
 type Row = Pick<StatsDto, 'id' | 'name'>;
 
@@ -22,12 +33,9 @@ export class StatsService {
     @Inject(SelfNode) private readonly self: SelfNode,
   ) {}
 
-  isSelf({ id }: Readonly<Node>): boolean {
-    return id === this.self.idIn(this.deps.store.view());
-  }
-
   async page(query: StatsQueryDto): Promise<StatsPageDto> {
     const { stats, telemetry, clock } = this.deps;
+    if (query.of === 'cluster') return this.#clusterPage(query.history);
     if (query.history !== undefined && query.id === undefined)
       throw invalidArgument('history needs id: it is returned for one node, service or task at a time');
     const subject = (query.of ?? 'services').slice(0, -1) as Subject;
@@ -35,7 +43,8 @@ export class StatsService {
       matches: () => true,
       present: (row): StatsDto => {
         const usage = stats.current(subject, row.id);
-        return usage === undefined ? row : { ...row, current: presentUsage(usage) };
+        const traffic = subject === 'service' ? this.#trafficOf(row.id as ServiceId) : undefined;
+        return { ...row, ...(usage && { current: presentUsage(usage) }), ...(traffic && { traffic }) };
       },
     });
     const [item] = page.items;
@@ -45,8 +54,39 @@ export class StatsService {
         time: new Date(atMs).toISOString(),
         ...presentUsage(usage),
       }));
+      if (subject === 'service') await this.#addTrafficHistory(item, query.history);
     }
     return { ...page, redisProblem: telemetry.health().problem };
+  }
+
+  async #clusterPage(range: HistoryRange | undefined): Promise<StatsPageDto> {
+    const { stats, telemetry } = this.deps;
+    const traffic: TrafficDto = { ...stats.clusterTraffic(), routes: [], revisions: [] };
+    if (range !== undefined) traffic.history = await this.#ratesHistory(range, 'cluster');
+    return { items: [{ id: 'cluster', name: 'cluster', traffic }], redisProblem: telemetry.health().problem };
+  }
+
+  #trafficOf(id: ServiceId): TrafficDto | undefined {
+    const rates = this.deps.stats.serviceTraffic(id);
+    const named = (all: Map<string, Rates>) => Array.from(all, ([name, each]) => ({ name, ...each }));
+    return rates && { ...rates.total, routes: named(rates.routes), revisions: named(rates.revisions) };
+  }
+
+  async #addTrafficHistory(item: StatsDto, range: HistoryRange): Promise<void> {
+    const history = await this.#ratesHistory(range, item.id);
+    // Redis may have the history of a service that has had no request under this leader.
+    if (history.length > 0) item.traffic ??= { ...ratesOfPoint(noUsage()), routes: [], revisions: [] };
+    if (item.traffic === undefined) return;
+    item.traffic.history = history;
+    for (const part of parts)
+      for (const each of item.traffic[part].slice(0, partHistoriesMax))
+        each.history = await this.#ratesHistory(range, item.id, part, each.name);
+  }
+
+  async #ratesHistory(range: HistoryRange, ...path: string[]): Promise<RatesPointDto[]> {
+    const { telemetry, clock } = this.deps;
+    const points = await telemetry.usageHistory(trafficSubject(...path), range, clock.nowMs());
+    return points.map(({ atMs, usage }) => ({ time: new Date(atMs).toISOString(), ...ratesOfPoint(usage) }));
   }
 
   async #rows(subject: Subject, { id, service, stack }: StatsQueryDto): Promise<Row[]> {

@@ -162,6 +162,19 @@ export interface MoveRequest {
   replace?: boolean;
 }
 
+export interface NamedRates {
+  requestsPerSecond: number;
+  /** Requests that got a 5xx status or no response */
+  errorsPerSecond: number;
+  openRequests: number;
+  /** 95th percentile of the time until the response headers. 0 without requests */
+  p95Ms: number;
+  /** Oldest first. Steps without data are left out */
+  history?: Array<RatesPoint>;
+  /** The route's name, or the revision's id */
+  name: string;
+}
+
 export interface NodePage {
   /** Pass as `after` for the next page. Absent on the last page */
   next?: string;
@@ -189,6 +202,17 @@ export interface NodeTasks {
   /** Hostname */
   node: string;
   tasks: number;
+}
+
+export interface RatesPoint {
+  requestsPerSecond: number;
+  /** Requests that got a 5xx status or no response */
+  errorsPerSecond: number;
+  openRequests: number;
+  /** 95th percentile of the time until the response headers. 0 without requests */
+  p95Ms: number;
+  /** Start of the step, in ISO 8601 */
+  time: string;
 }
 
 export interface ServiceFit {
@@ -235,6 +259,8 @@ export interface Stats {
   current?: Usage;
   /** Oldest first. Steps without data are left out */
   history?: Array<UsagePoint>;
+  /** Requests through the gateway in the last 10 to 20 s. Absent for a service that has had none */
+  traffic?: Traffic;
 }
 
 export interface StatsPage {
@@ -288,6 +314,21 @@ export interface Token {
 
 export interface TokenList {
   items: Array<Token>;
+}
+
+export interface Traffic {
+  requestsPerSecond: number;
+  /** Requests that got a 5xx status or no response */
+  errorsPerSecond: number;
+  openRequests: number;
+  /** 95th percentile of the time until the response headers. 0 without requests */
+  p95Ms: number;
+  /** Oldest first. Steps without data are left out */
+  history?: Array<RatesPoint>;
+  /** Routes with recent requests */
+  routes: Array<NamedRates>;
+  /** Revisions with recent requests. Failed tries count even if a retry succeeded */
+  revisions: Array<NamedRates>;
 }
 
 export interface UnreachableNode {
@@ -442,7 +483,7 @@ export interface Operations {
     };
     response: ServicePage;
   };
-  /** Get the CPU, memory and network use of nodes, services or tasks */
+  /** Get the CPU, memory and network use of nodes, services or tasks, and the requests to services */
   getStats: {
     request: {
       query?: {
@@ -450,15 +491,15 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Default: services */
-        of?: 'nodes' | 'services' | 'tasks';
+        /** Default: services. `cluster` returns one item with the traffic of all services */
+        of?: 'nodes' | 'services' | 'tasks' | 'cluster';
         /** Only the node, service or task with this name or id */
         id?: string;
         /** Name or id of a service. Listing tasks needs this or `id` */
         service?: string;
         /** Only services and tasks of these stacks */
         stack?: Array<string>;
-        /** Add the last hour in steps of 10 s, or the last day in steps of a minute. Needs `id` */
+        /** Add the last hour in steps of 10 s, or the last day in steps of a minute. Needs `id` or `of=cluster` */
         history?: 'hour' | 'day';
       };
     };

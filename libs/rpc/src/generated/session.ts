@@ -57,6 +57,7 @@ export interface AgentMessage {
     | { $case: "imageAccessQuery"; imageAccessQuery: ImageAccessQuery }
     | { $case: "stopping"; stopping: Stopping }
     | { $case: "imageCleanupQuery"; imageCleanupQuery: ImageCleanupQuery }
+    | { $case: "report"; report: FeatureReport }
     | undefined;
 }
 
@@ -279,6 +280,14 @@ export interface EventBatch {
   events: Buffer[];
 }
 
+/** What a feature tells the leader. Leaders ignore kinds that they do not know. */
+export interface FeatureReport {
+  /** FEATURE/NOUN. */
+  kind: string;
+  /** JSON. */
+  body: Buffer;
+}
+
 export interface StatsBatch {
   /** A StatsReport, JSON. */
   report: Buffer;
@@ -436,6 +445,9 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         break;
       case "imageCleanupQuery":
         ImageCleanupQuery.encode(message.body.imageCleanupQuery, writer.uint32(146).fork()).join();
+        break;
+      case "report":
+        FeatureReport.encode(message.body.report, writer.uint32(170).fork()).join();
         break;
     }
     return writer;
@@ -612,6 +624,14 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             };
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.body = { $case: "report", report: FeatureReport.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -747,6 +767,12 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             $case: "imageCleanupQuery",
             imageCleanupQuery: ImageCleanupQuery.fromPartial(object.body.imageCleanupQuery),
           };
+        }
+        break;
+      }
+      case "report": {
+        if (object.body?.report !== undefined && object.body?.report !== null) {
+          message.body = { $case: "report", report: FeatureReport.fromPartial(object.body.report) };
         }
         break;
       }
@@ -2864,6 +2890,73 @@ export const EventBatch: MessageFns<EventBatch> = {
   fromPartial<I extends Exact<DeepPartial<EventBatch>, I>>(object: I): EventBatch {
     const message = createBaseEventBatch();
     message.events = object.events?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseFeatureReport(): FeatureReport {
+  return { kind: "", body: Buffer.alloc(0) };
+}
+
+export const FeatureReport: MessageFns<FeatureReport> = {
+  encode(message: FeatureReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.body.length !== 0) {
+      writer.uint32(18).bytes(message.body);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FeatureReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFeatureReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.body = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<FeatureReport>, I>>(base?: I): FeatureReport {
+    return FeatureReport.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<FeatureReport>, I>>(object: I): FeatureReport {
+    const message = createBaseFeatureReport();
+    message.kind = object.kind ?? "";
+    message.body = object.body ?? Buffer.alloc(0);
     return message;
   },
 };

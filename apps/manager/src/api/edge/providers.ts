@@ -13,7 +13,9 @@ import type {
 import type { Telemetry } from '#libs/telemetry';
 import type { Clock } from '../../clock.js';
 import type { Duty } from '../../leader-duties.js';
+import type { NodeReports } from '../../sessions/node-reports.js';
 import type { StatsCollector } from '../../stats/stats-collector.js';
+import type { TrafficFeed } from '../../stats/traffic-feed.js';
 
 export const storeToken = Symbol('ClusterStore');
 /** The store for leader loops: it refuses a write that would commit after this manager's term as leader. */
@@ -24,6 +26,8 @@ export const idSourceToken = Symbol('IdSource');
 export const randomToken = Symbol('RandomBytes');
 export const leadershipToken = Symbol('Leadership');
 export const telemetryToken = Symbol('Telemetry');
+/** The `TrafficFeed`, which has reports only on the leader. */
+export const trafficToken = Symbol('TrafficFeed');
 export const logToken = Symbol('Log');
 /** All of `ApiDependencies`, for the few parts that have no token of their own. */
 export const dependenciesToken = Symbol('ApiDependencies');
@@ -57,7 +61,9 @@ export interface ApiDependencies {
   randomBytes: RandomBytes;
   leadership: Leadership;
   telemetry: Telemetry;
-  stats: Pick<StatsCollector, 'current' | 'watch'>;
+  stats: Pick<StatsCollector, 'current' | 'watch' | 'serviceTraffic' | 'clusterTraffic'>;
+  reports: NodeReports;
+  traffic: TrafficFeed;
   engines: EngineDirectory;
   log: Log;
   /** How long the manager's work took. */

@@ -22,6 +22,9 @@ import { join } from 'node:path';
 import { createApiListener, type ApiListener } from '../api-listener.js';
 import type { ApiDependencies, EngineDirectory } from '../edge/providers.js';
 import type { Duty } from '../../leader-duties.js';
+import { NodeReports } from '../../sessions/node-reports.js';
+import { StatsCollector } from '../../stats/stats-collector.js';
+import { TrafficFeed } from '../../stats/traffic-feed.js';
 
 export const testTimeMs = Date.parse('2026-03-01T12:00:00.250Z');
 
@@ -129,6 +132,8 @@ export async function smallCluster(): Promise<PlainObjects> {
 export interface TestApi {
   store: MemoryStore;
   telemetry: Telemetry;
+  stats: StatsCollector;
+  traffic: TrafficFeed;
   socketPath: string;
   call(
     method: string,
@@ -149,12 +154,16 @@ export async function openTestApi(
   const store = new MemoryStore(objects);
   const telemetry = createTelemetry({});
   await telemetry.start();
-  const duties: Duty[] = [];
+  const clock = more.clock ?? { nowMs: () => testTimeMs };
+  const reports = more.reports ?? new NodeReports();
+  const traffic = new TrafficFeed({ store, reports, clock });
+  const stats = new StatsCollector({ store, telemetry, traffic, clock });
+  const duties: Duty[] = [traffic];
   const listener: ApiListener = await createApiListener({
     // As the manager shares it.
     store: sharedBy(more.faults ?? undivided, store),
     config: { address: '10.9.0.1', clusterPort: 2377, managerSocket: socketPath } as NodeConfig,
-    clock: { nowMs: () => testTimeMs },
+    clock,
     newId: countingIds(),
     randomBytes: (length) => Buffer.alloc(length, 1),
     leadership: {
@@ -164,7 +173,9 @@ export async function openTestApi(
       current: () => Promise.resolve(),
     },
     telemetry,
-    stats: { current: () => undefined, watch: () => false },
+    stats,
+    reports,
+    traffic,
     engines: engines ?? {
       engineAddress: () => undefined,
       tls: () => ({ keyPem: '', certificatePem: '', rootCertificatePem: '' }),
@@ -182,6 +193,8 @@ export async function openTestApi(
   return {
     store,
     telemetry,
+    stats,
+    traffic,
     socketPath,
     call(method, path, body, headers) {
       const versioned = /^\/v\d/.test(path) ? path : `/v1.50${path}`;

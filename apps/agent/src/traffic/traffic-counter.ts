@@ -1,0 +1,210 @@
+/** Counts the requests of this node's gateway, and reports them to the leader. */
+import type { Log } from '#libs/log';
+import {
+  emptyTraffic,
+  observe,
+  trafficPeriodsMs,
+  type RevisionId,
+  type RevisionTraffic,
+  type ServiceId,
+  type ServiceTraffic,
+  type TrafficReport,
+} from '#libs/model';
+
+export interface FinishedRequest {
+  entrypoint: string;
+  /** Empty if no route matched. */
+  route: string;
+  serviceId?: ServiceId | undefined;
+  serviceName?: string | undefined;
+  /** Absent if no task got the request. */
+  revisionId?: RevisionId | undefined;
+  method: string;
+  protocol: 'http' | 'websocket' | 'sse';
+  /** 0: there was no response. 499: the client gave up first. */
+  status: number;
+  /** Until the response headers. */
+  latencyMs: number;
+  durationMs: number;
+  requestBytes: number;
+  responseBytes: number;
+}
+
+/** A try that failed and was repeated on another task. */
+export interface RetriedRequest {
+  serviceId: ServiceId;
+  serviceName: string;
+  revisionId: RevisionId;
+  latencyMs: number;
+}
+
+/** Requests that tasks are answering now. A service may have several entries. */
+export interface OpenRequests {
+  serviceId: ServiceId;
+  serviceName: string;
+  revisionId?: RevisionId | undefined;
+  route?: string | undefined;
+  open: number;
+}
+
+/** Gets everything that the counter gets, to keep totals for Prometheus. */
+export interface TrafficObserver {
+  finished(request: FinishedRequest): void;
+  retried(request: RetriedRequest): void;
+  open(requests: readonly OpenRequests[]): void;
+}
+
+export interface TrafficCounterOptions {
+  publish(report: TrafficReport): void;
+  observer?: TrafficObserver | undefined;
+  /** Monotonic. */
+  nowMs(): number;
+  log: Log;
+}
+
+interface Counts {
+  open: number;
+  busyMs: number;
+  routes: Map<string, RevisionTraffic>;
+  revisions: Map<string, RevisionTraffic>;
+}
+
+export class TrafficCounter {
+  readonly #options: TrafficCounterOptions;
+  readonly #held = new Map<ServiceId, number>();
+  /** Since the last report. */
+  #counts = new Map<ServiceId, Counts>();
+  #open: readonly OpenRequests[] = [];
+  #readOpen: (() => Promise<readonly OpenRequests[]>) | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #isReading = false;
+  #reportedAtMs = 0;
+  #hadTraffic = false;
+
+  constructor(options: TrafficCounterOptions) {
+    this.#options = options;
+  }
+
+  /** Call when the gateway runs. While `readOpen` rejects or hangs nothing is reported, so the leader knows that it lacks data. */
+  start(readOpen: () => Promise<readonly OpenRequests[]>): void {
+    this.#readOpen = readOpen;
+    if (this.#timer !== undefined) return;
+    this.#timer = setInterval(() => void this.tick(), trafficPeriodsMs.busy).unref();
+    this.#reportedAtMs = this.#options.nowMs();
+    this.report();
+  }
+
+  /** Call when the gateway is turned off. */
+  stop(): void {
+    if (this.#timer === undefined) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+    this.#readOpen = undefined;
+    this.#held.clear();
+    this.#setOpen([]);
+    this.report();
+  }
+
+  record(request: FinishedRequest): void {
+    this.#options.observer?.finished(request);
+    const { serviceId, revisionId, status, latencyMs } = request;
+    if (serviceId === undefined) return;
+    const counts = this.#countsOf(serviceId);
+    const isError = status >= 500 || status <= 0;
+    // The earlier part of a long request was reported as an open request.
+    counts.busyMs += Math.min(request.durationMs, trafficPeriodsMs.busy);
+    count(entryOf(counts.routes, request.route), isError, latencyMs);
+    if (revisionId !== undefined) count(entryOf(counts.revisions, revisionId), isError, latencyMs);
+  }
+
+  /** Counts against the revision, but not against the route: the client saw no error. */
+  recordRetry(request: RetriedRequest): void {
+    this.#options.observer?.retried(request);
+    count(entryOf(this.#countsOf(request.serviceId).revisions, request.revisionId), true, request.latencyMs);
+  }
+
+  /** The first held request is reported at once, because it waits for the leader to start a task. */
+  setHeld(serviceId: ServiceId, held: number): void {
+    const isFirst = held > 0 && !this.#held.has(serviceId);
+    if (held > 0) this.#held.set(serviceId, held);
+    else this.#held.delete(serviceId);
+    if (isFirst) this.report();
+  }
+
+  async tick(): Promise<void> {
+    const readOpen = this.#readOpen;
+    if (readOpen === undefined || this.#isReading) return;
+    this.#isReading = true;
+    try {
+      const open = await readOpen();
+      if (this.#readOpen === undefined) return;
+      this.#setOpen(open.filter((entry) => entry.open > 0));
+      // One empty report follows the traffic, so that the leader learns that nothing is open any more.
+      const hasNews = this.#hadTraffic || this.#counts.size + this.#open.length + this.#held.size > 0;
+      if (hasNews || this.#options.nowMs() - this.#reportedAtMs >= trafficPeriodsMs.idle) this.report();
+    } catch (error) {
+      this.#options.log('debug', "cannot read the gateway's open requests", { error });
+    } finally {
+      this.#isReading = false;
+    }
+  }
+
+  /** Reports now. Call it when a session begins: a new leader must learn whether this node has a gateway. */
+  report(): void {
+    for (const { serviceId, revisionId, route, open } of this.#open) {
+      const counts = this.#countsOf(serviceId);
+      counts.open += open;
+      if (route !== undefined) addOpen(entryOf(counts.routes, route), open);
+      if (revisionId !== undefined) addOpen(entryOf(counts.revisions, revisionId), open);
+    }
+    for (const serviceId of this.#held.keys()) this.#countsOf(serviceId);
+    const services: Record<ServiceId, ServiceTraffic> = {};
+    for (const [serviceId, { open, busyMs, routes, revisions }] of this.#counts) {
+      const held = this.#held.get(serviceId) ?? 0;
+      services[serviceId] = {
+        open: open + held,
+        held,
+        busyMs,
+        routes: Object.fromEntries(routes),
+        revisions: Object.fromEntries(revisions),
+      };
+    }
+    const nowMs = this.#options.nowMs();
+    const periodMs = Math.round(nowMs - this.#reportedAtMs);
+    this.#reportedAtMs = nowMs;
+    this.#hadTraffic = this.#counts.size > 0;
+    this.#counts = new Map();
+    this.#options.publish({ periodMs, services, ...(this.#timer === undefined ? { isOff: true } : {}) });
+  }
+
+  #setOpen(open: readonly OpenRequests[]): void {
+    this.#open = open;
+    this.#options.observer?.open(open);
+  }
+
+  #countsOf(serviceId: ServiceId): Counts {
+    let counts = this.#counts.get(serviceId);
+    if (counts === undefined) {
+      counts = { open: 0, busyMs: 0, routes: new Map(), revisions: new Map() };
+      this.#counts.set(serviceId, counts);
+    }
+    return counts;
+  }
+}
+
+function entryOf(entries: Map<string, RevisionTraffic>, key: string): RevisionTraffic {
+  let entry = entries.get(key);
+  if (entry === undefined) entries.set(key, (entry = emptyTraffic()));
+  return entry;
+}
+
+function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number): void {
+  traffic.requests++;
+  if (isError) traffic.errors++;
+  // HAProxy logs -1 for a time that a request never reached.
+  observe(traffic.latency, Math.max(0, latencyMs) / 1000);
+}
+
+function addOpen(traffic: RevisionTraffic, open: number): void {
+  traffic.open = (traffic.open ?? 0) + open;
+}
