@@ -8,6 +8,7 @@ import { addMachineCommands } from './commands/machines.js';
 import { addManualCommands } from './commands/manual.js';
 import { addMigrateCommand } from './commands/migrate.js';
 import { addNodeCommands } from './commands/node.js';
+import { addRolloutCommands } from './commands/rollout.js';
 import { addStatusCommands } from './commands/status.js';
 import { addTokenCommands } from './commands/tokens.js';
 import { addVolumeCommands } from './commands/volume.js';
@@ -22,6 +23,7 @@ export const program = new CliCommand('enxame')
 // The help lists commands in this order.
 addMachineCommands(program);
 addStatusCommands(program);
+addRolloutCommands(program);
 addTokenCommands(program);
 addVolumeCommands(program);
 addBackupCommands(program);

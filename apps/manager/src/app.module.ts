@@ -10,6 +10,7 @@ import { NetworksModule } from './networks/networks.module.js';
 import { NodesModule } from './nodes/nodes.module.js';
 import { OpenApiModule } from './openapi/openapi.module.js';
 import { PlacementModule } from './placement/placement.module.js';
+import { RolloutsModule } from './rollouts/rollouts.module.js';
 import { SecretsAndConfigsModule } from './secrets-and-configs/secrets-and-configs.module.js';
 import { ServicesModule } from './services/services.module.js';
 import { StatsModule } from './stats/stats.module.js';
@@ -33,6 +34,7 @@ import { WhyModule } from './why/why.module.js';
     PlacementModule,
     SecretsAndConfigsModule,
     ServicesModule,
+    RolloutsModule,
     StatsModule,
     SwarmModule,
     TasksModule,

@@ -34,6 +34,13 @@ export interface BalancedPeer {
   isLinked?: boolean;
 }
 
+/** Some of the backends, which together get a fixed share of the new connections. The others get the rest. */
+export interface BackendShare {
+  backends: readonly string[];
+  /** From 1 to 99. */
+  percent: number;
+}
+
 /** An address that stands for all backends, on every port and protocol. */
 export interface VirtualAddress {
   serviceId: string;
@@ -41,6 +48,7 @@ export interface VirtualAddress {
   address: string;
   /** Addresses of endpoints on that network, sorted. Empty: connections are refused at once. */
   backends: readonly string[];
+  share?: BackendShare;
 }
 
 /** A port of this node's own addresses that leads to the backends. */
@@ -49,6 +57,7 @@ export interface PublishedPort {
   publishedPort: number;
   targetPort: number;
   backends: readonly string[];
+  share?: BackendShare;
   /** Absent: of every address of the node. */
   address?: string;
 }

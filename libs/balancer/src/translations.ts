@@ -23,14 +23,30 @@ function toBackends(backends: readonly string[], match: string, port?: number): 
       return `${match}${left === 1 ? '' : `numgen inc mod ${left} == 0 `}${translation(address, port)}`;
     });
   }
-  const [first = ''] = backends;
+  return [`${match}${byMap(backends, port)}`, `${match}${translation(backends[0]!, port)}`];
+}
+
+function byMap(backends: readonly string[], port: number | undefined): string {
   const map = backends.map(
     (address, index) => `${index} : ${address}${port === undefined ? '' : ` . ${port}`}`,
   );
-  const family = first.includes(':') ? 'ip6' : 'ip';
+  const family = backends[0]!.includes(':') ? 'ip6' : 'ip';
+  return `dnat ${family} to numgen inc mod ${backends.length} map { ${map.join(', ')} }`;
+}
+
+/** The share is drawn at random: a counter would send its connections in bursts, and start again with every change of the chain. */
+function toShares(
+  { backends, share }: Pick<VirtualAddress, 'backends' | 'share'>,
+  match: string,
+  port?: number,
+): string[] {
+  if (share === undefined) return toBackends(backends, match, port);
+  const inShare = new Set(share.backends);
+  const others = backends.filter((address) => !inShare.has(address));
+  if (inShare.size === 0 || others.length === 0) return toBackends(backends, match, port);
   return [
-    `${match}dnat ${family} to numgen inc mod ${backends.length} map { ${map.join(', ')} }`,
-    `${match}${translation(first, port)}`,
+    `${match}numgen random mod 100 < ${share.percent} ${byMap(share.backends, port)}`,
+    ...toBackends(others, match, port),
   ];
 }
 
@@ -61,15 +77,15 @@ function chain(name: string, rules: readonly string[]): Chain {
   return { name, rules, verdict: `goto ${name}` };
 }
 
-const virtualChain = remembered(({ serviceId, networkId, backends }: VirtualAddress) =>
-  chain(`vip_${serviceId}_${networkId}`, toBackends(backends, '')),
+const virtualChain = remembered((virtual: VirtualAddress) =>
+  chain(`vip_${virtual.serviceId}_${virtual.networkId}`, toShares(virtual, '')),
 );
 
 const renderedPort = remembered((port: PublishedPort) => {
   const { address, protocol, publishedPort, targetPort, backends } = port;
   const rules = isShared(port)
     ? toBackends(backends, '')
-    : toBackends(backends, `meta l4proto ${protocol} `, targetPort);
+    : toShares(port, `meta l4proto ${protocol} `, targetPort);
   const key = `${address === undefined ? '' : `${address} . `}${protocol} . ${publishedPort}`;
   return { key, chain: chain(chainOf(port), rules) };
 });

@@ -137,6 +137,8 @@ export interface EndpointItem {
   slot: number;
   /** DNS names of this task alone. */
   hostnames?: string[];
+  /** It runs the version that `BalanceItem.newPercent` is for. */
+  isNew?: true;
   networks: TaskNetwork[];
 }
 
@@ -150,6 +152,15 @@ export interface BalanceItem {
   aliases: Record<NetworkId, string[]>;
   /** Sorted by task id. */
   endpoints: EndpointItem[];
+  /** During a canary or blue-green rollout: the share of new connections that goes to the endpoints of the new version. */
+  newPercent?: number;
+}
+
+/** The endpoints that get new connections: not those of a version whose share is zero, unless there are no others. */
+export function endpointsInUse({ endpoints, newPercent }: BalanceItem): readonly EndpointItem[] {
+  if (newPercent !== 0 && newPercent !== 100) return endpoints;
+  const chosen = endpoints.filter(({ isNew = false }) => isNew === (newPercent === 100));
+  return chosen.length > 0 ? chosen : endpoints;
 }
 
 /** Cluster-wide settings a node needs. */

@@ -14,6 +14,7 @@ export const features = {
   certificates: '0.4.0',
   'volume-locations': '0.3.0',
   stats: '0.3.0',
+  rollouts: '0.4.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -2,6 +2,7 @@ export * from './assignment.js';
 export * from './autoscaling.js';
 export * from './backup.js';
 export * from './health.js';
+export * from './rollout.js';
 export * from './self-test.js';
 export * from './histogram.js';
 export * from './certificate-items.js';

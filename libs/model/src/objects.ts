@@ -24,6 +24,7 @@ import type {
   ServiceId,
   TaskId,
 } from './ids.js';
+import type { Release, RolloutProgress } from './rollout.js';
 import type { DesiredState, TaskState } from './task-state.js';
 
 /** Written by the store when it applies a log entry. */
@@ -203,6 +204,8 @@ export interface UpdateStatus {
   startedAtMs: number;
   completedAtMs?: number;
   message: string;
+  /** Why a rollback began, where its final message is to repeat that. */
+  reason?: string;
 }
 
 /** A change of an autoscaled service's replica count. */
@@ -232,6 +235,10 @@ export interface Service extends ObjectMeta {
   updateStatus?: UpdateStatus;
   /** Writer: updater. While set, the tasks of this revision get this share of the traffic (0 to 100), and all other tasks the rest. */
   traffic?: { revisionId: RevisionId; percent: number };
+  /** Writer: updater, and the user who promotes it. Present during a canary or blue-green rollout. */
+  rollout?: RolloutProgress;
+  /** The history entry of `spec`; written together with it. Absent if a manager was too old to keep a history. */
+  release?: Release;
 }
 
 /** Registry credentials, in the fields of Docker's `X-Registry-Auth`. */

@@ -1,7 +1,8 @@
 /** Decides which tasks should exist: replicated and global services, restarts, rollouts, moves, history. Pure. */
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput } from './planning.js';
-export { isRolloutActive } from './rollout-status.js';
+export { isOnTrial, isRolloutActive } from './rollout-status.js';
+export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';
 export { TemplateComparison } from './template.js';

@@ -13,6 +13,7 @@ import { planOrphans, planReaping, planUnusedRevisions } from './reaper.js';
 import { planReplicas } from './replicated.js';
 import { planRestarts } from './restart.js';
 import { planRollout } from './rollout.js';
+import { planPromoted, planTrial } from './rollouts/trial.js';
 import { ServiceBoard } from './service-board.js';
 import { findDepartures, type Departure } from './single-writer.js';
 import { planStartGates } from './start-gates.js';
@@ -26,6 +27,7 @@ const servicePlanners: readonly ServicePlanner[] = [
   planRestarts,
   planMoves,
   planHandovers,
+  planPromoted,
 ];
 
 const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts];
@@ -65,6 +67,7 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   const service = input.view.services.get(id);
   if (service === undefined) return undefined;
   const board = new ServiceBoard(input, service);
+  if (planTrial(board)) return board;
   for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);
   return board;
 }

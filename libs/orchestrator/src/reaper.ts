@@ -6,6 +6,8 @@ import { taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Tas
 import type { Plan } from './planning.js';
 import { restartRules } from './policy.js';
 import { isRolloutActive } from './rollout-status.js';
+import { pastSpecs } from './rollouts/history.js';
+import { requestCounts } from './rollouts/request-counts.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { mayWriteUntilMs } from './single-writer.js';
 import { nodeAvailability } from './node-availability.js';
@@ -53,7 +55,7 @@ function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): b
   );
 }
 
-/** Tasks of a deleted service stop and go; so do its templates. */
+/** Tasks of a deleted service stop and go; so do its templates and its history. */
 export function planOrphans(view: ClusterView, deleted: ServiceId, nowMs: number): Plan {
   const changes: Plan['changes'] = [];
   let wakeAtMs = Infinity;
@@ -67,6 +69,8 @@ export function planOrphans(view: ClusterView, deleted: ServiceId, nowMs: number
       changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'remove' } });
     }
   }
+  for (const { id } of pastSpecs.where(view, 'service', deleted)) changes.push(pastSpecs.delete(id));
+  if (requestCounts.rows(view).get(deleted) !== undefined) changes.push(requestCounts.delete(deleted));
   changes.push(...planUnusedRevisions(view, deleted));
   return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
 }

@@ -4,6 +4,7 @@
  */
 import type { Service, TaskId, UpdateState, UpdateStatus } from '#libs/model';
 import { updateRules, type UpdateRules } from './policy.js';
+import { rolloutSettings } from './rollouts/settings.js';
 
 interface StateFacts {
   /** Slots are being replaced. */
@@ -25,11 +26,18 @@ export function isRolloutActive(service: Readonly<Service>): boolean {
   return service.updateStatus !== undefined && rolloutStates[service.updateStatus.state].active;
 }
 
+/** True while a canary or blue-green rollout tests the new version and keeps all old tasks. */
+export function isOnTrial({ rollout }: Readonly<Service>): boolean {
+  return rollout !== undefined && rollout.phase !== 'replacing';
+}
+
 /** The rules of the rollout that runs or would run now. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { updateStatus, spec } = service;
   const rollingBack = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
-  return updateRules(rollingBack ? spec.RollbackConfig : spec.UpdateConfig);
+  if (rollingBack) return updateRules(spec.RollbackConfig);
+  const rules = updateRules(spec.UpdateConfig);
+  return rolloutSettings(spec).strategy === undefined ? rules : { ...rules, failureAction: 'rollback' };
 }
 
 export function startedStatus(nowMs: number): UpdateStatus {
@@ -42,24 +50,28 @@ export function completedStatus(status: UpdateStatus, nowMs: number): UpdateStat
     state: rollingBack ? 'rollback_completed' : 'completed',
     startedAtMs: status.startedAtMs,
     completedAtMs: nowMs,
-    message: rollingBack ? 'rollback completed' : 'update completed',
+    message: `${rollingBack ? 'rollback' : 'update'} completed${status.reason ? `. Cause: ${status.reason}` : ''}`,
   };
 }
 
-export function pausedStatus(status: UpdateStatus, failed: TaskId): UpdateStatus {
+export function taskFailure(id: TaskId): string {
+  return `failure or early termination of task ${id}`;
+}
+
+export function pausedStatus(status: UpdateStatus, reason: string): UpdateStatus {
   const { rollingBack } = rolloutStates[status.state];
   return {
     state: rollingBack ? 'rollback_paused' : 'paused',
     startedAtMs: status.startedAtMs,
-    message: `${rollingBack ? 'rollback' : 'update'} paused due to failure or early termination of task ${failed}`,
+    message: `${rollingBack ? 'rollback' : 'update'} paused due to ${reason}`,
   };
 }
 
 /** The failures of the rollback are counted from here, so its start is its own. */
-export function rolledBackStatus(failed: TaskId, nowMs: number): UpdateStatus {
+export function rolledBackStatus(reason: string, nowMs: number): UpdateStatus {
   return {
     state: 'rollback_started',
     startedAtMs: nowMs,
-    message: `update rolled back due to failure or early termination of task ${failed}`,
+    message: `update rolled back due to ${reason}`,
   };
 }

@@ -10,10 +10,13 @@ import {
   completedStatus,
   isRolloutActive,
   pausedStatus,
-  rolledBackStatus,
   rolloutRules,
   startedStatus,
+  taskFailure,
 } from './rollout-status.js';
+import { missedDeadline } from './rollouts/deadline.js';
+import { rollBack } from './rollouts/roll-back.js';
+import { rolloutSettings } from './rollouts/settings.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 
@@ -21,6 +24,7 @@ export function planRollout(board: ServiceBoard): void {
   if (!isRolloutActive(board.service) && !begin(board)) return;
   noteRunning(board);
   handleFailure(board);
+  handleDeadline(board);
   if (!isRolloutActive(board.service)) return;
   const rules = rolloutRules(board.service);
   beginSlots(board, rules);
@@ -65,10 +69,7 @@ function hasHadItsTurn(board: ServiceBoard, slot: Slot): boolean {
 
 /** The tasks this rollout has made, one for each slot it has begun. */
 function rolloutTasks(board: ServiceBoard): Readonly<Task>[] {
-  return board
-    .sortedSlots()
-    .flatMap(({ tasks }) => tasks)
-    .filter((task) => isOfRollout(board, task));
+  return board.tasks().filter((task) => isOfRollout(board, task));
 }
 
 function isOfRollout({ service }: ServiceBoard, task: Readonly<Task>): boolean {
@@ -76,7 +77,7 @@ function isOfRollout({ service }: ServiceBoard, task: Readonly<Task>): boolean {
   return task.cause === 'update' && task.revisionId === service.revisionId && task.createdAtMs >= startedAtMs;
 }
 
-function noteRunning(board: ServiceBoard): void {
+export function noteRunning(board: ServiceBoard): void {
   for (const task of rolloutTasks(board)) {
     if (task.status.state === 'running' && task.runningAtMs === undefined) {
       board.patchTask(task, { runningAtMs: board.input.nowMs });
@@ -85,7 +86,7 @@ function noteRunning(board: ServiceBoard): void {
 }
 
 // A task that was asked to stop ends as `shutdown`: that is no failure of the version.
-function endedByItself({ status: { state } }: Readonly<Task>): boolean {
+export function endedByItself({ status: { state } }: Readonly<Task>): boolean {
   return state === 'failed' || state === 'rejected' || state === 'complete';
 }
 
@@ -96,10 +97,7 @@ function hasFailed(task: Readonly<Task>, rules: UpdateRules): boolean {
 }
 
 function handleFailure(board: ServiceBoard): void {
-  const { service, input } = board;
-  const status = service.updateStatus;
-  if (status === undefined) return;
-  const rules = rolloutRules(service);
+  const rules = rolloutRules(board.service);
   const made = rolloutTasks(board);
   const failed = made.filter((task) => hasFailed(task, rules));
   const culprit = failed.reduce<Readonly<Task> | undefined>(
@@ -109,18 +107,32 @@ function handleFailure(board: ServiceBoard): void {
   if (culprit === undefined) return;
   const begun = new Set(made.map((task) => board.slotFor(task)));
   const total = board.sortedSlots().filter((slot) => begun.has(slot) || isDirty(board, slot)).length;
-  if (failed.length / total <= rules.maxFailureRatio) return;
-  switch (rules.failureAction) {
-    case 'continue':
-      return;
-    case 'rollback':
-      // A rollback is never rolled back, and a first version has nothing to go back to.
-      if (status.state === 'updating' && rollBack(board, culprit, input.nowMs)) return;
-      break;
-    case 'pause':
-      break;
-  }
-  board.patchService({ updateStatus: pausedStatus(status, culprit.id) });
+  if (failed.length / total <= rules.maxFailureRatio || rules.failureAction === 'continue') return;
+  fail(board, taskFailure(culprit.id));
+}
+
+/** Progress is a new task that runs. The delay between slots and the monitor time do not count as waiting. */
+function handleDeadline(board: ServiceBoard): void {
+  const { service } = board;
+  if (!isRolloutActive(service) || rolloutSettings(service.spec).deadlineMs === undefined) return;
+  const made = rolloutTasks(board);
+  const awaited = made.find((task) => isLive(task) && task.runningAtMs === undefined);
+  if (awaited === undefined && !board.sortedSlots().some((slot) => isDirty(board, slot))) return;
+  const { delayMs } = rolloutRules(service);
+  const progressAtMs = made.reduce(
+    (latest, { runningAtMs = -Infinity }) => Math.max(latest, runningAtMs + delayMs),
+    service.rollout?.sinceMs ?? service.updateStatus!.startedAtMs,
+  );
+  const reason = missedDeadline(board, progressAtMs, awaited);
+  if (reason !== undefined) fail(board, reason);
+}
+
+function fail(board: ServiceBoard, reason: string): void {
+  const status = board.service.updateStatus!;
+  // A rollback is never rolled back, and a first version has nothing to go back to.
+  const goesBack = status.state === 'updating' && rolloutRules(board.service).failureAction === 'rollback';
+  if (goesBack && rollBack(board, reason)) return;
+  board.patchService({ updateStatus: pausedStatus(status, reason) });
   withdrawUnproven(board);
 }
 
@@ -136,19 +148,6 @@ function withdrawUnproven(board: ServiceBoard): void {
     const newServes = wanted.some((task) => board.isCurrent(task) && board.isRunning(task));
     if (oldServes && !newServes) for (const task of unproven) board.desire(task, 'shutdown');
   }
-}
-
-function rollBack(board: ServiceBoard, culprit: Readonly<Task>, nowMs: number): boolean {
-  const { previousSpec, previousRevisionId } = board.service;
-  if (previousSpec === undefined || previousRevisionId === undefined) return false;
-  board.patchService({
-    spec: previousSpec,
-    revisionId: previousRevisionId,
-    previousSpec: undefined,
-    previousRevisionId: undefined,
-    updateStatus: rolledBackStatus(culprit.id, nowMs),
-  });
-  return true;
 }
 
 function isBusy(task: Readonly<Task>, rules: UpdateRules, nowMs: number): boolean {

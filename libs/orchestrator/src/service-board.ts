@@ -36,9 +36,7 @@ export interface Slot {
   tasks: Readonly<Task>[];
 }
 
-type ServiceFields = Partial<
-  Pick<Service, 'spec' | 'previousSpec' | 'revisionId' | 'previousRevisionId' | 'updateStatus'>
->;
+type ServiceFields = Partial<Omit<Draft<Service>, 'id' | 'endpoint'>>;
 
 export interface NewTask {
   slot: number;
@@ -63,14 +61,18 @@ export class ServiceBoard {
   #serviceFields: ServiceFields | undefined;
   #wakeAtMs: number | undefined;
 
-  constructor(input: PlanningInput, service: Readonly<Service>) {
+  constructor(
+    input: PlanningInput,
+    service: Readonly<Service>,
+    tasks = input.view.tasksOfService(service.id),
+  ) {
     this.input = input;
     this.#service = service;
     const mode = service.spec.Mode;
     this.isGlobal = mode?.Global !== undefined || mode?.GlobalJob !== undefined;
     this.isJob = isJob(service.spec);
     this.#templates = new TemplateComparison(input.view);
-    for (const task of input.view.tasksOfService(service.id)) this.slotFor(task).tasks.push(task);
+    for (const task of tasks) this.slotFor(task).tasks.push(task);
     for (const slot of this.slots.values()) slot.tasks.sort(byAge);
   }
 
@@ -106,6 +108,26 @@ export class ServiceBoard {
       (a, b) => a.order - b.order || (a.key < b.key ? -1 : 1),
     );
     return this.#sortedSlots;
+  }
+
+  tasks(): Readonly<Task>[] {
+    return this.sortedSlots().flatMap(({ tasks }) => tasks);
+  }
+
+  /** A board with some of the tasks, which plans them as if the service were `service`. It must not patch the service. */
+  part(service: Readonly<Service>, has: (task: Readonly<Task>) => boolean): ServiceBoard {
+    return new ServiceBoard(this.input, service, this.tasks().filter(has));
+  }
+
+  /** Takes over what was decided on parts that together have all tasks. */
+  merge(parts: readonly ServiceBoard[]): void {
+    for (const slot of this.slots.values()) slot.tasks = [];
+    for (const part of parts) {
+      for (const task of part.tasks()) this.slotFor(task).tasks.push(task);
+      this.write(part.changes());
+      if (part.wakeAtMs !== undefined) this.wakeAt(part.wakeAtMs);
+    }
+    for (const slot of this.slots.values()) slot.tasks.sort(byAge);
   }
 
   slotFor(task: Pick<Task, 'slot' | 'nodeId'>): Slot {
@@ -278,6 +300,11 @@ export class ServiceBoard {
   patchService(fields: ServiceFields): void {
     this.#serviceFields = { ...this.#serviceFields, ...fields };
     this.#service = { ...this.#service, ...fields };
+  }
+
+  /** For changes that the board does not need to see, such as rows of a feature's table. */
+  write(changes: readonly Change[]): void {
+    for (const change of changes) this.#taskChanges.push(change);
   }
 
   wakeAt(atMs: number): void {

@@ -1,5 +1,13 @@
 /** The data that a task mounts and that outlives it: named volumes, host directories and remote file systems. */
-import { remembered, taskNameOf, type ClusterView, type Mount, type Revision, type Task } from '#libs/model';
+import {
+  remembered,
+  taskNameOf,
+  type ClusterView,
+  type Mount,
+  type Revision,
+  type Task,
+  type TaskSpec,
+} from '#libs/model';
 import { expandTemplate, type TemplateContext } from '#libs/template';
 
 export interface DataMount {
@@ -25,9 +33,16 @@ const anyNode = '<node>';
 const namesTask = /\.Task\.(ID|Name)/;
 const none: readonly DataMount[] = [];
 
+function mountsOf({ ContainerSpec: spec }: Readonly<TaskSpec>): Mount[] {
+  return [...(spec?.Mounts ?? []), ...mountsOfLabel(spec?.Labels?.['com.enxame.host-config'])];
+}
+
+export function hasWritableData(template: Readonly<TaskSpec>): boolean {
+  return mountsOf(template).some((mount) => describe(mount, String).some(({ isWritable }) => isWritable));
+}
+
 const dataOfRevision = remembered((revision: Readonly<Revision>): RevisionData => {
-  const spec = revision.taskTemplate.ContainerSpec;
-  const mounts = [...(spec?.Mounts ?? []), ...mountsOfLabel(spec?.Labels?.['com.enxame.host-config'])];
+  const mounts = mountsOf(revision.taskTemplate);
   const sources = mounts.map((mount) => `${mount.Source} ${deviceOf(mount)}`).join();
   if (!sources.includes('{{')) return { mounts, fixed: mounts.flatMap((mount) => describe(mount, String)) };
   return namesTask.test(sources) ? { mounts } : { mounts, bySlot: new Map() };

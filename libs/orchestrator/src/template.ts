@@ -39,7 +39,7 @@ function strip(template: TaskSpec): TaskSpec {
 }
 
 // Keys in order; absent, empty and null members are the same thing to Docker's clients.
-function canonical(value: unknown): string {
+export function canonical(value: unknown): string {
   return JSON.stringify(value, (_, member: unknown) => {
     if (member === null || typeof member !== 'object' || Array.isArray(member)) return member;
     const entries = Object.entries(member)

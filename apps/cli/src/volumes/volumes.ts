@@ -1,17 +1,15 @@
 /** `enxame volume`. The leader carries out a move; this command starts it and shows its progress. */
-import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
-import { describeError } from '#libs/model';
+import type { ApiClient, Operations } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { aligned } from '../status/screen.js';
+import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 
 type Move = Operations['getVolumeMove']['response'];
 
 const pollMs = 250;
-/** Longer than an election. */
-const outageMsMax = 60_000;
 const startWaitMs = 120_000;
 
 export async function listVolumes({ json }: { json: boolean }): Promise<void> {
@@ -104,19 +102,8 @@ async function untilStarted(client: ApiClient, name: string): Promise<void> {
   }
 }
 
-/** Waits through a restart of the manager or a change of leader. */
-async function readMove(client: ApiClient, name: string): Promise<Move> {
-  const untilMs = performance.now() + outageMsMax;
-  for (;;) {
-    try {
-      return await client.call('getVolumeMove', { params: { name } });
-    } catch (cause) {
-      if (cause instanceof ApiError && cause.status < 500) throw cause;
-      if (performance.now() > untilMs)
-        throw new UserError(`${describeError(cause)}. Run the same command to continue`, { cause });
-      await sleep(1_000);
-    }
-  }
+function readMove(client: ApiClient, name: string): Promise<Move> {
+  return throughOutage(() => client.call('getVolumeMove', { params: { name } }));
 }
 
 function formatBytes(bytes: number): string {

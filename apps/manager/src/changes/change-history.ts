@@ -125,13 +125,19 @@ function describe(applied: AppliedChange, view: ClusterView): KeptChange[] {
   const service = (applied.after ?? applied.before)!.spec;
   const changes: ChangeDto[] = [{ type: 'service', action, id, name: service.Name }];
   const [earlier, state] = [applied.before?.updateStatus?.state, applied.after?.updateStatus?.state];
-  if (state !== undefined && state !== earlier)
+  const message = applied.after?.updateStatus?.message;
+  const percent = applied.after?.traffic?.percent;
+  const hasAdvanced =
+    message !== applied.before?.updateStatus?.message || percent !== applied.before?.traffic?.percent;
+  if (state !== undefined && (state !== earlier || hasAdvanced))
     changes.push({
       type: 'rollout',
       action: earlier === undefined ? 'create' : 'update',
       id,
       name: service.Name,
       state,
+      message,
+      percent,
     });
   return changes.map((change) => ({ service, change }));
 }

@@ -19,6 +19,9 @@ export class ChangeDto {
   @Field('string', { description: "For a rollout, its service's id" }) id!: string;
   @Field('string', { description: "The node's host name, or the service's name" }) name!: string;
   @Field('string', { optional: true, description: 'Of a task, node or rollout' }) state?: string;
+  @Field('string', { optional: true, description: 'Of a rollout' }) message?: string;
+  @Field('integer', { optional: true, description: "Of a rollout: the new version's share of the traffic" })
+  percent?: number;
   @Field('string', { optional: true, description: 'Of a task' }) desiredState?: string;
   @Field('string', { optional: true, description: 'Of a task' }) serviceId?: string;
   @Field('string', { optional: true, description: 'Of a task' }) nodeId?: string;

@@ -9,6 +9,7 @@ import type {
   Service,
   StoreEvent,
 } from '#libs/model';
+import { rolloutSettings } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 
 export function eventsOf({ atMs, changes }: StoreEvent): ClusterEvent[] {
@@ -94,6 +95,22 @@ function serviceAttributes(
     ...changed('image', imageOf(before), imageOf(after)),
     ...changed('replicas', replicasOf(before), replicasOf(after)),
     ...changed('updatestate', before?.updateStatus?.state, after?.updateStatus?.state),
+    ...rolloutAttributes(before, after),
+  };
+}
+
+/** Each decision of a rollout with the `enxame.rollout` labels. The message has its reason and numbers. */
+function rolloutAttributes(
+  before: Readonly<Service> | undefined,
+  after: Readonly<Service> | undefined,
+): Record<string, string> {
+  const message = after?.updateStatus?.message;
+  if (before === undefined || message === undefined || message === before.updateStatus?.message) return {};
+  const hasLabels = [before, after!].some(({ spec }) => rolloutSettings(spec).deadlineMs !== undefined);
+  if (!hasLabels && before.updateStatus?.reason === undefined) return {};
+  return {
+    'rollout.message': message,
+    ...(after?.traffic && { 'rollout.percent': String(after.traffic.percent) }),
   };
 }
 

@@ -12,7 +12,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { isActiveMove, StoppingWriters, volumeLocations, volumeMoves } from '#libs/orchestrator';
+import { isActiveMove, requestCounts, StoppingWriters, volumeLocations, volumeMoves } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
 import { isUneventful } from './uneventful.js';
@@ -53,6 +53,7 @@ export class Agenda {
     this.#stoppingWriters.follow(view, changes);
     for (const change of changes) this.#note(view, change);
     this.#noteVolumes(view, changes);
+    for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
   }
 
   /**

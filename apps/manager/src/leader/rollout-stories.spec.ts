@@ -1,8 +1,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
-import { dataWarningOf, locationsOfVolume, volumeLocations, volumesFeature } from '#libs/orchestrator';
+import { dataWarningOf, locationsOfVolume, specHistory, volumeLocations, volumesFeature } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
+import { promote, reportRequests, type Requests } from './testing/rollout-actions.js';
 import { World } from './testing/world.js';
 
 const stories = new URL('../../../../../apps/manager/src/leader/testdata/', import.meta.url);
@@ -26,9 +27,12 @@ class Stage {
     this.world.checkers.push((before, after) => {
       for (const service of after.services.all()) {
         const status = service.updateStatus;
-        if (status === undefined || status.state === before.services.get(service.id)?.updateStatus?.state)
-          continue;
-        this.#say(`${service.spec.Name} ${status.state}: ${this.#readable(status.message)}`);
+        const earlier = before.services.get(service.id);
+        if (status !== undefined && status.message !== earlier?.updateStatus?.message)
+          this.#say(`${service.spec.Name} ${status.state}: ${this.#readable(status.message)}`);
+        const percent = service.traffic?.percent;
+        if (percent !== earlier?.traffic?.percent)
+          this.#say(`${service.spec.Name} traffic: ${percent === undefined ? 'not split' : `${percent}% new`}`);
       }
       for (const task of after.tasks.all()) this.#tell(before.tasks.get(task.id), task);
     });
@@ -58,12 +62,29 @@ class Stage {
         break;
       case 'fail':
         for (const task of this.world.view.tasks.all()) {
-          if (this.#nameOf(task) === first && task.status.state === 'running') this.world.failTask(task);
+          const isMeant = this.#nameOf(task) === first || this.#taskName(task) === first;
+          if (isMeant && task.status.state === 'running') this.world.failTask(task);
         }
         break;
       case 'node':
         this.#node(first as NodeId, words[1] ?? '');
         break;
+      case 'requests':
+        reportRequests(this.world, first as ServiceId, {
+          old: requestsOf(options.get('old')),
+          new: requestsOf(options.get('new')),
+        });
+        break;
+      case 'promote':
+        promote(this.world, first as ServiceId);
+        break;
+      case 'history':
+        return specHistory(this.world.view, this.world.service(first as ServiceId))
+          .map(
+            ({ number, spec, outcome, restores }) =>
+              `${number} ${spec.TaskTemplate.ContainerSpec?.Image} ${outcome}${restores ? `, restores ${restores}` : ''}`,
+          )
+          .join('\n');
       case 'volumes':
         return this.#volumes();
       case 'forget':
@@ -186,6 +207,12 @@ class Stage {
   }
 }
 
+/** `3/100`: three of a hundred requests failed. */
+function requestsOf([text = '0/0']: string[] = []): Requests {
+  const [errors = 0, requests = 0] = text.split('/').map(Number);
+  return { errors, requests };
+}
+
 function specOf(base: ServiceSpec | undefined, name: string, options: Options): ServiceSpec {
   const option = (key: string) => options.get(key)?.[0];
   const seconds = (key: string) => {
@@ -209,6 +236,8 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
     ?.map((Source): Mount => ({ Type: Source.startsWith('/') ? 'bind' : 'volume', Source, Target: '/data' }));
   if (Mounts !== undefined) Object.assign(spec.TaskTemplate.ContainerSpec ?? {}, { Mounts });
   if (option('volumes') !== undefined) spec.Labels = { 'enxame.volumes': option('volumes')! };
+  for (const [key, [value = '']] of options)
+    if (key.startsWith('rollout')) spec.Labels = { ...spec.Labels, [`enxame.${key.replace('-', '.')}`]: value };
   const memory = option('memory');
   if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
   const constraints = options.get('constraint');

@@ -1,5 +1,5 @@
 /** Every feature's service labels, in the order of `docs/labels.md`. */
 import type { LabelGroup } from '#libs/model';
-import { volumeLabels } from '#libs/orchestrator';
+import { rolloutLabels, volumeLabels } from '#libs/orchestrator';
 
-export const labelGroups: readonly LabelGroup[] = [volumeLabels];
+export const labelGroups: readonly LabelGroup[] = [rolloutLabels, volumeLabels];

@@ -22,7 +22,9 @@ import {
   type ServiceId,
   type ServiceMode,
   type ServiceSpec,
+  type TaskSpec,
 } from '#libs/model';
+import { keepsHistory, recordSpecChange, specUpdate } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../clock.js';
@@ -39,11 +41,18 @@ import { randomName } from './random-name.js';
 import { payloadGuards } from './payload-references.js';
 import { withOrderOf } from './reference-order.js';
 import { checkServiceSpec } from './service-rules.js';
-import { hasRole, requireInScope, type Access } from '../api/routing/index.js';
+import { authorOf, hasRole, requireInScope, type Access } from '../api/routing/index.js';
 
 const nameAttemptsMax = 100;
 /** Tasks changed in one transaction: a log entry has a size limit, and the leader's loops do the rest. */
 const tasksPerTransactionMax = 2_000;
+
+/** An earlier spec to go back to. */
+export interface Restoration {
+  spec: ServiceSpec;
+  /** For the history: `aborted`. The caller's name is added. */
+  action: string;
+}
 
 @Injectable()
 export class ServiceWriter {
@@ -71,8 +80,10 @@ export class ServiceWriter {
     }
     const id = this.newId<ServiceId>();
     const revision = this.#revisionOf({ id }, spec, auth);
+    const release = { number: 1, atMs: this.clock.nowMs(), author: authorOf(access) };
+    const service = { id, spec, revisionId: revision.id, ...(keepsHistory(view) && { release }) };
     await this.store.propose([
-      { op: 'put', table: 'services', object: { id, spec, revisionId: revision.id } },
+      { op: 'put', table: 'services', object: service },
       { op: 'put', table: 'revisions', object: revision },
       ...payloadGuards(spec.TaskTemplate.ContainerSpec),
     ]);
@@ -116,27 +127,16 @@ export class ServiceWriter {
     }
     checkServiceSpec(view, spec, service.id);
     // A job runs again for every update, and its runs are told apart by their revisions.
-    const sameTemplate =
-      !isJob(spec) &&
-      isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(service.spec.TaskTemplate));
+    const sameTemplate = !isJob(spec) && isSameTemplate(spec.TaskTemplate, service.spec.TaskTemplate);
     const kept = registry.isFromPrevious ? service.previousRevisionId : service.revisionId;
     const auth = registry.auth ?? (kept && view.revisions.get(kept)?.registryAuth);
     const revision = sameTemplate ? undefined : this.#revisionOf(service, spec, auth);
-    const changes: Change[] = [
-      {
-        op: 'patch',
-        table: 'services',
-        id: service.id,
-        ifVersion: service.version,
-        fields: {
-          spec,
-          previousSpec: service.spec,
-          revisionId: revision?.id ?? service.revisionId,
-          previousRevisionId: service.revisionId,
-          updateStatus: undefined,
-        },
-      },
-    ];
+    const changes = specUpdate(view, service, {
+      spec,
+      revisionId: revision?.id ?? service.revisionId,
+      author: authorOf(access),
+      atMs: this.clock.nowMs(),
+    });
     if (revision !== undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
     else if (registry.auth !== undefined) {
       changes.push({
@@ -150,27 +150,45 @@ export class ServiceWriter {
   }
 
   /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */
-  async rollBack(access: Access, reference: string, version: number): Promise<void> {
-    await proposeInSequence(this.store, () => this.#rollingBack(access, reference, version));
+  rollBack(access: Access, reference: string, version: number): Promise<void> {
+    return this.restore(access, reference, (_, service) => {
+      requireSpecOf(service, version);
+      if (service.previousSpec === undefined)
+        throw new EnxameError('failed-precondition', `service ${service.id} does not have a previous spec`);
+      return { spec: service.previousSpec, action: 'rolled back' };
+    });
   }
 
-  #rollingBack(access: Access, reference: string, version: number): Change[] {
-    const view = this.store.view();
-    const service = findService(view, reference);
-    requireInScope(access, 'service', service.spec);
-    requireSpecOf(service, version);
-    const { previousSpec } = service;
-    if (previousSpec === undefined) {
-      throw new EnxameError('failed-precondition', `service ${service.id} does not have a previous spec`);
-    }
-    access.policy?.checkService(view, previousSpec);
-    checkServiceSpec(view, previousSpec, service.id);
-    const kept =
-      !isJob(previousSpec) &&
-      service.previousRevisionId !== undefined &&
-      view.revisions.get(service.previousRevisionId) !== undefined;
+  /** Rolls back to the spec that `choose` returns. It is called again if the service changes meanwhile. */
+  async restore(
+    access: Access,
+    reference: string,
+    choose: (view: ClusterView, service: Readonly<Service>) => Restoration,
+  ): Promise<void> {
+    await proposeInSequence(this.store, () => {
+      const view = this.store.view();
+      const service = findService(view, reference);
+      requireInScope(access, 'service', service.spec);
+      return this.#restoring(access, view, service, choose(view, service));
+    });
+  }
+
+  #restoring(
+    access: Access,
+    view: ClusterView,
+    service: Readonly<Service>,
+    { spec, action }: Restoration,
+  ): Change[] {
+    access.policy?.checkService(view, spec);
+    checkServiceSpec(view, spec, service.id);
+    const kept = [service.previousRevisionId, service.revisionId]
+      .flatMap((id) => (id && view.revisions.get(id)) ?? [])
+      .find(({ taskTemplate }) => !isJob(spec) && isSameTemplate(taskTemplate, spec.TaskTemplate));
     const auth = view.revisions.get(service.revisionId)?.registryAuth;
-    const revision = kept ? undefined : this.#revisionOf(service, previousSpec, auth);
+    const revision = kept ?? this.#revisionOf(service, spec, auth);
+    const [author, atMs] = [authorOf(access), this.clock.nowMs()];
+    const rollbackReason = `${action} by ${author}`;
+    const { release, rows } = recordSpecChange(view, service, { spec, author, atMs, rollbackReason });
     const changes: Change[] = [
       {
         op: 'patch',
@@ -178,22 +196,20 @@ export class ServiceWriter {
         id: service.id,
         ifVersion: service.version,
         fields: {
-          spec: previousSpec,
+          spec,
           previousSpec: service.spec,
-          revisionId: revision?.id ?? (service.previousRevisionId as RevisionId),
+          revisionId: revision.id,
           previousRevisionId: service.revisionId,
-          updateStatus: isJob(previousSpec)
+          release,
+          updateStatus: isJob(spec)
             ? undefined
-            : {
-                state: 'rollback_started',
-                startedAtMs: this.clock.nowMs(),
-                message: 'manually requested rollback',
-              },
+            : { state: 'rollback_started', startedAtMs: atMs, message: 'manually requested rollback' },
         },
       },
+      ...rows,
     ];
-    if (revision !== undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
-    return [...changes, ...payloadGuards(previousSpec.TaskTemplate.ContainerSpec)];
+    if (kept === undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
+    return [...changes, ...payloadGuards(spec.TaskTemplate.ContainerSpec)];
   }
 
   /** The service is gone at once and its name free; its tasks are told to go in the same transaction. */
@@ -234,6 +250,10 @@ export class ServiceWriter {
     }
     throw new EnxameError('conflict', 'no free name was found; give the service a name');
   }
+}
+
+function isSameTemplate(a: TaskSpec, b: TaskSpec): boolean {
+  return isDeepStrictEqual(shownTaskSpec(a), shownTaskSpec(b));
 }
 
 /**

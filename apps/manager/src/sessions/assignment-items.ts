@@ -76,7 +76,9 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
   for (const task of view.tasksOfService(service.id)) {
     if (task.nodeId === undefined || !isEndpoint(task, view.nodes.get(task.nodeId))) continue;
     const { id, nodeId, slot, networks } = task;
-    endpoints.push({ taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks });
+    const endpoint: EndpointItem = { taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks };
+    if (task.revisionId === service.traffic?.revisionId) endpoint.isNew = true;
+    endpoints.push(endpoint);
   }
   const { virtualIps, ports } = service.endpoint;
   const aliases = aliasesOf(view, service);
@@ -89,6 +91,7 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     endpoint: service.endpoint,
     aliases,
     endpoints,
+    ...(service.traffic && { newPercent: service.traffic.percent }),
   };
 }
 

@@ -11,7 +11,7 @@ export function selectTasks(
   view: ClusterView,
   text: string | undefined,
   self: NodeId | undefined,
-): { candidates: Iterable<Readonly<Task>>; matches(task: Readonly<Task>): boolean } {
+): { candidates: Iterable<Readonly<Task>>; matches(task: Readonly<Task>): boolean; upToDate: boolean } {
   const filters = parseFilters(text, filterNames);
   for (const state of filters.get('desired-state') ?? []) {
     if (!desiredStates.includes(state))
@@ -35,7 +35,7 @@ export function selectTasks(
     (services && [...new Set(services)].flatMap(({ id }) => view.tasksOfService(id))) ??
     (nodes && [...new Set(nodes)].flatMap(({ id }) => view.tasksOfNode(id))) ??
     view.tasks.all();
-  return { candidates, matches };
+  return { candidates, matches, upToDate };
 }
 
 /** Docker lets tasks be found by their service's labels, which is how stacks are told apart. */

@@ -11,12 +11,17 @@ import {
   type Task,
   type TaskSpec,
 } from '#libs/model';
-import { dataWarningOf } from '#libs/orchestrator';
+import { dataWarningOf, isOnTrial, phaseText } from '#libs/orchestrator';
 import { presentMeta } from '../api/edge/present.js';
 import { presentNetwork } from '../networks/network.presenter.js';
 import { shownAddresses } from '../services/service.presenter.js';
 
-export function presentTask(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
+/** `forProgress`: for the progress bars of `docker service update`. */
+export function presentTask(
+  view: ClusterView,
+  task: Readonly<Task>,
+  { forProgress = false } = {},
+): Record<string, unknown> {
   const revision = view.revisions.get(task.revisionId);
   return extended(presentMeta(task), {
     Labels: {},
@@ -24,7 +29,7 @@ export function presentTask(view: ClusterView, task: Readonly<Task>): Record<str
     ServiceID: task.serviceId,
     ...(task.slot === 0 ? {} : { Slot: task.slot }),
     ...(task.nodeId === undefined ? {} : { NodeID: task.nodeId }),
-    Status: presentStatus(view, task),
+    Status: presentStatus(view, task, forProgress),
     DesiredState: task.desiredState,
     ...(task.networks.length === 0 ? {} : { NetworksAttachments: presentAttachments(view, task) }),
     ...(revision?.jobIteration === undefined ? {} : { JobIteration: { Index: revision.jobIteration } }),
@@ -33,13 +38,22 @@ export function presentTask(view: ClusterView, task: Readonly<Task>): Record<str
   });
 }
 
-function presentStatus(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
+/** The rollout's progress, for a running task of a version that is still being tested. */
+function trialNoteOf(view: ClusterView, task: Readonly<Task>): string | undefined {
+  const service = view.services.get(task.serviceId);
+  if (service?.rollout?.revisionId !== task.revisionId || !isOnTrial(service)) return undefined;
+  return task.status.state === 'running' && isWanted(task) ? phaseText(service.rollout) : undefined;
+}
+
+function presentStatus(view: ClusterView, task: Readonly<Task>, forProgress: boolean): Record<string, unknown> {
   const { status } = task;
+  const note = trialNoteOf(view, task);
   // `docker service ps` has no other column for a warning.
-  const error = status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task)) : undefined);
+  const error = status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
-    State: status.state,
+    // The docker CLI would report success as soon as every slot has a running task of the new version.
+    State: forProgress && note !== undefined ? 'starting' : status.state,
     Message: status.message,
     ...(error === undefined ? {} : { Err: error }),
     ...(status.container === undefined

@@ -33,10 +33,10 @@ export class TasksController {
   list(@Caller() access: Access, @Query('filters') filters: string | undefined): unknown {
     const view = this.store.view();
     const self: NodeId | undefined = this.#self.idIn(view);
-    const { candidates, matches } = selectTasks(view, filters, self);
+    const { candidates, matches, upToDate } = selectTasks(view, filters, self);
     return listAnswer(candidates, {
       matches: (task) => matches(task) && inScope(access, serviceOfTask(view, task)),
-      present: (task) => shownTo(access, presentTask(view, task)),
+      present: (task) => shownTo(access, presentTask(view, task, { forProgress: upToDate })),
     });
   }
 

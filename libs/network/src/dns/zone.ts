@@ -1,5 +1,6 @@
 /** The names of the cluster, by network: what a container may ask for is what its networks hold. Pure. */
 import {
+  endpointsInUse,
   taskNameOf,
   type AttachmentItem,
   type BalanceItem,
@@ -120,7 +121,7 @@ export class Zone {
     }
     for (const networkId of Object.keys(item.aliases) as NetworkId[]) networkIds.add(networkId);
     for (const networkId of networkIds) {
-      const tasks = item.endpoints.flatMap((endpoint) =>
+      const tasks = endpointsInUse(item).flatMap((endpoint) =>
         endpoint.networks
           .filter((network) => network.networkId === networkId)
           .flatMap((network) => this.#both(networkId, network.address)),

@@ -9,6 +9,7 @@ import {
   type VirtualAddress,
 } from '#libs/balancer';
 import {
+  endpointsInUse,
   remembered,
   type BalanceItem,
   type EndpointItem,
@@ -49,16 +50,22 @@ function present(addresses: readonly (string | undefined)[]): string[] {
   return addresses.filter((address): address is string => address !== undefined).sort();
 }
 
+function backendsOf(
+  item: BalanceItem,
+  addressOf: (endpoint: EndpointItem) => string | undefined,
+): Pick<VirtualAddress, 'backends' | 'share'> {
+  const { endpoints, newPercent: percent = 0 } = item;
+  const backends = present(endpointsInUse(item).map(addressOf));
+  if (percent === 0 || percent === 100) return { backends };
+  return { backends, share: { percent, backends: present(endpoints.filter(({ isNew }) => isNew).map(addressOf)) } };
+}
+
 /** Published connections go straight to a task's first address; which of its networks that is makes no difference. */
-function publishedPorts(
-  { endpoint }: BalanceItem,
-  to: readonly EndpointItem[],
-  isHostMode: boolean,
-): PublishedPort[] {
-  const backends = present(to.map(({ networks }) => networks[0]?.address));
+function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[] {
+  const to = backendsOf(item, ({ networks }) => networks[0]?.address);
   // A host port exists only where the task is; elsewhere the port is the node's own.
-  if (isHostMode && backends.length === 0) return [];
-  return endpoint.ports
+  if (isHostMode && to.backends.length === 0) return [];
+  return item.endpoint.ports
     .filter(
       ({ PublishMode, PublishedPort }) => (PublishMode === 'host') === isHostMode && PublishedPort !== 0,
     )
@@ -66,7 +73,7 @@ function publishedPorts(
       protocol,
       publishedPort,
       targetPort,
-      backends,
+      ...to,
     }));
 }
 
@@ -77,10 +84,10 @@ const balancedEverywhere = remembered((item: BalanceItem) => ({
       serviceId: item.id,
       networkId,
       address,
-      backends: present(item.endpoints.map((endpoint) => addressOn(endpoint, networkId))),
+      ...backendsOf(item, (endpoint) => addressOn(endpoint, networkId)),
     }),
   ),
-  ports: publishedPorts(item, item.endpoints, false),
+  ports: publishedPorts(item, false),
 }));
 
 /**
@@ -187,10 +194,13 @@ export function ipv6ProgramOf(
       const network = overlays.find(({ id }) => id === virtual.networkId);
       const address = network && twinOn(network, virtual.address);
       if (address === undefined) return [];
+      const twins = (backends: readonly string[]) => backends.flatMap((each) => twinOn(network!, each) ?? []);
+      const { backends, share } = virtual;
       return {
         ...virtual,
         address,
-        backends: virtual.backends.flatMap((each) => twinOn(network!, each) ?? []),
+        backends: twins(backends),
+        ...(share && { share: { ...share, backends: twins(share.backends) } }),
       };
     }),
     localBackends: twinsOf(balancer.localBackends),
@@ -238,7 +248,7 @@ export function balancerProgramOf(
     const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
     // A task can meet itself only behind an address of the service or a port.
     if (here.length === 0 || item.endpoint.virtualIps.length + item.endpoint.ports.length === 0) continue;
-    publishedPorts(item, here, true).forEach(publishService);
+    publishedPorts({ ...item, endpoints: here }, true).forEach(publishService);
     for (const { networks } of here) for (const { address } of networks) localBackends.add(address);
   }
   for (const own of local.endpoints.flatMap((endpoint) => endpoint.ports)) {

@@ -46,6 +46,11 @@ export function rootAccess(): Access {
   return { role: 'admin', audit: {} };
 }
 
+/** The caller's name in a service's history. */
+export function authorOf({ token }: Access): string {
+  return token === undefined ? 'root' : `token ${token.name}`;
+}
+
 export function hasRole(access: Access, role: Role): boolean {
   return roles.indexOf(access.role) >= roles.indexOf(role);
 }

@@ -17,6 +17,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
+import { specUpdate } from '#libs/orchestrator';
 import { applyChanges } from '#libs/store';
 import { Agenda } from '../agenda.js';
 import type { Scope } from '../loops.js';
@@ -200,25 +201,14 @@ export class World {
     return service;
   }
 
-  /** Updates a service as the API does: the new spec, the former one beside it, and no status of an old rollout. */
+  /** Updates a service as the API does. */
   updateService(id: ServiceId, spec: ServiceSpec): void {
     const service = this.service(id);
     const sameTemplate = JSON.stringify(spec.TaskTemplate) === JSON.stringify(service.spec.TaskTemplate);
     const revisionId = sameTemplate ? service.revisionId : this.newId<RevisionId>();
     this.commit([
       ...(sameTemplate ? [] : [revision(revisionId, id, spec)]),
-      {
-        op: 'patch',
-        table: 'services',
-        id,
-        fields: {
-          spec,
-          revisionId,
-          previousSpec: service.spec,
-          previousRevisionId: service.revisionId,
-          updateStatus: undefined,
-        },
-      },
+      ...specUpdate(this.view, service, { spec, revisionId, author: 'root', atMs: this.nowMs }),
     ]);
     this.settle();
   }

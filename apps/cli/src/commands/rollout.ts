@@ -1,0 +1,32 @@
+/** Commands for rollouts and a service's history. */
+import { abort, promote, showHistory, showRollout, undo } from '../rollouts/rollouts.js';
+import { wholeNumber, type CliCommand } from './command.js';
+
+export function addRolloutCommands(program: CliCommand): void {
+  const rollout = program.command('rollout').description("Follow, promote and roll back a service's updates");
+  const command = (name: string, description: string): CliCommand =>
+    rollout
+      .command(name)
+      .description(description)
+      .argument('<service>', 'Service name or ID')
+      .option('--json', 'Print JSON', false)
+      .example(`enxame rollout ${name} shop`);
+
+  command('status', 'Show the progress of the latest rollout')
+    .option('-w, --watch', 'Wait until the rollout ends. Exits 1 if it is rolled back or paused', false)
+    .example('enxame rollout status --watch shop')
+    .action(showRollout);
+
+  command('promote', 'Accept a canary and skip its remaining steps, or make the blue-green switch').action(
+    promote,
+  );
+
+  command('abort', 'Stop an unfinished update and roll it back').action(abort);
+
+  command('history', 'List the last ten specs with their outcomes and changes').action(showHistory);
+
+  command('undo', 'Roll back to the last good spec')
+    .option('--to <number>', 'Roll back to this spec of the history instead', wholeNumber)
+    .example('enxame rollout undo shop --to 7')
+    .action(undo);
+}

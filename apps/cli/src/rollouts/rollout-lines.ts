@@ -1,0 +1,91 @@
+/** A rollout and a history as text. Pure. */
+import type { Operations } from '#libs/api-client';
+import { aligned } from '../status/screen.js';
+import { shownTime } from '../tokens/tokens.js';
+
+export type Rollout = Operations['getRollout']['response'];
+type Step = Rollout['steps'][number];
+type Entry = Operations['listServiceHistory']['response']['entries'][number];
+
+const valueLengthMax = 60;
+const changesShownMax = 8;
+
+export function progressLine({ message, updatedTasks, oldTasks }: Rollout): string {
+  return printable(`${message} [tasks: ${updatedTasks} updated, ${oldTasks} old]`);
+}
+
+export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
+  const { service, number, restores, state, message, percent, steps, currentStep, stepEndsAt } = rollout;
+  const left = stepEndsAt && `, ${Math.max(0, Math.ceil((Date.parse(stepEndsAt) - nowMs) / 1000))}s left`;
+  const rows = [
+    ...steps.map((step) => stepRow(step, verdictWords[step.verdict])),
+    ...(currentStep === undefined ? [] : [stepRow(currentStep, `in progress${left ?? ''}`)]),
+  ];
+  const head = ['TRAFFIC', 'ERRORS (NEW)', 'ERRORS (OLD)', 'P95 (NEW)', 'P95 (OLD)', 'VERDICT'];
+  return [
+    ...aligned([
+      ['Service:', `${service}, spec ${number}${restores === undefined ? '' : ` (same as ${restores})`}`],
+      ['State:', state.replace('-', ' ')],
+      ['Message:', printable(message)],
+      ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],
+      ...(percent === undefined ? [] : [['Traffic:', `${percent}% to the new version`]]),
+    ]),
+    ...(rows.length === 0 ? [] : ['', ...aligned([head, ...rows])]),
+    ...(state === 'waiting'
+      ? ['', `Run "enxame rollout promote ${service}" or "enxame rollout abort ${service}".`]
+      : []),
+  ];
+}
+
+const verdictWords = {
+  pass: 'pass',
+  fail: 'fail',
+  'too-little-traffic': 'too little traffic, judged by health',
+} satisfies Record<Step['verdict'], string>;
+
+function stepRow(step: Step, verdict: string): string[] {
+  const sides = [step.new, step.old];
+  return [
+    `${step.percent}%`,
+    ...sides.map(({ errors, requests }) => `${errors}/${requests}`),
+    ...sides.map(({ p95Ms }) => (p95Ms === undefined ? '-' : `<${p95Ms}ms`)),
+    verdict,
+  ];
+}
+
+export function historyLines(entries: readonly Entry[]): string[] {
+  const rows = entries.flatMap((entry) => {
+    const { number, time, author = '-', outcome } = entry;
+    const [first = '', ...rest] = changesOf(entry).map(printable);
+    return [
+      [String(number), shownTime(time), printable(author), outcome.replace('-', ' '), first],
+      ...rest.map((change) => ['', '', '', '', change]),
+    ];
+  });
+  const reasons = entries.flatMap(({ number, reason }) => (reason ? printable(`Spec ${number}: ${reason}`) : []));
+  return [
+    ...aligned([['SPEC', 'TIME (UTC)', 'AUTHOR', 'OUTCOME', 'CHANGES'], ...rows]),
+    ...(reasons.length === 0 ? [] : ['', ...reasons]),
+  ];
+}
+
+function changesOf({ differences, restores, image }: Entry): string[] {
+  if (restores !== undefined) return [`back to spec ${restores}`];
+  if (differences.length === 0) return image === undefined ? [] : [`Image: ${shortened(image)}`];
+  const changes = differences.slice(0, changesShownMax).map(({ field, before, after }) => {
+    if (before === undefined) return `+ ${field}: ${shortened(after ?? '')}`;
+    return after === undefined ? `- ${field}` : `${field}: ${shortened(before)} -> ${shortened(after)}`;
+  });
+  const more = differences.length - changes.length;
+  return more === 0 ? changes : [...changes, `and ${more} more (see --json)`];
+}
+
+function shortened(value: string): string {
+  const text = value.replace(/(@sha256:\w{12})\w{52}$/, '$1');
+  return text.length > valueLengthMax ? `${text.slice(0, valueLengthMax)}...` : text;
+}
+
+/** Specs and task errors are other users' text: it must not control the terminal. */
+function printable(text: string): string {
+  return text.replace(/\p{C}/gu, '?');
+}

@@ -1,0 +1,22 @@
+import { ApiError } from '#libs/api-client';
+import { describeError } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { UserError } from './user-error.js';
+
+/** Longer than an election. */
+const outageMsMax = 60_000;
+
+/** Repeats a read through a restart of the manager or a change of leader. */
+export async function throughOutage<T>(read: () => Promise<T>): Promise<T> {
+  const untilMs = performance.now() + outageMsMax;
+  for (;;) {
+    try {
+      return await read();
+    } catch (cause) {
+      if (cause instanceof ApiError && cause.status < 500) throw cause;
+      if (performance.now() > untilMs)
+        throw new UserError(`${describeError(cause)}. Run the same command to continue`, { cause });
+      await sleep(1_000);
+    }
+  }
+}

@@ -1,0 +1,69 @@
+import { findService } from '#libs/docker-api';
+import type { ClusterStore, Service } from '#libs/model';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { proposeInSequence } from '../api/edge/in-sequence.js';
+import { storeToken } from '../api/edge/providers.js';
+import { authorOf, Caller, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
+import { ServiceWriter } from '../services/service-writer.js';
+import { abortTarget, promotion, undoTarget } from './rollout-commands.js';
+import { HistoryDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
+import { presentHistory, presentRollout } from './rollouts.presenter.js';
+
+@Controller('enxame/v1/services/:service')
+export class RolloutsController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(ServiceWriter) private readonly writer: ServiceWriter,
+  ) {}
+
+  @Get('rollout')
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: "Get the progress of a service's latest rollout", response: RolloutDto })
+  getRollout(@Caller() access: Access, @Param('service') reference: string): RolloutDto {
+    return presentRollout(this.store.view(), this.#find(access, reference));
+  }
+
+  @Get('history')
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: "List a service's last ten specs", response: HistoryDto })
+  listServiceHistory(@Caller() access: Access, @Param('service') reference: string): HistoryDto {
+    return presentHistory(access, this.store.view(), this.#find(access, reference));
+  }
+
+  @Post('rollout/promote')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Accept a canary, or switch a blue-green rollout', response: RolloutDto })
+  async promoteRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
+    await proposeInSequence(this.store, () => [promotion(this.#find(access, reference), authorOf(access))]);
+    return this.getRollout(access, reference);
+  }
+
+  @Post('rollout/abort')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Roll back an unfinished update', response: RolloutDto })
+  async abortRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
+    await this.writer.restore(access, reference, abortTarget);
+    return this.getRollout(access, reference);
+  }
+
+  @Post('rollout/undo')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Roll back to a spec in the history', response: RolloutDto })
+  async undoRollout(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Body() { to }: UndoRequestDto,
+  ): Promise<RolloutDto> {
+    await this.writer.restore(access, reference, (view, service) => undoTarget(view, service, to));
+    return this.getRollout(access, reference);
+  }
+
+  #find(access: Access, reference: string): Readonly<Service> {
+    const service = findService(this.store.view(), reference);
+    requireInScope(access, 'service', service.spec);
+    return service;
+  }
+}

@@ -1,0 +1,95 @@
+/** A service's rollout and history as the API shows them. Pure. */
+import { isWanted, type ClusterView, type Service, type UpdateState } from '#libs/model';
+import {
+  comparisonOf,
+  judge,
+  rolloutSettings,
+  specHistory,
+  TemplateComparison,
+  type HistoryEntry,
+} from '#libs/orchestrator';
+import type { Access } from '../api/routing/index.js';
+import type { HistoryDto, RolloutDto } from './rollouts.dto.js';
+import { specDifferences } from './spec-differences.js';
+
+const stateNames = {
+  updating: 'in-progress',
+  paused: 'paused',
+  completed: 'completed',
+  rollback_started: 'rolling-back',
+  rollback_paused: 'paused',
+  rollback_completed: 'rolled-back',
+} as const satisfies Record<UpdateState, RolloutDto['state']>;
+
+export function presentRollout(view: ClusterView, service: Readonly<Service>): RolloutDto {
+  const { spec, updateStatus, revisionId } = service;
+  const history = specHistory(view, service);
+  const current = history.at(-1)!;
+  const { state, message } = stateOf(service, current);
+  const failed = state === 'rolling-back' || state === 'rolled-back' ? history.at(-2) : undefined;
+  const templates = new TemplateComparison(view);
+  const running = view
+    .tasksOfService(service.id)
+    .filter((task) => isWanted(task) && task.status.state === 'running');
+  const updated = running.filter((task) => templates.sameButForConstraints(task.revisionId, revisionId));
+  return {
+    service: spec.Name,
+    number: current.number,
+    restores: current.restores,
+    state,
+    message,
+    strategy: rolloutSettings(spec).strategy,
+    updatedTasks: updated.length,
+    oldTasks: running.length - updated.length,
+    startedAt: updateStatus && new Date(updateStatus.startedAtMs).toISOString(),
+    steps: (failed ?? current).steps ?? [],
+    ...progressOf(view, service),
+  };
+}
+
+/** Without a status the tasks tell: the leader may not have seen the update yet, or no task had to be replaced. */
+function stateOf(
+  { updateStatus, rollout }: Readonly<Service>,
+  { outcome }: HistoryEntry,
+): Pick<RolloutDto, 'state' | 'message'> {
+  if (updateStatus === undefined) {
+    return outcome === 'in-progress'
+      ? { state: 'in-progress', message: 'waiting for new tasks' }
+      : { state: 'completed', message: 'up to date' };
+  }
+  const { state, message } = updateStatus;
+  const isWaiting = state === 'updating' && rollout?.phase === 'waiting' && rollout.promotedBy === undefined;
+  return { state: isWaiting ? 'waiting' : stateNames[state], message };
+}
+
+function progressOf(view: ClusterView, service: Readonly<Service>): Partial<RolloutDto> {
+  const { rollout, traffic, spec, revisionId } = service;
+  if (rollout?.revisionId !== revisionId || traffic === undefined) return {};
+  const { percent } = traffic;
+  const { maxErrors, stepTimeMs } = rolloutSettings(spec);
+  const isCounting = rollout.phase === 'testing' || rollout.phase === 'waiting';
+  return {
+    strategy: rollout.strategy,
+    percent,
+    steps: rollout.results,
+    ...(isCounting && { currentStep: { percent, ...judge(comparisonOf(view, service), maxErrors, 'during') } }),
+    ...(rollout.phase === 'testing' && { stepEndsAt: new Date(rollout.windowMs + stepTimeMs).toISOString() }),
+  };
+}
+
+export function presentHistory(access: Access, view: ClusterView, service: Readonly<Service>): HistoryDto {
+  const history = specHistory(view, service);
+  return {
+    entries: history.map(({ number, atMs, author, outcome, reason, restores, spec, steps = [] }, at) => ({
+      number,
+      time: new Date(atMs).toISOString(),
+      author,
+      outcome,
+      reason,
+      restores,
+      image: spec.TaskTemplate.ContainerSpec?.Image,
+      differences: at === 0 ? [] : specDifferences(access, history[at - 1]!.spec, spec),
+      steps,
+    })),
+  };
+}

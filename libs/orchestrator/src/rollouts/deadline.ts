@@ -1,0 +1,23 @@
+/** `enxame.rollout.deadline`: a rollout that waits too long for a task fails. */
+import { taskNameOf, type Task } from '#libs/model';
+import type { ServiceBoard } from '../service-board.js';
+import { rolloutSettings } from './settings.js';
+
+/** The reason to fail, once the deadline has passed since the last progress. `awaited` is a new task that does not run yet. */
+export function missedDeadline(
+  board: ServiceBoard,
+  progressAtMs: number,
+  awaited: Readonly<Task> | undefined,
+): string | undefined {
+  const { spec } = board.service;
+  const { deadlineMs } = rolloutSettings(spec);
+  if (deadlineMs === undefined) return undefined;
+  if (progressAtMs + deadlineMs > board.input.nowMs) {
+    board.wakeAt(progressAtMs + deadlineMs);
+    return undefined;
+  }
+  const reason = `no progress for ${deadlineMs % 60_000 === 0 ? `${deadlineMs / 60_000}m` : `${deadlineMs / 1000}s`}`;
+  if (awaited === undefined) return reason;
+  const { state, error = awaited.waitsFor } = awaited.status;
+  return `${reason}: task ${taskNameOf(spec.Name, awaited)} is ${state}${error ? `: ${error}` : ''}`;
+}

@@ -1,0 +1,15 @@
+export {
+  keepsHistory,
+  lastGoodEntry,
+  outcomes,
+  pastSpecs,
+  recordSpecChange,
+  specHistory,
+  withScaleOf,
+  type HistoryEntry,
+} from './history.js';
+export { phaseText } from './progress-message.js';
+export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
+export { rolloutLabels, rolloutSettings, rolloutsFeature } from './settings.js';
+export { specUpdate } from './spec-update.js';
+export { judge } from './verdict.js';

@@ -1,0 +1,31 @@
+/** A canary or blue-green rollout in words. */
+import type { RolloutProgress, StepResult } from '#libs/model';
+
+/** For `UpdateStatus.Message` and events: what happens now, and why if a verdict or a user caused it. */
+export function progressMessage(next: RolloutProgress, before: RolloutProgress | undefined): string {
+  const result = next.results[before?.results.length ?? 0];
+  const cause = next.promotedBy === undefined ? result && resultText(result) : `promoted by ${next.promotedBy}`;
+  return cause === undefined ? phaseText(next) : `${phaseText(next)} (${cause})`;
+}
+
+/** At most 74 characters, which is what `docker service update` shows of a task. */
+export function phaseText({ strategy, steps, step, phase }: RolloutProgress): string {
+  const percent = steps[step]!;
+  const share = percent === 0 ? 'ready for testing, no traffic yet' : `${percent}% of traffic`;
+  const name = strategy === 'canary' ? `canary step ${step + 1} of ${steps.length}` : strategy;
+  switch (phase) {
+    case 'starting':
+      return `${name}: ${strategy === 'blue-green' && step > 0 ? 'switching' : 'starting new tasks'}`;
+    case 'testing':
+      return `${name}: ${share}`;
+    case 'waiting':
+      return `${strategy}: ${percent}% of traffic, waiting for "enxame rollout promote"`;
+    case 'replacing':
+      return `${strategy}: replacing the old tasks`;
+  }
+}
+
+function resultText({ percent, verdict, reason }: StepResult): string {
+  const words = verdict === 'pass' ? 'passed' : 'had too little traffic and passed on health';
+  return `the step at ${percent}% ${words}: ${reason}`;
+}

@@ -1,0 +1,74 @@
+/**
+ * The requests that each version has served in a rollout's current window. They are stored, so that a new leader goes on with the same
+ * numbers and every manager can show them. They have a table of their own: a change of the service each second would wake its watchers.
+ */
+import {
+  emptyHistogram,
+  FeatureTable,
+  type Change,
+  type ClusterView,
+  type ObjectMeta,
+  type RevisionTraffic,
+  type Service,
+  type ServiceId,
+  type ServiceTraffic,
+} from '#libs/model';
+import type { Comparison } from './verdict.js';
+
+interface RequestCounts extends ObjectMeta, Comparison {
+  id: ServiceId;
+  /** `windowMs` of the rollout when these were counted. */
+  windowMs: number;
+  /** The old version in the last window in which it had enough requests. */
+  earlier: RevisionTraffic;
+}
+
+export const requestCounts = new FeatureTable<RequestCounts>({ name: 'rollouts/request-counts' });
+
+const none: RevisionTraffic = { requests: 0, errors: 0, latency: emptyHistogram() };
+const oldRequestsMin = 30;
+
+/** Adds the gateways' reports to the counts of a service. Nothing if it has no rollout that is judged. */
+export function countRequests(
+  view: ClusterView,
+  service: Readonly<Service>,
+  reports: readonly ServiceTraffic['revisions'][],
+): Change[] {
+  const { id, rollout } = service;
+  if (rollout === undefined) return [];
+  const counts = countsOf(view, service);
+  for (const [revisionId, traffic] of reports.flatMap((report) => Object.entries(report))) {
+    const side = revisionId === rollout.revisionId ? 'new' : 'old';
+    counts[side] = added(counts[side], traffic);
+  }
+  const fields = { ...counts, windowMs: rollout.windowMs };
+  const row = requestCounts.rows(view).get(id);
+  return [row === undefined ? requestCounts.put({ id, ...fields }) : requestCounts.patch(row, fields)];
+}
+
+/** When nearly all traffic goes to the new version, as after a blue-green switch, it is compared with the old one's earlier requests. */
+export function comparisonOf(view: ClusterView, service: Readonly<Service>): Comparison {
+  const { old, earlier, new: newer } = countsOf(view, service);
+  return { old: old.requests < oldRequestsMin ? added(old, earlier) : old, new: newer };
+}
+
+function countsOf(view: ClusterView, service: Readonly<Service>): Comparison & { earlier: RevisionTraffic } {
+  const row = requestCounts.rows(view).get(service.id);
+  const { rollout, updateStatus } = service;
+  if (row === undefined || row.windowMs < (updateStatus?.startedAtMs ?? Infinity))
+    return { old: none, new: none, earlier: none };
+  if (row.windowMs === rollout?.windowMs) return { old: row.old, new: row.new, earlier: row.earlier };
+  return { old: none, new: none, earlier: row.old.requests < oldRequestsMin ? row.earlier : row.old };
+}
+
+function added(a: RevisionTraffic, b: RevisionTraffic): RevisionTraffic {
+  return {
+    requests: a.requests + b.requests,
+    errors: a.errors + b.errors,
+    latency: {
+      bounds: b.latency.bounds,
+      counts: b.latency.counts.map((count, at) => count + (a.latency.counts[at] ?? 0)),
+      sum: a.latency.sum + b.latency.sum,
+    },
+  };
+}

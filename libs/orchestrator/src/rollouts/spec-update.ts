@@ -1,0 +1,35 @@
+/** What a user's update writes to a service besides the spec. The API and the leader's simulation share it. */
+import type { Change, ClusterView, RevisionId, Service } from '#libs/model';
+import { isRolloutActive, rolloutStates } from '../rollout-status.js';
+import { outcomeOf, recordSpecChange, type SpecChange } from './history.js';
+import { rolloutSettings } from './settings.js';
+
+export function specUpdate(
+  view: ClusterView,
+  service: Readonly<Service>,
+  change: SpecChange & { revisionId: RevisionId },
+): Change[] {
+  const { spec, revisionId } = change;
+  const { release, rows } = recordSpecChange(view, service, change);
+  const fields = { spec, revisionId, release, ...rolloutFields(view, service, change) };
+  return [{ op: 'patch', table: 'services', id: service.id, ifVersion: service.version, fields }, ...rows];
+}
+
+/**
+ * In Swarm every update restarts the rollout and becomes the target of the next rollback. With `enxame.rollout`, scaling or a new label
+ * leaves a rollout running, and the target stays the last spec that was fully rolled out.
+ */
+function rolloutFields(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { spec, revisionId }: SpecChange & { revisionId: RevisionId },
+): Partial<Service> {
+  const { updateStatus, previousSpec, rollout } = service;
+  if (rolloutSettings(spec).strategy !== undefined || rollout !== undefined) {
+    if (revisionId === service.revisionId && isRolloutActive(service)) return {};
+    const isRollback = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
+    if (previousSpec !== undefined && !isRollback && outcomeOf(view, service) !== 'succeeded')
+      return { updateStatus: undefined };
+  }
+  return { previousSpec: service.spec, previousRevisionId: service.revisionId, updateStatus: undefined };
+}

@@ -1,0 +1,146 @@
+/**
+ * Canary and blue-green rollouts. The new version is on trial beside the old one until it has passed every step. Then the ordinary
+ * rollout replaces the remaining old tasks. Every pass reads from `Service.rollout` how far it is, so any leader can continue.
+ */
+import { isWanted, type RolloutProgress, type StepResult, type Task } from '#libs/model';
+import { isOnTrial, startedStatus, taskFailure } from '../rollout-status.js';
+import { endedByItself, noteRunning } from '../rollout.js';
+import type { ServiceBoard } from '../service-board.js';
+import { missedDeadline } from './deadline.js';
+import { keepsHistory } from './history.js';
+import { progressMessage } from './progress-message.js';
+import { comparisonOf, requestCounts } from './request-counts.js';
+import { endSplit, rollBack } from './roll-back.js';
+import { rolloutSettings, sideBySideRefusal } from './settings.js';
+import { planSides } from './sides.js';
+import { judge } from './verdict.js';
+
+/** Returns true if it has planned the service's tasks, so that the usual planners must not run in this pass. */
+export function planTrial(board: ServiceBoard): boolean {
+  const { rollout: stored, revisionId, updateStatus } = board.service;
+  if (stored?.revisionId !== revisionId || updateStatus?.state !== 'updating') endSplit(board);
+  const rollout = board.service.rollout ?? begin(board);
+  if (rollout === undefined) return false;
+  const result = judgeStep(board, 'during');
+  if (result.verdict === 'fail') return fail(board, result);
+  if (!isOnTrial(board.service)) return false;
+  const failed = newTasks(board).find((task) => isWanted(task) && endedByItself(task));
+  if (failed !== undefined) return rollBack(board, taskFailure(failed.id));
+  noteRunning(board);
+  const awaited = planSides(board, rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100);
+  if (awaited === undefined) advance(board, rollout, result);
+  else checkDeadline(board, rollout, awaited);
+  return true;
+}
+
+/** After the usual planners: the new version's share grows with its tasks, and the rollout's records go when it has ended. */
+export function planPromoted(board: ServiceBoard): void {
+  const { id, rollout, release, traffic, updateStatus } = board.service;
+  if (rollout === undefined) {
+    if (requestCounts.rows(board.input.view).get(id) !== undefined) board.write([requestCounts.delete(id)]);
+  } else if (updateStatus?.state === 'updating') {
+    const serving = board.tasks().filter((task) => task.desiredState === 'running' && board.isRunning(task));
+    const updated = serving.filter((task) => task.revisionId === rollout.revisionId);
+    const percent = Math.floor((100 * updated.length) / (serving.length || 1));
+    // The share never shrinks, so that clients of the new version stay on it.
+    if (percent > (traffic?.percent ?? 0))
+      board.patchService({ traffic: { revisionId: rollout.revisionId, percent } });
+  } else {
+    if (release !== undefined) board.patchService({ release: { ...release, steps: rollout.results } });
+    endSplit(board);
+  }
+}
+
+/** A trial needs an old version to compare with and to go back to. Without one the ordinary rollout does the work. */
+function begin(board: ServiceBoard): RolloutProgress | undefined {
+  const { spec, updateStatus, revisionId, previousRevisionId } = board.service;
+  if (updateStatus !== undefined || (previousRevisionId ?? revisionId) === revisionId) return undefined;
+  const { strategy, steps } = rolloutSettings(spec);
+  if (strategy === undefined || sideBySideRefusal(spec) !== undefined) return undefined;
+  if (!keepsHistory(board.input.view)) return undefined;
+  const wanted = board.tasks().filter(isWanted);
+  if (wanted.length === 0 || wanted.some((task) => board.isCurrent(task))) return undefined;
+  const { nowMs } = board.input;
+  const times = { sinceMs: nowMs, windowMs: nowMs };
+  board.patchService({ updateStatus: startedStatus(nowMs), traffic: { revisionId, percent: 0 } });
+  enter(board, { revisionId, strategy, steps, step: 0, phase: 'starting', ...times, results: [] });
+  return board.service.rollout;
+}
+
+/** Called when every task of the step runs. `result` is the verdict so far. */
+function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResult): void {
+  const { nowMs } = board.input;
+  const { strategy, stepTimeMs } = rolloutSettings(board.service.spec);
+  // Removing the label asks for an ordinary rollout.
+  if (strategy === undefined) return enter(board, { ...rollout, phase: 'replacing' });
+  if (rollout.promotedBy !== undefined) {
+    const step = rollout.strategy === 'canary' ? rollout.steps.length - 1 : rollout.step;
+    return leaveStep(board, { ...rollout, step });
+  }
+  if (rollout.phase === 'starting') {
+    board.patchService({ traffic: { revisionId: rollout.revisionId, percent: rollout.steps[rollout.step]! } });
+    return enter(board, { ...rollout, phase: 'testing', windowMs: nowMs });
+  }
+  if (rollout.phase === 'waiting' && !needsPromotion(board, rollout)) return leaveStep(board, rollout);
+  const endMs = rollout.windowMs + stepTimeMs;
+  if (endMs > nowMs) board.wakeAt(endMs);
+  else if (rollout.phase === 'testing') finishStep(board, rollout);
+  // Hours of good requests must not hide a failure that starts later.
+  else if (result.verdict === 'pass') board.patchService({ rollout: { ...rollout, windowMs: nowMs } });
+}
+
+function finishStep(board: ServiceBoard, rollout: RolloutProgress): void {
+  const result = judgeStep(board, 'end');
+  const judged = { ...rollout, results: [...rollout.results, result] };
+  if (result.verdict === 'fail') fail(board, result);
+  else if (needsPromotion(board, rollout))
+    enter(board, { ...judged, phase: 'waiting', windowMs: board.input.nowMs });
+  else leaveStep(board, judged);
+}
+
+function needsPromotion(board: ServiceBoard, { strategy, step, steps }: RolloutProgress): boolean {
+  const gate = strategy === 'canary' ? steps.length - 1 : 0;
+  return step === gate && rolloutSettings(board.service.spec).isManual;
+}
+
+function leaveStep(board: ServiceBoard, rollout: RolloutProgress): void {
+  const isLast = rollout.step === rollout.steps.length - 1;
+  const next = isLast ? { phase: 'replacing' as const } : { phase: 'starting' as const, step: rollout.step + 1 };
+  enter(board, { ...rollout, ...next });
+}
+
+function enter(board: ServiceBoard, next: RolloutProgress): void {
+  const message = progressMessage(next, board.service.rollout);
+  const { promotedBy: _, ...rollout } = next;
+  board.patchService({
+    rollout: { ...rollout, sinceMs: board.input.nowMs },
+    updateStatus: { ...board.service.updateStatus!, message },
+  });
+}
+
+function judgeStep(board: ServiceBoard, moment: 'during' | 'end'): StepResult {
+  const { service } = board;
+  const traffic = comparisonOf(board.input.view, service);
+  const { maxErrors } = rolloutSettings(service.spec);
+  return { percent: service.traffic?.percent ?? 0, ...judge(traffic, maxErrors, moment) };
+}
+
+function fail(board: ServiceBoard, result: StepResult): boolean {
+  const rollout = board.service.rollout!;
+  board.patchService({ rollout: { ...rollout, results: [...rollout.results, result] } });
+  return rollBack(board, result.reason);
+}
+
+function checkDeadline(board: ServiceBoard, { sinceMs }: RolloutProgress, awaited: Readonly<Task>): void {
+  // A task that was created later, because of scaling or a lost node, gets the full time.
+  const progressAtMs = newTasks(board).reduce(
+    (latest, task) => Math.max(latest, task.runningAtMs ?? task.createdAtMs),
+    sinceMs,
+  );
+  const reason = missedDeadline(board, progressAtMs, awaited);
+  if (reason !== undefined) rollBack(board, reason);
+}
+
+function newTasks(board: ServiceBoard): Readonly<Task>[] {
+  return board.tasks().filter(({ revisionId }) => revisionId === board.service.revisionId);
+}

@@ -1,0 +1,120 @@
+/**
+ * Compares the requests of two versions. A version fails only if chance is a poor explanation: a one-sided likelihood-ratio test
+ * (G-test) of "the new share of bad requests is at most a margin above the old one".
+ */
+import type { HistogramState, RevisionTraffic, StepResult, VersionFigures } from '#libs/model';
+
+export type Judgement = Omit<StepResult, 'percent'>;
+
+export interface Comparison {
+  old: RevisionTraffic;
+  new: RevisionTraffic;
+}
+
+interface Sample {
+  total: number;
+  bad: number;
+}
+
+/**
+ * `evidence` is the G statistic needed. During a step the test is repeated every second, so it needs four standard deviations. At the
+ * end of a step it runs once, at the 0.5% level. Slow requests get more room at first, while the new version warms up.
+ */
+const rules = {
+  during: { evidence: 16, slowMargin: 0.5 },
+  end: { evidence: 6.6, slowMargin: 0.1 },
+};
+/** The test's approximation is poor for fewer, and one client's bad luck must not decide. */
+const badMin = { errors: 5, slow: 20 };
+/** A request is slow if it takes twice the old version's 95th percentile, and at least this long. */
+const slowSecondsMin = 0.1;
+const requestsToPass = { min: 30, max: 300 };
+
+export function judge(traffic: Comparison, maxErrors: number, moment: keyof typeof rules): Judgement {
+  const { evidence, slowMargin } = rules[moment];
+  const figures = { old: figuresOf(traffic.old), new: figuresOf(traffic.new) };
+  const slowSeconds = slowSecondsOf(traffic.old.latency);
+  const tests = [
+    {
+      problem: 'a high error rate',
+      verb: 'failed',
+      margin: maxErrors,
+      least: badMin.errors,
+      sample: ({ requests, errors }: RevisionTraffic): Sample => ({ total: requests, bad: errors }),
+    },
+    {
+      problem: 'slow responses',
+      verb: `took over ${slowSeconds * 1000} ms`,
+      margin: slowMargin,
+      least: badMin.slow,
+      sample: ({ latency }: RevisionTraffic) => slowerThan(latency, slowSeconds),
+    },
+  ].map(({ sample, ...test }) => ({ ...test, old: sample(traffic.old), new: sample(traffic.new) }));
+  const describe = (test: (typeof tests)[number]): string =>
+    `${countOf(test.new, ' requests')} ${test.verb} on the new version, ${countOf(test.old)} on the old`;
+  const failed = tests.find(
+    (test) => test.new.bad >= test.least && evidenceOf(test.new, test.old, test.margin) >= evidence,
+  );
+  if (failed !== undefined)
+    return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
+  const doubtful = tests.find((test) => shareOf(test.new) - shareOf(test.old) > test.margin);
+  // The rule of three: 3/m requests without an error show that the share of errors is below m.
+  const needed = Math.min(Math.max(3 / maxErrors, requestsToPass.min), requestsToPass.max);
+  const verdict = doubtful === undefined && traffic.new.requests >= needed ? 'pass' : 'too-little-traffic';
+  return { verdict, reason: describe(doubtful ?? tests[0]!), ...figures };
+}
+
+/** Twice the log of how much likelier the samples are as seen than with the new share exactly `margin` above the old one. */
+function evidenceOf(newer: Sample, older: Sample, margin: number): number {
+  if (older.total === 0 || shareOf(newer) - shareOf(older) <= margin) return 0;
+  const atMargin = (share: number): number =>
+    logLikelihood(older, share) + logLikelihood(newer, share + margin);
+  // The function is concave, so a ternary search finds its maximum.
+  let [low, high] = [0, 1 - margin];
+  for (let round = 0; round < 50; round++) {
+    const third = (high - low) / 3;
+    if (atMargin(low + third) < atMargin(high - third)) low += third;
+    else high -= third;
+  }
+  const asSeen = logLikelihood(older, shareOf(older)) + logLikelihood(newer, shareOf(newer));
+  return 2 * (asSeen - atMargin((low + high) / 2));
+}
+
+function logLikelihood({ total, bad }: Sample, share: number): number {
+  return (bad > 0 ? bad * Math.log(share) : 0) + (total > bad ? (total - bad) * Math.log(1 - share) : 0);
+}
+
+function shareOf({ total, bad }: Sample): number {
+  return total === 0 ? 0 : bad / total;
+}
+
+function countOf(sample: Sample, noun = ''): string {
+  const share = sample.bad === 0 ? '' : ` (${Number((100 * shareOf(sample)).toFixed(1))}%)`;
+  return `${sample.bad} of ${sample.total}${noun}${share}`;
+}
+
+function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0);
+}
+
+/** Undefined without requests, and above the last bucket. */
+function p95SecondsOf({ counts, bounds }: HistogramState): number | undefined {
+  const wanted = 0.95 * sum(counts);
+  let seen = 0;
+  return wanted === 0 ? undefined : bounds.find((_, at) => (seen += counts[at] ?? 0) >= wanted);
+}
+
+function slowSecondsOf(old: HistogramState): number {
+  const least = Math.max(2 * (p95SecondsOf(old) ?? Infinity), slowSecondsMin);
+  return old.bounds.find((bound) => bound >= least) ?? Infinity;
+}
+
+function slowerThan({ counts, bounds }: HistogramState, seconds: number): Sample {
+  const at = bounds.indexOf(seconds);
+  return { total: sum(counts), bad: at < 0 ? 0 : sum(counts.slice(at + 1)) };
+}
+
+function figuresOf({ requests, errors, latency }: RevisionTraffic): VersionFigures {
+  const seconds = p95SecondsOf(latency);
+  return { requests, errors, ...(seconds === undefined ? {} : { p95Ms: seconds * 1000 }) };
+}
