@@ -62,7 +62,9 @@ export function historyLines(entries: readonly Entry[]): string[] {
       ...rest.map((change) => ['', '', '', '', change]),
     ];
   });
-  const reasons = entries.flatMap(({ number, reason }) => (reason ? printable(`Spec ${number}: ${reason}`) : []));
+  const reasons = entries.flatMap(({ number, reason }) =>
+    reason ? printable(`Spec ${number}: ${reason}`) : [],
+  );
   return [
     ...aligned([['SPEC', 'TIME (UTC)', 'AUTHOR', 'OUTCOME', 'CHANGES'], ...rows]),
     ...(reasons.length === 0 ? [] : ['', ...reasons]),

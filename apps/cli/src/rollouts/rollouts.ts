@@ -12,7 +12,10 @@ interface Output {
 const pollMs = 250;
 const exitCodes: Partial<Record<Rollout['state'], number>> = { completed: 0, 'rolled-back': 1, paused: 1 };
 
-export async function showRollout(service: string, { json, watch }: Output & { watch: boolean }): Promise<void> {
+export async function showRollout(
+  service: string,
+  { json, watch }: Output & { watch: boolean },
+): Promise<void> {
   const client = apiClient();
   const read = (): Promise<Rollout> => client.call('getRollout', { params: { service } });
   let rollout = await read();
@@ -52,5 +55,7 @@ function report(action: string, rollout: Rollout, { json }: Output): void {
   if (json) return printJson(rollout);
   const { service, restores } = rollout;
   const target = restores === undefined ? '' : ` to spec ${restores}`;
-  console.log(`${action} service ${service}${target}. To follow it: enxame rollout status --watch ${service}`);
+  console.log(
+    `${action} service ${service}${target}. To follow it: enxame rollout status --watch ${service}`,
+  );
 }

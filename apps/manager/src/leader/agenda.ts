@@ -12,7 +12,13 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { isActiveMove, requestCounts, StoppingWriters, volumeLocations, volumeMoves } from '#libs/orchestrator';
+import {
+  isActiveMove,
+  requestCounts,
+  StoppingWriters,
+  volumeLocations,
+  volumeMoves,
+} from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
 import { isUneventful } from './uneventful.js';

@@ -1,6 +1,12 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
-import { dataWarningOf, locationsOfVolume, specHistory, volumeLocations, volumesFeature } from '#libs/orchestrator';
+import {
+  dataWarningOf,
+  locationsOfVolume,
+  specHistory,
+  volumeLocations,
+  volumesFeature,
+} from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
 import { promote, reportRequests, type Requests } from './testing/rollout-actions.js';
@@ -32,7 +38,9 @@ class Stage {
           this.#say(`${service.spec.Name} ${status.state}: ${this.#readable(status.message)}`);
         const percent = service.traffic?.percent;
         if (percent !== earlier?.traffic?.percent)
-          this.#say(`${service.spec.Name} traffic: ${percent === undefined ? 'not split' : `${percent}% new`}`);
+          this.#say(
+            `${service.spec.Name} traffic: ${percent === undefined ? 'not split' : `${percent}% new`}`,
+          );
       }
       for (const task of after.tasks.all()) this.#tell(before.tasks.get(task.id), task);
     });
@@ -237,7 +245,8 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
   if (Mounts !== undefined) Object.assign(spec.TaskTemplate.ContainerSpec ?? {}, { Mounts });
   if (option('volumes') !== undefined) spec.Labels = { 'enxame.volumes': option('volumes')! };
   for (const [key, [value = '']] of options)
-    if (key.startsWith('rollout')) spec.Labels = { ...spec.Labels, [`enxame.${key.replace('-', '.')}`]: value };
+    if (key.startsWith('rollout'))
+      spec.Labels = { ...spec.Labels, [`enxame.${key.replace('-', '.')}`]: value };
   const memory = option('memory');
   if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
   const constraints = options.get('constraint');

@@ -3,7 +3,14 @@ import type { ClusterStore, Service } from '#libs/model';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { storeToken } from '../api/edge/providers.js';
-import { authorOf, Caller, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
+import {
+  authorOf,
+  Caller,
+  Operation,
+  Permission,
+  requireInScope,
+  type Access,
+} from '../api/routing/index.js';
 import { ServiceWriter } from '../services/service-writer.js';
 import { abortTarget, promotion, undoTarget } from './rollout-commands.js';
 import { HistoryDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';

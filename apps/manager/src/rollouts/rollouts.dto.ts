@@ -22,7 +22,8 @@ export class RolloutStepDto {
 export class RolloutDto {
   @Field('string') service!: string;
   @Field('integer', { description: 'Number of the current spec in the history' }) number!: number;
-  @Field('integer', { optional: true, description: 'The spec that a rollback went back to' }) restores?: number;
+  @Field('integer', { optional: true, description: 'The spec that a rollback went back to' })
+  restores?: number;
   @Field('string', { values: states, description: '`waiting`: for a manual promotion' })
   state!: (typeof states)[number];
   @Field('string') message!: string;

@@ -72,7 +72,9 @@ function progressOf(view: ClusterView, service: Readonly<Service>): Partial<Roll
     strategy: rollout.strategy,
     percent,
     steps: rollout.results,
-    ...(isCounting && { currentStep: { percent, ...judge(comparisonOf(view, service), maxErrors, 'during') } }),
+    ...(isCounting && {
+      currentStep: { percent, ...judge(comparisonOf(view, service), maxErrors, 'during') },
+    }),
     ...(rollout.phase === 'testing' && { stepEndsAt: new Date(rollout.windowMs + stepTimeMs).toISOString() }),
   };
 }

@@ -4,7 +4,11 @@ import { shownTo, type Access } from '../api/routing/index.js';
 import type { SpecDifferenceDto } from './rollouts.dto.js';
 
 /** A value that the caller may not see is still reported as changed. */
-export function specDifferences(access: Access, before: ServiceSpec, after: ServiceSpec): SpecDifferenceDto[] {
+export function specDifferences(
+  access: Access,
+  before: ServiceSpec,
+  after: ServiceSpec,
+): SpecDifferenceDto[] {
   const [old, next] = [fieldsOf(before), fieldsOf(after)];
   const [shownOld, shownNext] = [fieldsOf(shownTo(access, before)), fieldsOf(shownTo(access, after))];
   return [...new Set([...old.keys(), ...next.keys()])]

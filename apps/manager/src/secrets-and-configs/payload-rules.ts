@@ -31,7 +31,7 @@ export function checkPayload(noun: PayloadNoun, spec: PayloadSpec & { Driver?: u
   }
 }
 
-/** Tasks may hold what was there before: nothing but labels changes. */
+/** Tasks may hold what was there before: nothing but labels changes. A stack's objects get new versions instead. */
 export function checkPayloadUpdate(before: PayloadSpec, after: PayloadSpec): void {
   const changesData = after.Data !== undefined && after.Data !== '' && after.Data !== before.Data;
   if (after.Name !== before.Name || changesData) throw invalid('only updates to Labels are allowed');

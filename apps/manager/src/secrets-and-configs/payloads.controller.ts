@@ -3,11 +3,9 @@ import { anyValue, findPayload, labelsMatch, parseFilters, parseObjectVersion } 
 import {
   type ClusterStore,
   type ClusterView,
-  type Config,
   type ConfigId,
   type IdSource,
   type PayloadSpec,
-  type Secret,
   type SecretId,
 } from '#libs/model';
 import {
@@ -28,6 +26,7 @@ import { presentMeta } from '../api/edge/present.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { checkPayload, checkPayloadUpdate, type PayloadNoun } from './payload-rules.js';
 import { PayloadSpecDto } from './payload-spec.dto.js';
+import { isNewVersion, isOldVersion, newVersionChanges, type Payload } from './payload-versions.js';
 import {
   Caller,
   inScope,
@@ -36,8 +35,6 @@ import {
   seesValues,
   type Access,
 } from '../api/routing/index.js';
-
-type Payload = Readonly<Secret | Config>;
 
 const filterNames = ['id', 'label', 'name', 'names'];
 const tables = { secret: 'secrets', config: 'configs' } as const;
@@ -56,7 +53,8 @@ function present(access: Access, noun: PayloadNoun, payload: Payload): Record<st
 }
 
 function payloadRoutes(noun: PayloadNoun): Type {
-  const all = (view: ClusterView): Iterable<Payload> => view[tables[noun]].all();
+  const all = (view: ClusterView): Payload[] =>
+    [...view[tables[noun]].all()].filter((payload) => !isOldVersion(payload));
 
   @Controller(tables[noun])
   class PayloadsController {
@@ -75,7 +73,9 @@ function payloadRoutes(noun: PayloadNoun): Type {
         anyValue(filters, 'name', (value) => spec.Name.startsWith(value)) &&
         anyValue(filters, 'names', (value) => spec.Name === value) &&
         labelsMatch(filters, 'label', spec.Labels);
-      return [...all(this.store.view())].filter(matches).map((payload) => present(access, noun, payload));
+      return all(this.store.view())
+        .filter(matches)
+        .map((payload) => present(access, noun, payload));
     }
 
     @Post('create')
@@ -129,6 +129,12 @@ function payloadRoutes(noun: PayloadNoun): Type {
       const version = parseObjectVersion(versionText);
       await proposeInSequence(this.store, () => {
         const payload = this.#find(access, reference);
+        if (isNewVersion(payload, sent)) {
+          requireSpecOf(payload, version);
+          checkPayload(noun, sent);
+          const { Driver: _driver, ...spec } = sent;
+          return newVersionChanges(this.store.view(), tables[noun], payload, { id: this.newId(), spec });
+        }
         checkPayloadUpdate(payload.spec, sent);
         requireSpecOf(payload, version);
         const spec: PayloadSpec = { ...payload.spec, Labels: sent.Labels ?? {} };

@@ -46,6 +46,10 @@ export function payloadGuards(container: Partial<ContainerSpec> | undefined): Ch
   ];
 }
 
+export function payloadIdsOf(container: Partial<ContainerSpec>): string[] {
+  return [...secretsOf(container), ...configsOf(container)].map(({ id }) => id);
+}
+
 function secretsOf({ Secrets = [] }: Partial<ContainerSpec>): Reference[] {
   return Secrets.map(({ SecretID = '', SecretName = '', File }) => ({
     id: SecretID,

@@ -45,11 +45,16 @@ function trialNoteOf(view: ClusterView, task: Readonly<Task>): string | undefine
   return task.status.state === 'running' && isWanted(task) ? phaseText(service.rollout) : undefined;
 }
 
-function presentStatus(view: ClusterView, task: Readonly<Task>, forProgress: boolean): Record<string, unknown> {
+function presentStatus(
+  view: ClusterView,
+  task: Readonly<Task>,
+  forProgress: boolean,
+): Record<string, unknown> {
   const { status } = task;
   const note = trialNoteOf(view, task);
   // `docker service ps` has no other column for a warning.
-  const error = status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
+  const error =
+    status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
     // The docker CLI would report success as soon as every slot has a running task of the new version.

@@ -57,7 +57,10 @@ function backendsOf(
   const { endpoints, newPercent: percent = 0 } = item;
   const backends = present(endpointsInUse(item).map(addressOf));
   if (percent === 0 || percent === 100) return { backends };
-  return { backends, share: { percent, backends: present(endpoints.filter(({ isNew }) => isNew).map(addressOf)) } };
+  return {
+    backends,
+    share: { percent, backends: present(endpoints.filter(({ isNew }) => isNew).map(addressOf)) },
+  };
 }
 
 /** Published connections go straight to a task's first address; which of its networks that is makes no difference. */

@@ -103,7 +103,8 @@ export function recordSpecChange(
     return { release: service.release, rows: [] };
   const past = pastSpecsOf(view, service.id);
   const replaced = currentEntry(view, service);
-  if (rollbackReason !== undefined) Object.assign(replaced, { outcome: 'rolled-back', reason: rollbackReason });
+  if (rollbackReason !== undefined)
+    Object.assign(replaced, { outcome: 'rolled-back', reason: rollbackReason });
   else if (replaced.outcome === 'in-progress') replaced.outcome = 'superseded';
   if (service.rollout !== undefined) replaced.steps = service.rollout.results;
   const essence = essenceOf(spec);
@@ -111,7 +112,9 @@ export function recordSpecChange(
     rollbackReason === undefined ? undefined : past.findLast((row) => essenceOf(row.spec) === essence);
   // The last good spec stays, however many bad ones follow it.
   const lastGood = [...past, replaced].findLast(({ outcome }) => outcome === 'succeeded');
-  const dropped = past.filter((row) => row !== lastGood).slice(0, Math.max(0, past.length + 1 - pastSpecsMax));
+  const dropped = past
+    .filter((row) => row !== lastGood)
+    .slice(0, Math.max(0, past.length + 1 - pastSpecsMax));
   return {
     release: {
       number: replaced.number + 1,

@@ -4,7 +4,8 @@ import type { RolloutProgress, StepResult } from '#libs/model';
 /** For `UpdateStatus.Message` and events: what happens now, and why if a verdict or a user caused it. */
 export function progressMessage(next: RolloutProgress, before: RolloutProgress | undefined): string {
   const result = next.results[before?.results.length ?? 0];
-  const cause = next.promotedBy === undefined ? result && resultText(result) : `promoted by ${next.promotedBy}`;
+  const cause =
+    next.promotedBy === undefined ? result && resultText(result) : `promoted by ${next.promotedBy}`;
   return cause === undefined ? phaseText(next) : `${phaseText(next)} (${cause})`;
 }
 

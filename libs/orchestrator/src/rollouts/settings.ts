@@ -127,13 +127,15 @@ export const rolloutLabels: LabelGroup = {
     },
     {
       name: `${strategyLabel}.max-errors`,
-      summary: "How many percentage points the new version's share of 5xx responses may be above the old one's.",
+      summary:
+        "How many percentage points the new version's share of 5xx responses may be above the old one's.",
       example: '0.5%',
       default: defaults['max-errors'],
     },
     {
       name: `${strategyLabel}.promote`,
-      summary: '`manual` waits for `enxame rollout promote` after the last canary step, or before the blue-green switch.',
+      summary:
+        '`manual` waits for `enxame rollout promote` after the last canary step, or before the blue-green switch.',
       example: 'manual',
       default: defaults.promote,
     },
@@ -151,7 +153,11 @@ export const rolloutLabels: LabelGroup = {
   },
   warnings(spec) {
     const { strategy } = rolloutSettings(spec);
-    const ignored = { canary: [], 'blue-green': ['steps'], none: ['steps', 'step-time', 'max-errors', 'promote'] };
+    const ignored = {
+      canary: [],
+      'blue-green': ['steps'],
+      none: ['steps', 'step-time', 'max-errors', 'promote'],
+    };
     return ignored[strategy ?? 'none']
       .map((key) => `${strategyLabel}.${key}`)
       .filter((name) => spec.Labels?.[name] !== undefined)

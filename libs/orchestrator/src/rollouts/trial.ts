@@ -78,7 +78,9 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     return leaveStep(board, { ...rollout, step });
   }
   if (rollout.phase === 'starting') {
-    board.patchService({ traffic: { revisionId: rollout.revisionId, percent: rollout.steps[rollout.step]! } });
+    board.patchService({
+      traffic: { revisionId: rollout.revisionId, percent: rollout.steps[rollout.step]! },
+    });
     return enter(board, { ...rollout, phase: 'testing', windowMs: nowMs });
   }
   if (rollout.phase === 'waiting' && !needsPromotion(board, rollout)) return leaveStep(board, rollout);
@@ -105,7 +107,9 @@ function needsPromotion(board: ServiceBoard, { strategy, step, steps }: RolloutP
 
 function leaveStep(board: ServiceBoard, rollout: RolloutProgress): void {
   const isLast = rollout.step === rollout.steps.length - 1;
-  const next = isLast ? { phase: 'replacing' as const } : { phase: 'starting' as const, step: rollout.step + 1 };
+  const next = isLast
+    ? { phase: 'replacing' as const }
+    : { phase: 'starting' as const, step: rollout.step + 1 };
   enter(board, { ...rollout, ...next });
 }
 

@@ -1,0 +1,84 @@
+/** Deletes old versions of secrets and configs once no service, task or earlier spec refers to them. */
+import { Reconciler } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import type { AppliedChange, Change, ClusterStore, ClusterView, ServiceId } from '#libs/model';
+import { pastSpecs } from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import { LeaderLoop } from '../api/routing/index.js';
+import type { Clock } from '../clock.js';
+import type { Duty } from '../leader-duties.js';
+import { payloadIdsOf } from '../services/payload-references.js';
+import { isOldVersion } from './payload-versions.js';
+
+const deletionsPerRunMax = 100;
+const restMs = 1_000;
+
+@Injectable()
+@LeaderLoop()
+export class OldVersionRemover implements Duty {
+  readonly reconciler: Reconciler;
+  /** For each old version, a service that referred to it at the last run. Asking that one first saves a search of all services. */
+  #users = new Map<string, ServiceId>();
+  #unwatch: (() => void) | undefined;
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) clock: Clock,
+    @Inject(logToken) log: Log,
+  ) {
+    this.reconciler = new Reconciler({
+      name: 'old secrets and configs',
+      run: () => this.#remove(),
+      retryMs: { first: restMs, max: 30_000 },
+      failed: (error) => log('warn', 'cannot remove old versions of secrets and configs', { error }),
+      nowMs: () => clock.nowMs(),
+    });
+  }
+
+  start(): void {
+    this.reconciler.start();
+    this.#unwatch = this.store.watch(({ changes }) => {
+      if (changes.some(mayLeaveUnused)) this.reconciler.kick('an old version may be unused');
+    });
+  }
+
+  stop(): Promise<void> {
+    this.#unwatch?.();
+    return this.reconciler.stop();
+  }
+
+  async #remove(): Promise<number> {
+    const view = this.store.view();
+    const unused = new Map<string, Change>();
+    for (const table of ['secrets', 'configs'] as const) {
+      for (const payload of view[table].all()) {
+        const { id, version: ifVersion } = payload;
+        if (isOldVersion(payload)) unused.set(id, { op: 'delete', table, id, ifVersion } as Change);
+      }
+    }
+    const users = new Map<string, ServiceId>();
+    const search = (services: Iterable<ServiceId>): void => {
+      for (const service of services)
+        for (const id of payloadsOfService(view, service)) if (unused.delete(id)) users.set(id, service);
+    };
+    search(new Set(this.#users.values()));
+    if (unused.size > 0) search(view.serviceIds());
+    this.#users = users;
+    if (unused.size > 0) await this.store.propose([...unused.values()].slice(0, deletionsPerRunMax));
+    return restMs;
+  }
+}
+
+function mayLeaveUnused({ table, after }: AppliedChange): boolean {
+  if (table === 'secrets' || table === 'configs') return true;
+  return after === undefined && (table === 'revisions' || table === pastSpecs.name);
+}
+
+/** The revisions hold the templates of the spec, the previous spec and all tasks. */
+function payloadsOfService(view: ClusterView, id: ServiceId): string[] {
+  return [
+    ...view.revisionsOfService(id).map(({ taskTemplate }) => taskTemplate),
+    ...pastSpecs.where(view, 'service', id).map(({ spec }) => spec.TaskTemplate),
+  ].flatMap(({ ContainerSpec = {} }) => payloadIdsOf(ContainerSpec));
+}
