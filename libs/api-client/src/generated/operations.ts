@@ -51,6 +51,10 @@ export interface Change {
   name: string;
   /** Of a task, node or rollout */
   state?: string;
+  /** Of a rollout */
+  message?: string;
+  /** Of a rollout: the new version's share of the traffic */
+  percent?: number;
   /** Of a task */
   desiredState?: string;
   /** Of a task */
@@ -128,6 +132,28 @@ export interface FitRequest {
   services: Array<Record<string, unknown>>;
   /** Names of services to count as removed */
   remove?: Array<string>;
+}
+
+export interface History {
+  /** Oldest first. The last is the current spec */
+  entries: Array<HistoryEntry>;
+}
+
+export interface HistoryEntry {
+  number: number;
+  /** RFC 3339 */
+  time: string;
+  /** `root`, `token NAME` or `enxame` */
+  author?: string;
+  outcome: 'in-progress' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded';
+  /** Why it failed or was rolled back */
+  reason?: string;
+  /** The entry that this rollback went back to */
+  restores?: number;
+  image?: string;
+  /** To the entry before it. Empty for the oldest */
+  differences: Array<SpecDifference>;
+  steps: Array<RolloutStep>;
 }
 
 export interface Identity {
@@ -215,6 +241,51 @@ export interface RatesPoint {
   time: string;
 }
 
+export interface Rollout {
+  service: string;
+  /** Number of the current spec in the history */
+  number: number;
+  /** The spec that a rollback went back to */
+  restores?: number;
+  /** `waiting`: for a manual promotion */
+  state: 'in-progress' | 'waiting' | 'completed' | 'rolling-back' | 'rolled-back' | 'paused';
+  message: string;
+  strategy?: 'canary' | 'blue-green';
+  /** The new version's share while the traffic is split */
+  percent?: number;
+  /** Running tasks of the current spec */
+  updatedTasks: number;
+  /** Running tasks of other specs */
+  oldTasks: number;
+  /** RFC 3339 */
+  startedAt?: string;
+  /** RFC 3339 */
+  stepEndsAt?: string;
+  /** Finished steps. After a rollback, those of the failed rollout */
+  steps: Array<RolloutStep>;
+  /** The step in progress, as far as it has come */
+  currentStep?: RolloutStep;
+}
+
+export interface RolloutStep {
+  /** The new version's share of the traffic */
+  percent: number;
+  verdict: 'pass' | 'fail' | 'too-little-traffic';
+  reason: string;
+  old: VersionFigures;
+  new: VersionFigures;
+}
+
+export interface SecretComparison {
+  /** The stored content is different */
+  changed: boolean;
+}
+
+export interface SecretContent {
+  /** Base64 */
+  data: string;
+}
+
 export interface ServiceFit {
   name: string;
   fits: boolean;
@@ -250,6 +321,15 @@ export interface ServiceSummary {
   rollout?: string;
   /** RFC 3339 */
   updatedAt: string;
+}
+
+export interface SpecDifference {
+  /** `Image`, `Env.LOG_LEVEL`, `UpdateConfig.Order` */
+  field: string;
+  /** Absent: the field was added */
+  before?: string;
+  /** Absent: the field was removed */
+  after?: string;
 }
 
 export interface Stats {
@@ -331,6 +411,11 @@ export interface Traffic {
   revisions: Array<NamedRates>;
 }
 
+export interface UndoRequest {
+  /** Default: the last good spec */
+  to?: number;
+}
+
 export interface UnreachableNode {
   node: string;
   reason: string;
@@ -352,6 +437,14 @@ export interface UsagePoint {
   sentBytesPerSecond: number;
   /** Start of the step, in ISO 8601 */
   time: string;
+}
+
+export interface VersionFigures {
+  requests: number;
+  /** Requests with a 5xx status or no response */
+  errors: number;
+  /** 95% of the responses began within this time */
+  p95Ms?: number;
 }
 
 export interface Volume {
@@ -456,6 +549,16 @@ export interface Operations {
     };
     response: Fit;
   };
+  /** Check whether data differs from a secret's content. Changes nothing */
+  compareSecret: {
+    request: {
+      params: {
+        name: string;
+      };
+      body: SecretContent;
+    };
+    response: SecretComparison;
+  };
   /** Explain why a service is not as declared */
   explainService: {
     request: {
@@ -464,6 +567,52 @@ export interface Operations {
       };
     };
     response: Explanation;
+  };
+  /** List a service's last ten specs */
+  listServiceHistory: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: History;
+  };
+  /** Roll back an unfinished update */
+  abortRollout: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: Rollout;
+  };
+  /** Accept a canary, or switch a blue-green rollout */
+  promoteRollout: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: Rollout;
+  };
+  /** Roll back to a spec in the history */
+  undoRollout: {
+    request: {
+      params: {
+        service: string;
+      };
+      body: UndoRequest;
+    };
+    response: Rollout;
+  };
+  /** Get the progress of a service's latest rollout */
+  getRollout: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: Rollout;
   };
   /** List services, ordered by id */
   listServices: {
@@ -606,7 +755,13 @@ export const routes = {
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],
+  compareSecret: ['POST', '/enxame/v1/secrets/{name}/compare'],
   explainService: ['GET', '/enxame/v1/services/{id}/why'],
+  listServiceHistory: ['GET', '/enxame/v1/services/{service}/history'],
+  abortRollout: ['POST', '/enxame/v1/services/{service}/rollout/abort'],
+  promoteRollout: ['POST', '/enxame/v1/services/{service}/rollout/promote'],
+  undoRollout: ['POST', '/enxame/v1/services/{service}/rollout/undo'],
+  getRollout: ['GET', '/enxame/v1/services/{service}/rollout'],
   listServices: ['GET', '/enxame/v1/services'],
   getStats: ['GET', '/enxame/v1/stats'],
   listTasks: ['GET', '/enxame/v1/tasks'],
