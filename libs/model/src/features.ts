@@ -12,6 +12,7 @@ import type { Node } from './objects.js';
 export const features = {
   'api-tokens': '0.3.0',
   certificates: '0.4.0',
+  gateway: '0.4.0',
   'volume-locations': '0.3.0',
   stats: '0.3.0',
   rollouts: '0.4.0',

@@ -229,6 +229,8 @@ export interface Service extends ObjectMeta {
    * holds the replica count: see `wantedReplicas`.
    */
   scaleDecisions?: ScaleDecision[];
+  /** Writer: user, together with `spec`. When updates added routes, by a digest of each: the earlier claim to a name wins. */
+  routeClaims?: Record<string, number>;
   /** Writer: allocator. Absent until allocated; its ports follow the spec. */
   endpoint?: ServiceEndpoint;
   /** Writer: updater; removed by the user's next change of the spec. */
@@ -278,6 +280,8 @@ export interface TaskStatus {
     oomKilled?: boolean;
     /** Its volumes that are not on the node's own disk. Only the node knows that of a volume that was created beforehand. */
     sharedVolumes?: string[];
+    /** The first few TCP ports that its image exposes. The gateway uses the only one. */
+    exposedPorts?: number[];
   };
 }
 

@@ -1,0 +1,299 @@
+/**
+ * The gateway's data, in the order that it flows: the leader turns service labels into routes and sends them to the
+ * gateways as assignment items, and each gateway renders those into the desired state of its HAProxy.
+ */
+import type { NodeId, RevisionId, ServiceId, TaskId } from '#libs/model';
+
+export type Scheme = 'http' | 'https';
+
+/** A condition on a request. Every `pattern` is a checked regular expression in PCRE2 syntax. */
+export type Match =
+  | { kind: 'all' | 'any'; of: Match[] }
+  | { kind: 'not'; of: Match }
+  /** In lower case, without a trailing dot. `*.example.com` stands for exactly one more label. */
+  | { kind: 'host'; name: string }
+  /** Not percent-encoded. A prefix counts characters, not segments: `/api` matches `/apiary`. */
+  | { kind: 'path' | 'path-prefix'; path: string }
+  | { kind: 'host-pattern' | 'path-pattern'; pattern: string }
+  | { kind: 'method'; method: string }
+  | { kind: 'header' | 'query'; name: string; value: string }
+  | { kind: 'header-pattern' | 'query-pattern'; name: string; pattern: string }
+  | { kind: 'client'; range: string };
+
+export interface Rule {
+  /** As the user wrote it: `app.example.com/api`, or a Traefik rule. */
+  text: string;
+  match: Match;
+  /** Of the rules that match a request, the one with the highest priority wins. */
+  priority: number;
+}
+
+/** A regular expression and what replaces its matches: literal text, and the numbers of groups. */
+export interface Replacement {
+  pattern: string;
+  parts: (string | number)[];
+}
+
+/** Names and values of headers. An empty value removes the header. */
+export type HeaderChanges = [name: string, value: string][];
+
+export interface BasicAuth {
+  kind: 'basic-auth';
+  /** Hashes as `htpasswd` writes them: bcrypt, `$apr1$`, `$1$` or `{SHA}`. */
+  users: { name: string; hash: string }[];
+  realm: string;
+  removesHeader: boolean;
+  /** The request header that receives the user's name. */
+  userHeader?: string;
+}
+
+export interface ForwardAuth {
+  kind: 'forward-auth';
+  /** An `http:` or `https:` URL. */
+  address: string;
+  /** The service that the URL's host names: ask one of its endpoints, never DNS. Absent: the host is outside the cluster. */
+  serviceId?: ServiceId;
+  /** The request headers to send. Absent: all of them. */
+  requestHeaders?: string[];
+  /** Headers of a 2xx answer that are copied to the request. The client's own copies are always removed. */
+  responseHeaders: string[];
+  /** The same, for all headers whose names start with this. All these names are in lower case. */
+  responseHeaderPrefix?: string;
+  skipsTlsVerification: boolean;
+}
+
+export interface Cors {
+  origins: string[];
+  originPatterns: string[];
+  /** For the answer to a preflight request, and for all other answers. */
+  preflight: HeaderChanges;
+  response: HeaderChanges;
+  addsVary: boolean;
+}
+
+/** Where a client's address comes from: the connection, or the `depth`-th entry from the end of `X-Forwarded-For`. */
+export interface ClientSource {
+  depth?: number;
+}
+
+export type Middleware =
+  | BasicAuth
+  | ForwardAuth
+  | { kind: 'redirect-scheme'; scheme: Scheme; port?: number; isPermanent: boolean }
+  | { kind: 'redirect-pattern'; replacement: Replacement; isPermanent: boolean }
+  /** `pattern` matches the prefix. Middlewares see and write paths percent-encoded. */
+  | { kind: 'strip-prefix'; pattern: string }
+  | { kind: 'add-prefix'; prefix: string }
+  | { kind: 'replace-path'; path: string }
+  | { kind: 'replace-pattern'; replacement: Replacement }
+  | { kind: 'headers'; request: HeaderChanges; response: HeaderChanges; httpsResponse: HeaderChanges }
+  | ({ kind: 'cors' } & Cors)
+  | ({ kind: 'allow-list'; ranges: string[]; status: number } & ClientSource)
+  /** A token bucket for each client, or for each value of `header`. It gains a token every `intervalMs`. */
+  | ({ kind: 'rate-limit'; intervalMs: number; burst: number; header?: string } & ClientSource)
+  | { kind: 'compress'; types: string[] }
+  | { kind: 'body-limit'; requestBytesMax?: number; responseBytesMax?: number };
+
+export interface StickyCookie {
+  name: string;
+  /** For example `HttpOnly` and `SameSite=Lax`. */
+  attributes: string[];
+}
+
+export interface HealthCheck {
+  path: string;
+  method: string;
+  host?: string;
+  port?: number;
+  /** Absent: any status from 200 to 399. */
+  status?: number;
+  intervalMs: number;
+  timeoutMs: number;
+}
+
+/** Where a route's requests go. */
+export interface Target {
+  serviceId: ServiceId;
+  /** Absent: each endpoint's `exposedPort`. */
+  port?: number;
+  protocol: 'http' | 'h2c' | 'https';
+  /** How long a task may be silent during a request. Absent: the default. */
+  timeoutMs?: number;
+  sticky?: StickyCookie;
+  healthCheck?: HealthCheck;
+  /** `Host` is the service's name instead of what the client sent. */
+  host?: string;
+  /** Requests wait while the service has no task, instead of failing with 503. */
+  holds?: true;
+  /** The service's traffic may be split between revisions, which takes a second backend. */
+  splits?: true;
+}
+
+export interface Route {
+  /** `ROUTER@swarm` for a Traefik router, as in Traefik's metrics, and `SERVICE@enxame` for `enxame.http`. */
+  name: string;
+  rules: Rule[];
+  schemes: Scheme[];
+  /** Names that need a certificate; empty without `https`. */
+  certificateNames: string[];
+  /** Plain HTTP is redirected once the requested host has a certificate. */
+  redirectsToHttps?: true;
+  /** In the order that a request passes them. Chains are already expanded. */
+  middlewares: Middleware[];
+  /** Absent: only the middlewares answer (`noop@internal`), or the route is closed. */
+  target?: Target;
+  /** The route answers 404, and no other route gets its requests: what is missing may be its password. */
+  isClosed?: true;
+}
+
+/** The routes that one service declares, with conflicts and references to other services settled. */
+export interface RoutesItem {
+  kind: 'gateway/routes';
+  id: ServiceId;
+  name: string;
+  routes: Route[];
+}
+
+export interface GatewayEndpoint {
+  taskId: TaskId;
+  revisionId: RevisionId;
+  nodeId: NodeId;
+  /** On the task's first network, or the node's address if `isOnHost`. */
+  address: string;
+  isOnHost?: true;
+  /** The TCP port that the task's image exposes, if there is exactly one. */
+  exposedPort?: number;
+}
+
+/** The running, healthy tasks of a service that a route or a forward auth leads to. */
+export interface EndpointsItem {
+  kind: 'gateway/endpoints';
+  id: ServiceId;
+  name: string;
+  /** Sorted by task ID. */
+  endpoints: GatewayEndpoint[];
+  /** `Service.traffic`: this revision gets `percent` of the clients, and all others share the rest. */
+  traffic?: { revisionId: RevisionId; percent: number };
+}
+
+/** What `enxame gateway enable` sets. */
+export interface GatewaySettings {
+  readsTraefikLabels: boolean;
+  /** Addresses and CIDR ranges whose `X-Forwarded-*` headers are believed. */
+  trustedPeers: string[];
+  /** Connections from trusted peers must start with a PROXY protocol header. */
+  expectsProxyProtocol: boolean;
+  writesAccessLog: boolean;
+}
+
+/** A node runs HAProxy while it has this item: it is a gateway, and the cluster has a route. */
+export interface GatewayItem extends Omit<GatewaySettings, 'readsTraefikLabels'> {
+  kind: 'gateway/settings';
+  id: 'settings';
+}
+
+/** What the agent decides. All paths are relative to HAProxy's working directory, or absolute. */
+export interface GatewayHost {
+  /** HAProxy `bind` addresses with their options, such as `:80` and `:::80 v6only`. An empty list leaves the scheme out. */
+  binds: Record<Scheme, readonly string[]>;
+  /** The unprivileged user that the workers run as. Absent: the user that started HAProxy. */
+  user?: { uid: number; gid: number };
+  connectionsMax: number;
+  /** More lines for the `global` section. */
+  globalLines?: readonly string[];
+  /** The source address of connections to tasks that are not on the host network. */
+  source?: string;
+  /** HAProxy's `crt-list`. Its owner writes it, with the default certificate in the first line. */
+  certificateList: string;
+  /** A unix socket that gets plain HTTP requests below `/.well-known/acme-challenge/` for `challengedNames`. */
+  httpChallengeSocket?: string;
+  /** A unix socket that gets TLS connections that offer `acme-tls/1`. It costs a quarter of the HTTPS throughput. */
+  tlsChallengeSocket?: string;
+}
+
+export interface GatewayInput {
+  host: GatewayHost;
+  settings: GatewayItem;
+  /** Pass unchanged items as the same objects: what was rendered from them is reused. */
+  routes: readonly RoutesItem[];
+  endpoints: ReadonlyMap<ServiceId, EndpointsItem>;
+  /** Host names and wildcards that have a certificate. */
+  certifiedNames: ReadonlySet<string>;
+  /** Host names with an open HTTP-01 challenge. For all others, a service may answer challenges itself. */
+  challengedNames: ReadonlySet<string>;
+}
+
+/** Added with `add server BACKEND/NAME ADDRESS OPTIONS`. Until the next reload, one name means one address and options. */
+export interface Server {
+  name: string;
+  taskId: TaskId;
+  /** `10.0.1.5:8080` */
+  address: string;
+  options: string;
+  /** It needs `enable health` after `add server`. */
+  isChecked: boolean;
+}
+
+export interface Backend {
+  /** The name of the route, and the service of its target. */
+  route: string;
+  serviceId?: ServiceId;
+  /** Its section of the configuration, without servers. */
+  section: string;
+  servers: readonly Server[];
+}
+
+/** Keys and values contain no spaces, semicolons or backslashes, so they can go into commands as they are. */
+export type MapEntries = ReadonlyMap<string, string>;
+
+/** A part that has not changed since the previous state is the same object, so `===` can skip it. */
+export interface DesiredState {
+  /** The configuration without servers and map entries. HAProxy must reload when it changes, and only then. */
+  structure: string;
+  /** By name. Add servers before changing the maps, and remove servers after that. */
+  backends: ReadonlyMap<string, Backend>;
+  /** By file name, which is also the map's name in commands. */
+  maps: ReadonlyMap<string, MapEntries>;
+  /** What the agent verifies when HAProxy asks, by `Question.checkId`. */
+  checks: ReadonlyMap<string, BasicAuth | ForwardAuth>;
+}
+
+/** What HAProxy's Lua action asks the agent: one question and one verdict per connection to `gatewayFiles.askSocket`. */
+export type Question =
+  /** Allow it once the service has a server in HAProxy. */
+  | { kind: 'hold'; serviceId: ServiceId }
+  /** `headers` are in lower case, and include the gateway's `X-Forwarded-*`. `target` is the path with the query. */
+  | { kind: 'check'; checkId: string; method: string; target: string; headers: [string, string][] };
+
+/** Without a verdict, the request fails with 503. A refused basic auth needs only `status: 401`: HAProxy writes the answer. */
+export type Verdict =
+  | { isAllowed: true; requestHeaders?: [string, string][] }
+  | { isAllowed: false; status: number; headers?: [string, string][]; body?: Uint8Array };
+
+/** One line of HAProxy's log, which it sends to `gatewayFiles.logSocket` when a request has ended. */
+export interface RequestRecord {
+  scheme: Scheme;
+  /** Absent: no open route matched. */
+  route?: string;
+  serviceId?: ServiceId;
+  /** The task that was tried last. Absent: the gateway answered by itself. */
+  taskId?: TaskId;
+  revisionId?: RevisionId;
+  /** The request failed on this new revision first, and was then retried on the old one. */
+  failedRevisionId?: RevisionId;
+  method: string;
+  /** `HTTP/1.1` or `HTTP/2.0` */
+  protocol: string;
+  /** 499: the client left before the answer. */
+  status: number;
+  retries: number;
+  /** The task refused or dropped the connection, sent something invalid or timed out. */
+  isTaskFailure: boolean;
+  durationMs: number;
+  /** How long the task took to send its headers. Absent: it sent none. */
+  responseMs?: number;
+  requestBytes: number;
+  responseBytes: number;
+  /** Present while the access log is on. */
+  access?: { client: string; host: string; target: string; userAgent: string };
+}

@@ -1,0 +1,121 @@
+/**
+ * The protocol between HAProxy's Lua actions and the agent. Both messages are a first line, header lines and an empty line:
+ *
+ *     hold BACKEND                      allow
+ *     check CHECK_ID METHOD TARGET      deny STATUS BODY_BYTES      (the body follows the empty line)
+ */
+import { invalidArgument } from '#libs/model';
+import type { Question, Verdict } from '../contract.js';
+import { gatewayFiles, routeOfBackend } from './names.js';
+
+/** HAProxy gives up after this long, so the agent should answer earlier. */
+export const verdictWaitMsMax = { hold: 300_000, check: 35_000 } as const;
+/** An answer has to fit into one of HAProxy's buffers. A longer body is left out. */
+const verdictBodyBytesMax = 16_000;
+const framingHeaders = ['connection', 'content-length', 'keep-alive', 'transfer-encoding', 'upgrade'];
+
+/** Undefined until the whole question has arrived. */
+export function parseQuestion(received: Buffer): Question | undefined {
+  const end = received.indexOf('\r\n\r\n');
+  if (end < 0) return undefined;
+  const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
+  const [kind, subject = '', method = '', target = ''] = first.split(' ');
+  const serviceId = routeOfBackend(subject)?.serviceId;
+  if (kind === 'hold' && serviceId !== undefined) return { kind, serviceId };
+  if (kind !== 'check') throw invalidArgument('the gateway asked a question of an unknown kind');
+  const headers = lines.map((line): [string, string] => {
+    const colon = line.indexOf(':');
+    return [line.slice(0, colon), line.slice(colon + 1).trim()];
+  });
+  return { kind, checkId: subject, method, target, headers };
+}
+
+export function encodeVerdict(verdict: Verdict): Buffer {
+  const given = verdict.isAllowed ? undefined : verdict.body;
+  const body = given !== undefined && given.length <= verdictBodyBytesMax ? given : new Uint8Array();
+  const lines = ((verdict.isAllowed ? verdict.requestHeaders : verdict.headers) ?? [])
+    .filter(([name, value]) => /^[\w.-]+$/.test(name) && /^[\t -~\x80-\xff]*$/.test(value))
+    .filter(([name]) => !framingHeaders.includes(name.toLowerCase()))
+    .map(([name, value]) => `${name.toLowerCase()}:${value}`);
+  const first = verdict.isAllowed ? 'allow' : `deny ${verdict.status} ${body.length}`;
+  return Buffer.concat([Buffer.from([first, ...lines, '', ''].join('\r\n'), 'latin1'), body]);
+}
+
+export const luaScript = String.raw`
+local function read_verdict(socket)
+  local first = socket:receive("*l")
+  if not first then return nil end
+  local status, length = first:match("^deny (%d+) (%d+)$")
+  local verdict = { allowed = first == "allow", status = tonumber(status) or 503, headers = {} }
+  while true do
+    local line = socket:receive("*l")
+    if not line then return nil end
+    if line == "" then break end
+    table.insert(verdict.headers, { line:match("^([^:]+):(.*)$") })
+  end
+  if length and length ~= "0" then verdict.body = socket:receive(tonumber(length)) end
+  return verdict
+end
+
+local function ask(question, seconds)
+  local socket = core.tcp()
+  socket:settimeout(seconds)
+  local verdict = socket:connect("unix@${gatewayFiles.askSocket}") and socket:send(question) and read_verdict(socket)
+  socket:close()
+  return verdict
+end
+
+local function check(txn, id)
+  local question = "check " .. id .. " " .. txn.sf:method() .. " " .. txn.sf:pathq() .. "\r\n" .. txn.sf:req_hdrs()
+  local verdict = ask(question, ${verdictWaitMsMax.check / 1_000})
+  if verdict and verdict.allowed then txn:set_var("req.verdict", "allow") end
+  return verdict
+end
+
+local function refuse(txn, verdict)
+  local reply = txn:reply({ status = verdict.status, body = verdict.body })
+  for _, header in ipairs(verdict.headers) do reply:add_header(header[1], header[2]) end
+  txn:done(reply)
+end
+
+core.register_action("hold", { "http-req" }, function(txn)
+  local verdict = ask("hold " .. txn:get_var("txn.route") .. "\r\n\r\n", ${verdictWaitMsMax.hold / 1_000})
+  if verdict and not verdict.allowed then refuse(txn, verdict) end
+end)
+
+core.register_action("verify", { "http-req" }, function(txn, id)
+  local verdict = check(txn, id)
+  if not verdict or verdict.allowed then return end
+  if verdict.status == 401 then txn:set_var("req.verdict", "deny") else refuse(txn, verdict) end
+end, 1)
+
+core.register_action("consult", { "http-req" }, function(txn, id)
+  local verdict = check(txn, id)
+  if verdict and not verdict.allowed then refuse(txn, verdict) end
+  txn:set_priv(verdict and verdict.headers or {})
+end, 1)
+
+core.register_action("grant", { "http-req" }, function(txn)
+  for _, header in ipairs(txn:get_priv()) do txn.http:req_add_header(header[1], header[2]) end
+end)
+
+local Limit = { id = "limit", flags = filter.FLT_CFG_FL_HTX }
+Limit.__index = Limit
+
+function Limit:new()
+  return setmetatable({}, Limit)
+end
+
+function Limit:http_headers(txn, message)
+  if message:is_resp() then return end
+  self.room = txn:get_var("txn.room")
+  if self.room then filter.register_data_filter(self, message.channel) end
+end
+
+function Limit:http_payload(txn, message)
+  self.room = self.room - message:input()
+  if self.room < 0 then txn:done(txn:reply({ status = 413, body = "Request Entity Too Large" })) end
+end
+
+core.register_filter("limit", Limit, function(class) return class end)
+`;

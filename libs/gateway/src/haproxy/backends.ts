@@ -1,0 +1,125 @@
+/**
+ * A route's backend and its servers. A service whose traffic may be split has a second backend for the clients of the new
+ * revision. There the new tasks have weight 0 and are picked by name, and the old tasks have weight 1, so that HAProxy's
+ * retry of a failed request lands on an old task.
+ */
+import { joinHostPort, remembered } from '#libs/model';
+import type { Backend, EndpointsItem, GatewayEndpoint, Route, Server, Target } from '../contract.js';
+import { middlewareRules } from './middleware-rules.js';
+import { backendName, mapFiles, newSide, serverName } from './names.js';
+import { answer, digest, formatWord, section, word } from './text.js';
+
+export const bucketCookie = 'enxame_bucket';
+export const bucketCount = 10_000;
+/** `new` or `old` picks a side, which is how a version without traffic is tested. */
+export const versionHeader = 'enxame-version';
+
+export interface RenderedRoute {
+  backends: [name: string, backend: Backend][];
+  /** Entries of the map of splits. */
+  splits: [string, string][];
+}
+
+const sectionsOf = remembered((route: Route): { main: string; forNewSide?: string } => {
+  const name = backendName(route);
+  const { target } = route;
+  const { lines, tables } = middlewareRules(route.middlewares, name);
+  if (target === undefined)
+    return {
+      main: tables + section(`backend ${name}`, [...lines, `http-request ${answer(418, "I'm a teapot")}`]),
+    };
+  const shared = [...lines, ...targetLines(target)];
+  const main = tables + section(`backend ${name}`, [...shared, stickyLine(target)]);
+  if (!target.splits) return { main };
+  return { main, forNewSide: section(`backend ${name}${newSide}`, [...shared, ...newSideLines(target)]) };
+});
+
+function targetLines(target: Target): (string | false | undefined)[] {
+  const { timeoutMs, healthCheck: check } = target;
+  const cookie = `${bucketCookie}=%[var(txn.drawn)]; Path=/; HttpOnly; SameSite=Lax`;
+  return [
+    // A running server cannot change its address or options, so these must cause a reload.
+    `# servers: ${target.port ?? 'exposed port'} ${targetOptions(target).join(' ')}`,
+    timeoutMs !== undefined && `timeout server ${timeoutMs}`,
+    `http-request ${answer(503, 'no available server\n', ['x-content-type-options', 'nosniff'])} if { nbsrv eq 0 }`,
+    target.splits &&
+      `http-after-response add-header set-cookie ${word(cookie)} if { var(txn.drawn) -m found }`,
+    target.host && `http-request set-header host ${formatWord(target.host)}`,
+    check && 'option httpchk',
+    check &&
+      `http-check send meth ${word(check.method)} uri ${word(check.path)} ver HTTP/1.1 hdr host ${formatWord(check.host ?? 'localhost')}`,
+    check && `http-check expect status ${check.status ?? '200-399'}`,
+    check && `timeout check ${check.timeoutMs}`,
+  ];
+}
+
+function stickyLine({ sticky }: Target): string | undefined {
+  const attributes = sticky?.attributes.map((attribute) => ` attr ${word(attribute)}`).join('');
+  return sticky && `cookie ${word(sticky.name)} insert indirect nocache${attributes}`;
+}
+
+function newSideLines({ sticky }: Target): string[] {
+  return [
+    'retries 1',
+    'retry-on conn-failure empty-response junk-response 500 501 502 503 504',
+    // A tester who asks for the new version wants to see its errors.
+    `http-request disable-l7-retry if { req.hdr(${versionHeader}) -m found }`,
+    `http-request set-var(req.count) be_name,map_str_int(${mapFiles.splits},1)`,
+    `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
+    `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.splits})`,
+    'use-server %[var(txn.picked)] if TRUE',
+  ];
+}
+
+function targetOptions({ protocol, healthCheck: check }: Target): string[] {
+  return [
+    // Tasks have no certificate that a gateway could verify.
+    ...{ http: [], h2c: ['proto h2'], https: ['ssl verify none'] }[protocol],
+    ...(check ? [`check inter ${check.intervalMs} fall 1 rise 1`] : []),
+    ...(check?.port ? [`port ${check.port}`] : []),
+  ];
+}
+
+export function renderRoute(route: Route, item: EndpointsItem | undefined, source?: string): RenderedRoute {
+  const { target } = route;
+  const name = backendName(route);
+  const { main, forNewSide } = sectionsOf(route);
+  const backend = (text: string, servers: Server[]): Backend => ({
+    route: route.name,
+    ...(target && { serviceId: target.serviceId }),
+    section: text,
+    servers,
+  });
+  if (target === undefined) return { backends: [[name, backend(main, [])]], splits: [] };
+  const serverOf = (endpoint: GatewayEndpoint, more: string | undefined, suffix = ''): Server => ({
+    name: serverName(endpoint) + suffix,
+    taskId: endpoint.taskId,
+    address: joinHostPort(endpoint.address, target.port ?? (endpoint.exposedPort as number)),
+    options: [...targetOptions(target), source && !endpoint.isOnHost && `source ${source}`, more]
+      .filter(Boolean)
+      .join(' '),
+    isChecked: target.healthCheck !== undefined,
+  });
+  const reachable = (item?.endpoints ?? []).filter(({ exposedPort }) => target.port ?? exposedPort);
+  const { revisionId, percent = 0 } = (target.splits && item?.traffic) || {};
+  const fresh = reachable.filter((endpoint) => endpoint.revisionId === revisionId);
+  const old = reachable.filter((endpoint) => endpoint.revisionId !== revisionId);
+  const isSplit = fresh.length > 0 && old.length > 0;
+  const cookieOf = ({ taskId }: GatewayEndpoint) => target.sticky && `cookie ${digest(taskId)}`;
+  const servers = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, cookieOf(endpoint)));
+  const backends: RenderedRoute['backends'] = [[name, backend(main, servers)]];
+  if (forNewSide === undefined) return { backends, splits: [] };
+  const picked = isSplit ? fresh.map((endpoint) => serverOf(endpoint, 'weight 0', newSide)) : [];
+  // Also without a split: a request may have chosen this backend just before the split ended.
+  const fallbacks = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, undefined));
+  backends.push([name + newSide, backend(forNewSide, [...picked, ...fallbacks])]);
+  if (!isSplit) return { backends, splits: [] };
+  return {
+    backends,
+    splits: [
+      ...picked.map((server, index): [string, string] => [`${name}${newSide}.${index}`, server.name]),
+      [name + newSide, String(picked.length)],
+      [name, String(Math.round((percent * bucketCount) / 100))],
+    ],
+  };
+}

@@ -1,0 +1,273 @@
+/** The sections that every gateway has: they accept a request and choose its backend. */
+import type { GatewayHost, GatewayItem, Scheme } from '../contract.js';
+import { pathBytesMax } from '../rules/values.js';
+import { bucketCookie, bucketCount, versionHeader } from './backends.js';
+import { choiceRules } from './choice-rules.js';
+import { logRules } from './log-line.js';
+import { gatewayFiles, mapFiles, newSide, notFoundBackend } from './names.js';
+import { anySite, schemeLetters, type RouteMap } from './route-map.js';
+import { answer, redirectRules, regsub, section, word } from './text.js';
+
+interface Context {
+  host: GatewayHost;
+  settings: GatewayItem;
+}
+
+const ports = { http: 80, https: 443 } as const;
+const origin = '^(?:https?://[^/?]++)?+';
+/** A URL whose path reads the same for every server: no escapes, dot segments, empty segments or parameters. */
+const plainUrl = String.raw`${origin}(?=/)(?:/[^/.%\\;?][^/%\\;?]*+)*+/?(?:\?|$)`;
+/** RFC 3986's reserved characters, and `%`. Like Traefik, routing does not decode them. */
+const reservedEscape = '%(2[13-9A-CF]|3[ABDF]|40|5[BD])';
+const badRequest = `http-request ${answer(400, 'Bad Request')}`;
+
+export function fixedSections({ host, settings }: Context, choices: RouteMap['choices']): string {
+  const schemes = (['http', 'https'] as const).filter((scheme) => host.binds[scheme].length > 0);
+  const conditional = choiceRules(choices);
+  return [
+    section('global', [
+      `stats socket unix@${gatewayFiles.apiSocket} mode 600 level admin`,
+      'expose-experimental-directives',
+      `lua-load-per-thread ${gatewayFiles.lua}`,
+      `maxconn ${host.connectionsMax}`,
+      // A request's headers may take 24 KiB, and the middlewares may add 8 KiB.
+      'tune.bufsize 32768',
+      'tune.maxrewrite 8192',
+      'ssl-default-bind-options ssl-min-ver TLSv1.2',
+      host.user && `uid ${host.user.uid}`,
+      host.user && `gid ${host.user.gid}`,
+      ...(host.globalLines ?? []),
+    ]),
+    section('ring requests', [
+      'format raw',
+      'maxlen 8192',
+      'size 4194304',
+      'timeout connect 1s',
+      'timeout server 1h',
+      `server agent unix@${gatewayFiles.logSocket}`,
+    ]),
+    section('defaults own', [
+      'mode http',
+      'timeout connect 3s',
+      'timeout client 180s',
+      'timeout http-request 10s',
+      'timeout http-keep-alive 180s',
+      'timeout server 1h',
+      'timeout tunnel 1h',
+      // Closing an idle connection at a reload would race with the client's next request.
+      'option idle-close-on-response',
+      'option dontlognull',
+      'option http-ignore-probes',
+    ]),
+    ...schemes.flatMap((scheme) => [
+      frontend({ host, settings }, scheme, conditional),
+      // An old worker cannot be told about tasks, so it passes its clients' requests to the current one.
+      section(`backend successor-${scheme}`, [
+        'option http-server-close',
+        `server successor unix@next-${scheme}.sock send-proxy-v2`,
+      ]),
+    ]),
+    ...(schemes.includes('https') ? tlsChallengeSections({ host, settings }) : []),
+    host.httpChallengeSocket === undefined
+      ? ''
+      : section('backend http-challenge', [`server agent unix@${word(host.httpChallengeSocket)}`]),
+    section(`backend ${notFoundBackend}`, [
+      `http-request ${answer(404, '404 page not found\n', ['x-content-type-options', 'nosniff'])}`,
+    ]),
+    section('backend logins', ['stick-table type binary len 32 size 100k expire 10m']),
+  ].join('');
+}
+
+export function trustedAcl({ trustedPeers }: GatewayItem): string[] {
+  if (trustedPeers.length === 0) return ['acl trusted always_false'];
+  return trustedPeers.map((range) => `acl trusted src ${word(range)}`);
+}
+
+function privateBind({ user }: GatewayHost, socket: string): string {
+  return `bind unix@${socket} mode 600${user ? ` uid ${user.uid}` : ''} accept-proxy`;
+}
+
+function proxyProtocolRule({ expectsProxyProtocol }: GatewayItem): string | false {
+  return expectsProxyProtocol && 'tcp-request connection expect-proxy layer4 if trusted';
+}
+
+function frontend({ host, settings }: Context, scheme: Scheme, conditional: readonly string[]): string {
+  const tls = scheme === 'https' ? ` ssl crt-list ${word(host.certificateList)} alpn h2,http/1.1` : '';
+  const isBehindChallenges = scheme === 'https' && host.tlsChallengeSocket !== undefined;
+  const binds = isBehindChallenges
+    ? [privateBind(host, 'tls.sock')]
+    : host.binds[scheme].map((address) => `bind ${address}`);
+  // Backends read the scheme and the port from the frontend's name and ID.
+  return section(`frontend ${scheme}`, [
+    `id ${ports[scheme]}`,
+    ...binds.map((bind) => bind + tls),
+    privateBind(host, `next-${scheme}.sock`),
+    ...trustedAcl(settings),
+    proxyProtocolRule(settings),
+    ...logRules(settings.writesAccessLog),
+    // Most requests are routed by these three rules.
+    `http-request set-var(req.path) path,${pathKey} if { url -m reg ${word(plainUrl)} }`,
+    `http-request set-var(txn.route) req.fhdr(host),bytes(0,255),hex,${lookUp(scheme, 'req.path')}`,
+    'http-request allow if { var(txn.route) -m beg route. } || { stopping }',
+    ...normalizingRules(),
+    ...lookupRules(scheme),
+    ...(conditional.length > 0 ? ['http-request del-header x-forwarded- -m beg unless trusted'] : []),
+    ...conditional,
+    ...(scheme === 'http' ? plainHttpRules(host) : []),
+    ...holdingRules(),
+    ...splittingRules(),
+    `use_backend successor-${scheme} if { stopping }`,
+    'use_backend %[var(txn.route)]',
+  ]);
+}
+
+/** Truncated first: `hex` fails on a long path, which would then match another route's key. */
+const pathKey = `concat(?),bytes(0,${pathBytesMax + 1}),hex`;
+
+function lookUp(scheme: Scheme, pathVariable: string): string {
+  return `concat(${schemeLetters[scheme]},${pathVariable}),map_beg(${mapFiles.routes},${notFoundBackend})`;
+}
+
+/** Without this, `//admin` and `/%61dmin` would miss the route for `/admin` and its password. */
+function normalizingRules(): string[] {
+  const steps = [
+    'percent-decode-unreserved strict',
+    'percent-to-uppercase strict',
+    'path-merge-slashes',
+    'path-strip-dot',
+    'path-strip-dotdot full',
+  ];
+  return [
+    'acl plain var(req.path) -m found',
+    `${badRequest} if !plain !{ url -m reg ${word(`${origin}/`)} }`,
+    `http-request ${answer(414, 'URI Too Long')} if !plain { path -m len gt 8192 }`,
+    // The query is set aside, because normalizing it would break signed URLs.
+    `http-request set-var(req.query) ${word(`pathq,${regsub('^[^?]*')}`)} if !plain`,
+    'http-request set-pathq %[path] if !plain',
+    ...steps.map((step) => `http-request normalize-uri ${step} if !plain`),
+    'http-request set-pathq %[path]%[var(req.query)] if !plain',
+  ];
+}
+
+function lookupRules(scheme: Scheme): string[] {
+  const site = `var(req.site),hex,map_str(${mapFiles.sites})`;
+  const loose = ['url_dec', regsub('\\x5c', '/'), regsub(';[^/]*'), regsub('//+', '/')].join(',');
+  return [
+    'http-request set-var(req.host) req.fhdr(host),host_only',
+    'http-request set-var(req.name) var(req.host),rtrim(.)',
+    'http-request set-var(req.site) var(req.name)',
+    `http-request set-var(req.site) var(req.site),regsub(^[^.]+,*) unless { ${site} -m found }`,
+    `http-request set-var(req.site) str(${anySite}) unless { ${site} -m found }`,
+    'http-request set-var(req.exact) path if plain',
+    `http-request set-var(req.exact) ${word(`path,${regsub(reservedEscape, '%25', 1)},url_dec`)} if !plain`,
+    `http-request set-var(req.key) var(req.exact),${pathKey}`,
+    `http-request set-var(txn.route) var(req.site),hex,${lookUp(scheme, 'req.key')}`,
+    // Servers disagree on `%2F`, backslashes and `;`. Next to a password, both readings must lead to the same route.
+    `http-request set-var(req.loose) ${word(`path,${loose}`)} if !plain { ${site} -m str guarded }`,
+    'acl ambiguous var(req.loose) -m found',
+    `${badRequest} if { var(req.loose) -m reg ${word(String.raw`/\.\.?(?:/|$)|\x00`)} }`,
+    `http-request set-var(req.key) var(req.loose),${pathKey} if ambiguous`,
+    `${badRequest} if ambiguous !{ var(req.site),hex,${lookUp(scheme, 'req.key')},strcmp(txn.route) eq 0 }`,
+    'http-request set-var(req.mark) var(txn.route),field(1,/)',
+    'http-request set-var(txn.route) var(txn.route),field(2,/) if { var(req.mark) -m beg @ }',
+  ];
+}
+
+function isIn(map: string, key: string): string {
+  return `${key},map_str(${map}) -m found`;
+}
+
+function plainHttpRules({ httpChallengeSocket, binds }: GatewayHost): string[] {
+  const isChallenge = `{ path_beg /.well-known/acme-challenge/ } { ${isIn(mapFiles.challenged, 'var(req.name)')} }`;
+  const redirects = [
+    `acl certified ${isIn(mapFiles.certified, 'var(req.name)')}`,
+    `acl certified ${isIn(mapFiles.certified, 'var(req.name),regsub(^[^.]+,*)')}`,
+    // A load balancer that has ended TLS would be redirected for ever.
+    'http-request set-var(req.secure) bool(1) if trusted { req.hdr(x-forwarded-proto) -m str https }',
+    ...redirectRules(
+      'https://%[var(req.host)]%[pathq]',
+      true,
+      `{ ${isIn(mapFiles.redirects, 'var(txn.route)')} } certified !{ var(req.secure) -m found }`,
+    ),
+  ];
+  return [
+    ...(httpChallengeSocket ? [`http-request set-var(txn.route) str(http-challenge) if ${isChallenge}`] : []),
+    ...(binds.https.length > 0 ? redirects : []),
+  ];
+}
+
+/** In the frontend, so that a request that is held across a reload goes on to the new worker. */
+function holdingRules(): string[] {
+  return [
+    `http-request lua.hold if { ${isIn(mapFiles.holds, 'var(txn.route)')} } { var(txn.route),nbsrv eq 0 }`,
+    'http-request allow if { stopping }',
+  ];
+}
+
+/** Each client draws a bucket once, and is on the new side while the share is above it. */
+function splittingRules(): string[] {
+  return [
+    `http-request set-var(req.share) var(txn.route),map_str_int(${mapFiles.splits})`,
+    'http-request allow unless { var(req.share) -m found }',
+    `http-request set-var(req.bucket) req.cook_val(${bucketCookie}),mod(${bucketCount})`,
+    `http-request set-var(txn.drawn) rand(${bucketCount}) unless { var(req.bucket) -m int ge 0 }`,
+    'http-request set-var(req.bucket) var(txn.drawn)',
+    `http-request set-var(req.share) int(${bucketCount}) if { req.hdr(${versionHeader}) -m str -i new }`,
+    `http-request set-var(req.share) int(0) if { req.hdr(${versionHeader}) -m str -i old }`,
+    `http-request set-var(txn.route) var(txn.route),concat(${newSide}) if { var(req.bucket),sub(req.share) lt 0 }`,
+  ];
+}
+
+function tlsChallengeSections({ host, settings }: Context): string[] {
+  if (host.tlsChallengeSocket === undefined) return [];
+  return [
+    section('listen tls', [
+      'mode tcp',
+      ...host.binds.https.map((address) => `bind ${address}`),
+      ...trustedAcl(settings),
+      proxyProtocolRule(settings),
+      'tcp-request inspect-delay 5s',
+      'tcp-request content accept if { req.ssl_hello_type 1 }',
+      'use_backend tls-challenge if { req.ssl_alpn acme-tls/1 }',
+      'server https unix@tls.sock send-proxy-v2',
+    ]),
+    section('backend tls-challenge', ['mode tcp', `server agent unix@${word(host.tlsChallengeSocket)}`]),
+  ];
+}
+
+/** The `defaults` of the routes' backends. HAProxy runs its rules before each backend's own. */
+export function routeDefaults(settings: GatewayItem): string {
+  const trustsAny = settings.trustedPeers.length > 0;
+  const fill = (name: string, value: string): string =>
+    `http-request add-header ${name} ${value}${trustsAny ? ` unless { req.fhdr(${name}) -m found }` : ''}`;
+  const untrusted = trustsAny ? ' unless trusted' : '';
+  return section('defaults routes', [
+    'mode http',
+    'timeout connect 3s',
+    'timeout server 60s',
+    'timeout tunnel 1h',
+    'balance leastconn',
+    'retries 2',
+    'retry-on conn-failure empty-response',
+    'option redispatch 1',
+    // HAProxy's own 503 means that no task accepted the connection, which other proxies call 502.
+    `errorfile 503 ${gatewayFiles.badGateway}`,
+    ...(trustsAny ? trustedAcl(settings) : []),
+    'http-request disable-l7-retry unless { method GET HEAD OPTIONS PUT DELETE }',
+    `http-request del-header x-forwarded- -m beg${untrusted}`,
+    `http-request del-header x-real-ip${untrusted}`,
+    trustsAny &&
+      `http-request set-header x-forwarded-for ${word('%[req.fhdr(x-forwarded-for)], %[src]')} if { req.fhdr(x-forwarded-for) -m found }`,
+    fill('x-forwarded-for', '%[src]'),
+    fill('x-real-ip', '%[src]'),
+    fill('x-forwarded-host', '%[req.fhdr(host)]'),
+    fill('x-forwarded-proto', '%[fe_name]'),
+    // A host with a port is never a key of the route map, so `req.host` is set for it.
+    'http-request add-header x-forwarded-port %[req.fhdr(host),port_only] if { var(req.host) -m found } { req.fhdr(host),port_only gt 0 } !{ req.fhdr(x-forwarded-port) -m found }',
+    'http-request add-header x-forwarded-port %[fe_id] unless { req.fhdr(x-forwarded-port) -m found }',
+    // Once the answer has begun, a stream of events may be silent for long.
+    'http-response set-timeout server 1h',
+  ]);
+}
+
+export const badGatewayResponse = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 11\r\n\r\nBad Gateway';

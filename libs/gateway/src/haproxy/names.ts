@@ -1,0 +1,51 @@
+/** Names of files, backends and servers. The last two can be read back, so a log line needs no lookup. */
+import type { RevisionId, ServiceId, TaskId } from '#libs/model';
+import type { GatewayEndpoint, Route } from '../contract.js';
+
+/** Relative to HAProxy's working directory. The agent listens on `askSocket` and `logSocket`. */
+export const gatewayFiles = {
+  config: 'haproxy.cfg',
+  lua: 'ask.lua',
+  badGateway: 'bad-gateway.http',
+  apiSocket: 'api.sock',
+  askSocket: 'ask.sock',
+  logSocket: 'log.sock',
+} as const;
+
+export const mapFiles = {
+  /** Host, scheme and path to backend: see `route-map.ts`. */
+  routes: 'routes.map',
+  sites: 'sites.map',
+  /** Backends that redirect to HTTPS, and that hold requests. */
+  redirects: 'redirects.map',
+  holds: 'holds.map',
+  splits: 'splits.map',
+  certified: 'certified.map',
+  challenged: 'challenged.map',
+} as const;
+
+export const notFoundBackend = 'none';
+/** Marks the backend and the servers of the new revision while traffic is split. */
+export const newSide = '.new';
+
+/** `route.SERVICE_ID.web:swarm`. Route names are unique, and contain only letters, digits, `-`, `_` and one `@`. */
+export function backendName({ name, target, isClosed }: Route): string {
+  return isClosed ? notFoundBackend : `route.${target?.serviceId ?? ''}.${name.replace('@', ':')}`;
+}
+
+/** Undefined for the gateway's own backends. */
+export function routeOfBackend(backend: string): { route: string; serviceId?: ServiceId } | undefined {
+  const [prefix, serviceId, name] = backend.split('.');
+  if (prefix !== 'route' || name === undefined) return undefined;
+  return { route: name.replace(':', '@'), ...(serviceId ? { serviceId: serviceId as ServiceId } : {}) };
+}
+
+export function serverName({ taskId, revisionId }: GatewayEndpoint): string {
+  return `${taskId}.${revisionId}`;
+}
+
+/** Undefined for the gateway's own servers. */
+export function taskOfServer(server: string): { taskId: TaskId; revisionId: RevisionId } | undefined {
+  const [taskId, revisionId] = server.split('.');
+  return revisionId ? { taskId: taskId as TaskId, revisionId: revisionId as RevisionId } : undefined;
+}

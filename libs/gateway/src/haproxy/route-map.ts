@@ -1,0 +1,138 @@
+/**
+ * Settles priorities while rendering, so that a request costs one lookup however many routes there are.
+ *
+ * A site is a host name that some rule mentions, a wildcard, or `*` for all other hosts. For each site, scheme and path
+ * that its rules mention, the map has the winning backend under the key HEX(site) + `p` or `s` + HEX(path). HAProxy finds
+ * the longest key that is a prefix of the request's, whose path ends in `?` so that exact paths are prefixes too.
+ *
+ * A value of the form `@MARK/BACKEND` needs more work in the frontend. MARK names conditions that only the request can
+ * decide, such as its method; BACKEND wins if none of them holds. MARK is empty for a backend that only holds requests,
+ * splits them or redirects them.
+ */
+import { remembered } from '#libs/model';
+import type { Match, Route, Rule, Scheme } from '../contract.js';
+import { hostsOf, matchersOf, reduce, requires, wildcardOf } from '../rules/match.js';
+import { backendName, notFoundBackend } from './names.js';
+import { digest, hex } from './text.js';
+
+export const anySite = '*';
+export const schemeLetters = { http: 'p', https: 's' } as const satisfies Record<Scheme, string>;
+
+export interface Choice {
+  condition: Match;
+  backend: string;
+}
+
+export interface RouteMap {
+  routes: Map<string, string>;
+  /** By HEX(site). `guarded`: one of several routes there has a password or a similar guard. */
+  sites: Map<string, 'open' | 'guarded'>;
+  /** By mark, in order of priority. */
+  choices: Map<string, Choice[]>;
+}
+
+interface Candidate extends Rule {
+  route: Route;
+  backend: string;
+  hosts: string[];
+  /** The paths that it mentions, as they appear in keys. */
+  paths: string[];
+  needsHost: boolean;
+  needsPath: boolean;
+}
+
+const candidatesOf = remembered((route: Route): Candidate[] =>
+  route.rules.map((rule) => ({
+    ...rule,
+    route,
+    backend: backendName(route),
+    hosts: hostsOf(rule.match),
+    paths: matchersOf(rule.match).flatMap((each) => ('path' in each ? keyPath(each) : [])),
+    needsHost: requires(rule.match, ['host']),
+    needsPath: requires(rule.match, ['path', 'path-prefix']),
+  })),
+);
+
+function keyPath({ kind, path }: Extract<Match, { path: string }>): string {
+  return kind === 'path' ? `${path}?` : path;
+}
+
+export function routeMapOf(routes: readonly Route[]): RouteMap {
+  const everywhere: Candidate[] = [];
+  const bySite = new Map<string, Candidate[]>([[anySite, []]]);
+  for (const candidate of routes.flatMap(candidatesOf)) {
+    if (!candidate.needsHost) everywhere.push(candidate);
+    for (const host of candidate.hosts) append(bySite, host, candidate);
+  }
+  const map: RouteMap = { routes: new Map(), sites: new Map(), choices: new Map() };
+  for (const [site, own] of bySite) {
+    const candidates = [...new Set([...own, ...(bySite.get(wildcardOf(site)) ?? []), ...everywhere])];
+    const siteKey = hex(site);
+    const isGuarded = candidates.some(
+      ({ route, needsPath }) => isGuard(route) && (needsPath || candidates[1]),
+    );
+    map.sites.set(siteKey, isGuarded ? 'guarded' : 'open');
+    for (const scheme of ['http', 'https'] as const) {
+      const serving = candidates.filter(({ route }) => route.schemes.includes(scheme));
+      for (const [path, contenders] of contendersByPath(serving))
+        map.routes.set(
+          siteKey + schemeLetters[scheme] + hex(path),
+          settle(contenders, { site, scheme, path }, map.choices),
+        );
+    }
+  }
+  return map;
+}
+
+function isGuard({ isClosed, middlewares }: Route): boolean {
+  const guards = ['basic-auth', 'forward-auth', 'allow-list'];
+  return isClosed === true || middlewares.some(({ kind }) => guards.includes(kind));
+}
+
+/** For each path of a site, the rules that may match it. A site with thousands of paths must not try every pair. */
+function* contendersByPath(candidates: readonly Candidate[]): Iterable<[string, Candidate[]]> {
+  const byPath = new Map<string, Candidate[]>([['/', []]]);
+  for (const candidate of candidates) for (const path of candidate.paths) append(byPath, path, candidate);
+  const lengths = [...new Set(Array.from(byPath.keys(), ({ length }) => length))];
+  const everywhere = candidates.filter(({ needsPath }) => !needsPath);
+  for (const path of byPath.keys()) {
+    const above = lengths.flatMap((length) => byPath.get(path.slice(0, length)) ?? []);
+    yield [path, [...new Set([...above, ...everywhere])].sort(byPriority)];
+  }
+}
+
+/** Equal priorities go to the later name, as in Traefik's sorting, so that every gateway picks the same route. */
+function byPriority(a: Candidate, b: Candidate): number {
+  return b.priority - a.priority || (a.route.name < b.route.name ? 1 : -1);
+}
+
+function settle(
+  contenders: readonly Candidate[],
+  { site, scheme, path }: { site: string; scheme: Scheme; path: string },
+  choices: RouteMap['choices'],
+): string {
+  const open: Choice[] = [];
+  const winner = contenders.find(({ match, backend }) => {
+    const condition = reduce(match, (matcher) => {
+      if (matcher.kind === 'host') return matcher.name === site || matcher.name === wildcardOf(site);
+      return 'path' in matcher ? path.startsWith(keyPath(matcher)) : undefined;
+    });
+    if (typeof condition !== 'boolean') open.push({ condition, backend });
+    return condition === true;
+  });
+  const backend = winner?.backend ?? notFoundBackend;
+  if (open.length > 0) {
+    const mark = digest(open);
+    choices.set(mark, open);
+    return `@${mark}/${backend}`;
+  }
+  const { target, redirectsToHttps } = winner?.route ?? {};
+  const needsFrontend = target?.holds || target?.splits || (redirectsToHttps && scheme === 'http');
+  return needsFrontend ? `@/${backend}` : backend;
+}
+
+function append<T>(lists: Map<string, T[]>, key: string, value: T): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [value]);
+  else list.push(value);
+}

@@ -1,0 +1,13 @@
+export * from './contract.js';
+export { encodeVerdict, parseQuestion, verdictWaitMsMax } from './haproxy/ask.js';
+export { parseLogLine } from './haproxy/log-line.js';
+export { gatewayFiles, routeOfBackend, taskOfServer } from './haproxy/names.js';
+export { filesOf, renderGateway } from './haproxy/render.js';
+export type { Declaration, DeclaredRoute } from './labels/declaration.js';
+export { gatewayLabels, httpLabel, isOwnRoute, portLabel } from './labels/own-labels.js';
+export { hasTraefikLabels } from './labels/traefik-labels.js';
+export { hostsOf, matchersOf, requires, wildcardOf } from './rules/match.js';
+export { addressRange } from './rules/values.js';
+export { serviceNameIn, type RouteStatus, type ServiceRoutes } from './table/resolve.js';
+export { RouteTable } from './table/route-table.js';
+export { declarationOf, routeClaimsAfter } from './table/service-facts.js';

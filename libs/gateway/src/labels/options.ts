@@ -1,0 +1,104 @@
+/** The labels below one prefix, such as one router's. Traefik ignores case in the names of options. */
+import { invalidArgument } from '#libs/model';
+import { attempt, flag, quoted } from '../rules/values.js';
+
+interface Option {
+  label: string;
+  /** What follows the prefix, as it was written. */
+  name: string;
+  value: string;
+  /** Shared with the options of enclosing prefixes. */
+  state: { isRead: boolean };
+}
+
+export class Options {
+  readonly #all: readonly Option[];
+
+  private constructor(all: readonly Option[]) {
+    this.#all = all;
+  }
+
+  static of(labels: Readonly<Record<string, string>>): Options {
+    const entries = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1));
+    return new Options(
+      entries.map(([label, value]) => ({
+        label,
+        name: label,
+        value: value.trim(),
+        state: { isRead: false },
+      })),
+    );
+  }
+
+  get isEmpty(): boolean {
+    return this.#all.length === 0;
+  }
+
+  /** The option `prefix` itself has the empty name there. */
+  below(prefix: string): Options {
+    const inside = this.#all.filter(({ name }) =>
+      `${name.toLowerCase()}.`.startsWith(`${prefix.toLowerCase()}.`),
+    );
+    return new Options(inside.map((option) => ({ ...option, name: option.name.slice(prefix.length + 1) })));
+  }
+
+  /** By the next part of their names, which the user chose: each router, say. */
+  groups(): [string, Options][] {
+    const groups = new Map<string, Option[]>();
+    for (const option of this.#all) {
+      const [group = '', ...rest] = option.name.split('.');
+      if (!groups.has(group)) groups.set(group, []);
+      groups.get(group)?.push({ ...option, name: rest.join('.') });
+    }
+    groups.delete('');
+    return Array.from(groups, ([group, options]) => [group, new Options(options)]);
+  }
+
+  /** An empty value counts as absent. A wrong one throws `invalid-argument` with the label's name. */
+  get<T>(name: string, parse: (text: string) => T): T | undefined {
+    const option = this.#all.find((each) => each.name.toLowerCase() === name.toLowerCase());
+    if (option) option.state.isRead = true;
+    return option?.value ? parsed(option, () => parse(option.value)) : undefined;
+  }
+
+  require<T>(name: string, parse: (text: string) => T): T {
+    const value = this.get(name, parse);
+    if (value === undefined) throw invalidArgument(`the option ${name} is missing`);
+    return value;
+  }
+
+  isOn(name: string): boolean {
+    return this.get(name, flag) ?? false;
+  }
+
+  /** Whether a section such as `tls` is switched on: by `tls=true`, or by any option below it. */
+  isPresent(): boolean {
+    return this.get('', flag) ?? !this.isEmpty;
+  }
+
+  /** All options, also those with empty values. */
+  each<T>(parse: (name: string, value: string) => T): T[] {
+    this.ignore();
+    return this.#all.map((option) => parsed(option, () => parse(option.name, option.value)));
+  }
+
+  /** Accepts options that need no effect here. Without names: all of them. */
+  ignore(...names: string[]): void {
+    for (const name of names) this.below(name).ignore();
+    if (names.length === 0) for (const { state } of this.#all) state.isRead = true;
+  }
+
+  unreadLabels(): string[] {
+    return this.#all.filter(({ state }) => !state.isRead).map(({ label }) => shownLabel(label));
+  }
+}
+
+function shownLabel(label: string): string {
+  return /^[!-~]{1,200}$/.test(label) ? label : quoted(label);
+}
+
+function parsed<T>({ label }: Option, parse: () => T): T {
+  const { value, error } = attempt(parse);
+  if (error !== undefined) throw invalidArgument(`invalid label ${shownLabel(label)}: ${error}`);
+  return value;
+}

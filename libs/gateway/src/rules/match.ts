@@ -1,0 +1,41 @@
+/** Questions about a rule's condition that need no request. */
+import type { Match } from '../contract.js';
+
+export type Matcher = Exclude<Match, { kind: 'all' | 'any' | 'not' }>;
+
+export function matchersOf(match: Match): Matcher[] {
+  if (match.kind === 'not') return matchersOf(match.of);
+  return 'of' in match ? match.of.flatMap(matchersOf) : [match];
+}
+
+/** Host names and wildcards that the condition mentions. */
+export function hostsOf(match: Match): string[] {
+  return [...new Set(matchersOf(match).flatMap((each) => (each.kind === 'host' ? each.name : [])))];
+}
+
+/** `*.example.com` for `app.example.com`, and `*` for a name without dots. */
+export function wildcardOf(host: string): string {
+  return host.replace(/^[^.]+/, '*');
+}
+
+/** What remains of a condition once some of its matchers are decided. `decide` returns undefined for the others. */
+export function reduce(match: Match, decide: (matcher: Matcher) => boolean | undefined): Match | boolean {
+  if (match.kind === 'not') {
+    const inner = reduce(match.of, decide);
+    return typeof inner === 'boolean' ? !inner : { kind: 'not', of: inner };
+  }
+  if (!('of' in match)) return decide(match) ?? match;
+  const decisive = match.kind === 'any';
+  const open: Match[] = [];
+  for (const each of match.of) {
+    const reduced = reduce(each, decide);
+    if (reduced === decisive) return decisive;
+    if (typeof reduced !== 'boolean') open.push(reduced);
+  }
+  return open.length > 1 ? { kind: match.kind, of: open } : (open[0] ?? !decisive);
+}
+
+/** Whether every request that matches satisfies at least one matcher of these kinds. */
+export function requires(match: Match, kinds: readonly Matcher['kind'][]): boolean {
+  return reduce(match, ({ kind }) => (kinds.includes(kind) ? false : undefined)) === false;
+}
