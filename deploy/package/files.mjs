@@ -3,13 +3,14 @@ import { chmodSync, copyFileSync, cpSync, mkdirSync, symlinkSync, writeFileSync 
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { haproxyNotices } from './haproxy-build.mjs';
 import { programs } from './native-programs.mjs';
 import { run } from './run.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
 
 /** The programs find each other by relative paths, so /usr/lib/enxame has the layout of the repository. */
-export function layOutFiles({ root, files, native, node, dockerCli, demo, version }) {
+export function layOutFiles({ root, files, native, node, dockerCli, haproxy, demo, version }) {
   const home = 'usr/lib/enxame';
   const put = (from, to, mode = 0o644) => {
     const target = join(files, to);
@@ -23,6 +24,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, demo, versio
   };
   put(join(node, 'bin/node'), `${home}/bin/node`, 0o755);
   put(join(dockerCli, 'usr/bin/docker'), `${home}/bin/docker`, 0o755);
+  put(join(haproxy, 'haproxy'), `${home}/bin/haproxy`, 0o755);
   put(join(here, 'docker-setup'), `${home}/bin/docker-setup`, 0o755);
   const manifest = { name: 'enxame', version, type: 'module' };
   write(`${home}/package.json`, `${JSON.stringify(manifest, null, 2)}\n`);
@@ -46,6 +48,11 @@ export function layOutFiles({ root, files, native, node, dockerCli, demo, versio
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');
   put(join(node, 'LICENSE'), 'usr/share/doc/enxame/copyright.node');
   put(join(dockerCli, 'usr/share/doc/docker-cli/copyright'), 'usr/share/doc/enxame/copyright.docker-cli');
+  for (const name of haproxyNotices) put(join(haproxy, name), `usr/share/doc/enxame/haproxy/${name}`);
+  write(
+    'usr/share/doc/enxame/haproxy/README',
+    `/${home}/bin/haproxy is HAProxy, a separate program under the GNU GPL, with Lua and PCRE2 linked in.\nIts complete source is in haproxy-source_${version}_ARCHITECTURE.tar, which is published next to this package.\n`,
+  );
   const tell = (...words) => run(process.execPath, [join(root, 'dist/programs/enxame.js'), ...words]);
   write('usr/share/bash-completion/completions/enxame', tell('completion', 'bash'));
   write('usr/share/zsh/vendor-completions/_enxame', tell('completion', 'zsh'));

@@ -2,9 +2,10 @@
  * `prepare` in package.json: npm runs it for `npm pack`, and for `npm install git+...`, whose clone has no build. Its environment
  * tells these from a plain `npm install` in the project and from `npx enxame` there, for which nothing is built.
  */
-import { copyFileSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildHaproxy } from './haproxy-build.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -41,6 +42,14 @@ function build() {
       mode: 0o755,
     },
   );
+  try {
+    cpSync(buildHaproxy(), join(root, 'dist/package/haproxy'), { recursive: true });
+  } catch (error) {
+    // Everything else works without it, also on machines without apt.
+    console.error(
+      `Warning: cannot build HAProxy, so this package has no HTTP gateway. It needs: apt install debian-archive-keyring patch xz-utils\n${error.message}`,
+    );
+  }
 }
 
 // `npx enxame` in a clone links the project into npm's cache: there it is built, and its commands are found.

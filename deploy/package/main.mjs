@@ -3,23 +3,21 @@
  * `npm run package [-- amd64 arm64 deb client]` builds a .deb and a tarball for each architecture, and the client, in
  * build/package. With `deb` it builds only the .deb, and the client only if that is named too. The build is reproducible.
  */
-import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { architectures } from './architectures.mjs';
 import { makeDebianPackage, makeTarball } from './archives.mjs';
 import { makeClientPackage } from './client.mjs';
 import { provideDockerCli } from './docker-cli.mjs';
 import { layOutFiles } from './files.mjs';
+import { buildHaproxy } from './haproxy-build.mjs';
 import { buildNativePrograms } from './native-programs.mjs';
 import { provideNode } from './node-runtime.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const output = join(root, 'build', 'package');
-const architectures = {
-  amd64: { debian: 'amd64', triplet: 'x86_64-linux-gnu', npm: 'x64' },
-  arm64: { debian: 'arm64', triplet: 'aarch64-linux-gnu', npm: 'arm64' },
-};
 
 const given = process.argv.slice(2);
 const wanted = given.filter((name) => name !== 'deb' && name !== 'client');
@@ -43,9 +41,12 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   });
   const node = provideNode(join(output, 'node'), architecture);
   const dockerCli = provideDockerCli(join(output, 'docker-cli'), architecture);
+  const haproxy = buildHaproxy(architecture);
+  // The GPL requires that this is published wherever the package is.
+  copyFileSync(join(haproxy, 'source.tar'), join(output, `haproxy-source_${version}_${name}.tar`));
   const files = join(folder, 'files');
   rmSync(files, { recursive: true, force: true });
-  layOutFiles({ root, files, native: join(folder, 'native'), node, dockerCli, demo, version });
+  layOutFiles({ root, files, native: join(folder, 'native'), node, dockerCli, haproxy, demo, version });
   const parts = { files, output, version, architecture: name, builtAtSeconds };
   for (const make of makers) {
     const file = make(parts);

@@ -1,18 +1,8 @@
 /** The C programs for a machine of either architecture, linked so that they run where Enxame's own Node does. */
 import { spawnSync } from 'node:child_process';
-import {
-  copyFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { copyFileSync, cpSync, existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { aptOptionsOf } from '../setup/other-release.mjs';
+import { unpackPackages } from '../setup/other-release.mjs';
 import { run } from './run.mjs';
 
 /** Where the package keeps its Node, which `enxame-runtime` asks to read a container's configuration. */
@@ -61,13 +51,8 @@ function isForeign(compiler) {
 function foreignLibraries(folder, { debian, triplet }) {
   const complete = join(folder, 'complete');
   if (existsSync(complete)) return folder;
-  mkdirSync(folder, { recursive: true });
   const [, release] = /^VERSION_CODENAME=(.+)$/m.exec(readFileSync('/etc/os-release', 'utf8')) ?? [];
-  const options = [...aptOptionsOf(release, 'deb', folder), '-o', `APT::Architecture=${debian}`];
-  run('apt-get', [...options, 'update', '-q']);
-  run('apt-get', [...options, 'download', '-q', 'libisal2', 'libisal-dev', 'libzstd-dev'], { cwd: folder });
-  for (const file of readdirSync(folder).filter((name) => name.endsWith('.deb')))
-    run('dpkg', ['-x', join(folder, file), folder]);
+  unpackPackages(release, ['libisal2', 'libisal-dev', 'libzstd-dev'], folder, debian);
   // The link points into a package that is absent here; zstd is linked statically.
   rmSync(join(folder, 'usr/lib', triplet, 'libzstd.so'), { force: true });
   writeFileSync(complete, '');

@@ -1,18 +1,23 @@
 /** Packages of another Debian release than this machine's, unpacked and never installed: apt with lists of its own. */
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { run } from '../package/run.mjs';
 
 const key = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 /**
  * Options for apt-get, which downloads into the folder it is run in. `folder`: for its lists. `kind`: `deb` for packages,
- * `deb-src` for their sources.
+ * `deb-src` for their sources. `security`: with the release's security updates.
  */
-export function aptOptionsOf(release, kind, folder) {
+export function aptOptionsOf(release, kind, folder, { security = false } = {}) {
   for (const name of ['lists/partial', 'cache/archives/partial'])
     mkdirSync(join(folder, name), { recursive: true });
   const sources = join(folder, 'sources.list');
-  writeFileSync(sources, `${kind} [signed-by=${key}] http://deb.debian.org/debian ${release} main\n`);
+  const suites = [`debian ${release}`, ...(security ? [`debian-security ${release}-security`] : [])];
+  writeFileSync(
+    sources,
+    suites.map((suite) => `${kind} [signed-by=${key}] http://deb.debian.org/${suite} main\n`).join(''),
+  );
   return [
     `Dir::Etc::sourcelist=${sources}`,
     'Dir::Etc::sourceparts=/dev/null',
@@ -20,6 +25,26 @@ export function aptOptionsOf(release, kind, folder) {
     `Dir::Cache=${join(folder, 'cache')}`,
     'APT::Sandbox::User=root',
   ].flatMap((option) => ['-o', option]);
+}
+
+/** Unpacks packages into `folder`, with their security updates and without their dependencies. */
+export function unpackPackages(release, names, folder, architecture) {
+  const download = join(folder, 'download');
+  const settings = [
+    `APT::Architecture=${architecture}`,
+    `APT::Architectures=${architecture}`,
+    'Acquire::Languages=none',
+    'Dir::State::status=/dev/null',
+  ];
+  const options = [
+    ...aptOptionsOf(release, 'deb', download, { security: true }),
+    ...settings.flatMap((setting) => ['-o', setting]),
+  ];
+  run('apt-get', [...options, 'update', '-q', '--error-on=any']);
+  run('apt-get', [...options, 'download', '-q', ...names], { cwd: download });
+  for (const file of readdirSync(download).filter((name) => name.endsWith('.deb')))
+    run('dpkg', ['-x', join(download, file), folder]);
+  rmSync(download, { recursive: true });
 }
 
 /** The path of a file that apt has downloaded into `folder`. Its name contains a version that we do not know. */

@@ -37,6 +37,20 @@ export const runtimePackages = [
   },
 ];
 
+/** Ubuntu lacks it. */
+export const debianKeyring = {
+  name: 'debian-archive-keyring',
+  commands: [],
+  files: ['/usr/share/keyrings/debian-archive-keyring.gpg'],
+  why: 'verifies the download of HAProxy',
+};
+
+/** For compiling HAProxy. */
+export const haproxyBuildPackages = [
+  { name: 'patch', commands: ['patch'], why: "applies Debian's patches to HAProxy" },
+  { name: 'xz-utils', commands: ['xz'], why: "unpacks Debian's patches" },
+];
+
 /** For `npm run package`. */
 export const packagingPackages = [
   {
@@ -82,6 +96,7 @@ export const testPackages = [
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },
+  { name: 'openssl', commands: ['openssl'], why: 'creates certificates as users do' },
   { name: 'curl', commands: ['curl'], why: 'a plain HTTP client inside test namespaces' },
   { name: 'zsh', commands: ['zsh'], why: 'tests shell completion' },
   { name: 'fish', commands: ['fish'], why: 'tests shell completion' },
@@ -216,6 +231,19 @@ export const testTools = [
   },
 ];
 
+/** The same, for the slow tests only. */
+export const slowTestTools = [
+  {
+    // An ACME CA for tests. Debian 12's version lacks renewal information (ARI).
+    command: 'pebble',
+    preferPath: false,
+    otherRelease: { name: 'trixie', packages: ['pebble'] },
+    debianPackages: [],
+    programs: ['usr/bin/pebble'],
+  },
+  { command: 'lego', preferPath: false, debianPackages: ['lego'], programs: ['usr/bin/lego'] },
+];
+
 /** Peers of `npm run bench`, unpacked with their libraries and never installed. */
 export const benchTools = [
   {
@@ -234,7 +262,4 @@ export const benchTools = [
   },
 ];
 
-export const benchPackages = [
-  { name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' },
-  { name: 'haproxy', commands: ['haproxy'], why: 'a load balancer to compare with' },
-];
+export const benchPackages = [{ name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' }];

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 /**
- * Makes a fresh clone ready to run: Debian packages, npm packages, the C programs, the TypeScript build and the
+ * Makes a fresh clone ready to run: Debian packages, HAProxy, npm packages, the C programs, the TypeScript build and the
  * demo image. Plain JavaScript without dependencies, because it runs before anything is installed.
  *
  * A step that finds its work done does nothing, so a second run takes about a second. All output of the commands
  * goes to `build/setup.log`; a failure names the step, its last lines and that file.
  */
-import { spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   appendFileSync,
@@ -22,6 +22,7 @@ import {
 } from 'node:fs';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { provideClients } from './clients.mjs';
 import { provideMachineRoot } from './machine-root.mjs';
 import { provideOciValidation } from './oci-validation.mjs';
@@ -29,8 +30,11 @@ import { aptOptionsOf } from './other-release.mjs';
 import {
   benchPackages,
   benchTools,
+  debianKeyring,
+  haproxyBuildPackages,
   packagingPackages,
   runtimePackages,
+  slowTestTools,
   testPackages,
   testTools,
 } from './packages.mjs';
@@ -46,11 +50,17 @@ const forTests = forBench || process.argv.includes('--for-tests');
 const forQuickTests = forTests || process.argv.includes('--for-quick-tests');
 const packages = [
   ...runtimePackages,
+  ...(inPath('apt-get') ? [debianKeyring] : []),
+  ...(forTests || forPackage ? haproxyBuildPackages : []),
   ...(forQuickTests ? testPackages : []),
   ...(forBench ? benchPackages : []),
   ...(forPackage ? packagingPackages : []),
 ];
-const tools = [...(forQuickTests ? testTools : []), ...(forBench ? benchTools : [])];
+const tools = [
+  ...(forQuickTests ? testTools : []),
+  ...(forTests ? slowTestTools : []),
+  ...(forBench ? benchTools : []),
+];
 /** @type {[major: number, minor: number]} */
 const nodeVersionMin = [20, 19];
 /** @type {[name: string, program: string][]} */
@@ -250,6 +260,24 @@ function buildDemoImage() {
   return 'built';
 }
 
+/** In a process of its own, so that it runs during the other steps. */
+async function provideHaproxy() {
+  const args = [
+    join(root, 'deploy/setup/haproxy.mjs'),
+    dirname(toolsBin),
+    ...(forTests ? ['--compile'] : []),
+  ];
+  const running = promisify(execFile)(process.execPath, args);
+  process.once('exit', () => running.child.kill());
+  try {
+    return (await running).stdout.trim();
+  } catch (error) {
+    if (forQuickTests) throw error;
+    appendFileSync(logFile, `${error.message}\n`);
+    return `not available, so the HTTP gateway will not work: see ${logFile}`;
+  }
+}
+
 const steps = [
   ['Debian packages', () => installDebianPackages(packages)],
   ...(tools.length > 0 ? [['programs for tests', provideTools]] : []),
@@ -265,10 +293,11 @@ const steps = [
   ['demo image', buildDemoImage],
 ];
 
-/** Starts after the first step and runs concurrently with the others. */
-const longStep = forTests
-  ? ['machine for tests', () => provideMachineRoot(join(buildDir, 'tools', 'machine'))]
-  : undefined;
+/** These start after the first step and run concurrently with the others. */
+const longSteps = [
+  ['HAProxy', provideHaproxy],
+  ...(forTests ? [['machine for tests', () => provideMachineRoot(join(buildDir, 'tools', 'machine'))]] : []),
+];
 
 /** Checked before anything is written: nothing else works without these. */
 function requireGround() {
@@ -305,9 +334,9 @@ async function main() {
   try {
     const [first, ...others] = steps;
     await finish(first);
-    const alongside = longStep ? finish(longStep) : undefined;
+    const alongside = Promise.all(longSteps.map(finish));
     // Its failure is reported below, not as an unhandled rejection.
-    alongside?.catch(() => {});
+    alongside.catch(() => {});
     for (const step of others) await finish(step);
     await alongside;
   } catch (error) {

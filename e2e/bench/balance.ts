@@ -3,6 +3,7 @@
  * node itself; beside HAProxy and dockerd's published port. `BALANCE=10,10000` names how many services the cluster has; the others
  * have a published port, too, and their tasks on simulated nodes. `NODES=2000` says how many of those there are.
  */
+import { findHaproxy } from '#libs/configuration';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -203,5 +204,7 @@ function startHaproxy(folder: string, target: string): ChildProcess {
     configuration,
     `defaults\n  mode tcp\n  ${times}\nlisten web\n  bind :${haproxyPort}\n  server task ${target}\n`,
   );
-  return spawn('haproxy', ['-db', '-f', configuration], { stdio: ['ignore', 'ignore', 'inherit'] });
+  return spawn(findHaproxy() ?? 'haproxy', ['-db', '-f', configuration], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
 }

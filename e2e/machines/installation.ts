@@ -29,6 +29,7 @@ export function layOutPrograms(layer: string, source = repository): string {
     return join(layer, path);
   };
   copyFileSync(process.execPath, file('/usr/bin/node'));
+  copyFileSync(join(repository, 'build/tools/bin/haproxy'), file(`${target}/bin/haproxy`));
   // As the package does it: dpkg replaces the link on a machine that installs docker.io.
   copyFileSync(join(repository, 'build/tools/bin/docker'), file(`${target}/bin/docker`));
   symlinkSync(`${target}/bin/docker`, file('/usr/bin/docker'));

@@ -42,6 +42,7 @@ describe('package on a machine', function () {
     expect(words).to.match(
       /Enxame \S+ is running on machine-1 \(10\.0\.1\.11\)\.\nThe docker command is ready to use\.\nSelf-test passed/,
     );
+    expect(await machine.sh('/usr/lib/enxame/bin/haproxy -v')).to.contain('HAProxy version 3.0.');
     await machine.sh('docker load -i /root/demo.tar && docker run -d --name shop -p 80:8080 enxame/demo:1');
     const startedAt = await machine.sh('docker inspect -f {{.State.StartedAt}} shop');
     expect(await machine.sh('curl -s localhost')).to.contain('version 1');

@@ -140,11 +140,13 @@ describe('the commands of the README', function () {
   });
 
   it('build packages for both architectures', async () => {
-    await sh(command('package'));
+    // HAProxy for amd64 comes from the cache that set-up filled, and the one for arm64 never runs here.
+    await sh(`export ENXAME_HAPROXY_UNOPTIMIZED=arm64; ${command('package')}`);
+    expect(readdirSync(packages).filter((name) => name.startsWith('haproxy-source_'))).to.have.length(2);
     expect(readdirSync(packages).filter((name) => /\.(deb|tar\.gz|tgz)$/.test(name))).to.have.length(5);
     // Byte 18 of an ELF file names its machine; 183 is AArch64.
     const foreign = await sh(`cd build/package/arm64/files/usr/lib/enxame
-      for file in bin/node bin/docker libs/*/native/build/*; do od -An -j18 -N1 -tu1 "$file"; done | sort -u`);
+      for file in bin/node bin/docker bin/haproxy libs/*/native/build/*; do od -An -j18 -N1 -tu1 "$file"; done | sort -u`);
     expect(foreign.trim()).to.equal('183');
   });
 
