@@ -33,6 +33,7 @@ import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
 import { EventPublisher } from './events/event-publisher.js';
+import { gatewayItemKinds } from './gateway/gateway-items.js';
 import {
   enterGroup,
   FeatureGate,
@@ -199,7 +200,7 @@ export class Manager {
       membership: this.#membership,
       leaders: this.#leaders,
       telemetry: this.#telemetry,
-      featureKinds: [this.#stats.itemKind],
+      featureKinds: [this.#stats.itemKind, ...gatewayItemKinds()],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
       clock: steadyClock,

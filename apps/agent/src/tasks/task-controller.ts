@@ -373,9 +373,14 @@ export class TaskController {
 
 function containerStatusOf(container: ContainerState): NonNullable<TaskStatus['container']> {
   const sharedVolumes = sharedVolumesOf(container);
+  const shown = container.config.inspect?.config as { ExposedPorts?: object } | undefined;
+  const exposedPorts = Object.keys(shown?.ExposedPorts ?? {}).flatMap(
+    (port) => Number(port.replace('/tcp', '')) || [],
+  );
   return {
     id: container.config.id,
     pid: container.pid,
+    ...(exposedPorts.length > 0 ? { exposedPorts } : {}),
     ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
     ...(container.exit ? { exitCode: container.exit.exitCode } : {}),
     ...(container.exit?.oomKilled ? { oomKilled: true } : {}),

@@ -1,5 +1,6 @@
 /** Every feature's service labels, in the order of `docs/labels.md`. */
+import { gatewayLabels } from '#libs/gateway';
 import type { LabelGroup } from '#libs/model';
 import { rolloutLabels, volumeLabels } from '#libs/orchestrator';
 
-export const labelGroups: readonly LabelGroup[] = [rolloutLabels, volumeLabels];
+export const labelGroups: readonly LabelGroup[] = [gatewayLabels, rolloutLabels, volumeLabels];

@@ -36,6 +36,7 @@ import {
   storeToken,
   type RandomBytes,
 } from '../api/edge/providers.js';
+import { routeClaimChanges } from '../gateway/cluster-routes.js';
 import { withPluginSpec } from './plugin-spec.js';
 import { randomName } from './random-name.js';
 import { payloadGuards } from './payload-references.js';
@@ -146,6 +147,7 @@ export class ServiceWriter {
         fields: { registryAuth: registry.auth },
       });
     }
+    changes.push(...routeClaimChanges(view, service, spec, this.clock.nowMs()));
     return [...changes, ...payloadGuards(spec.TaskTemplate.ContainerSpec)];
   }
 
@@ -207,6 +209,7 @@ export class ServiceWriter {
         },
       },
       ...rows,
+      ...routeClaimChanges(view, service, spec, atMs),
     ];
     if (kept === undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
     return [...changes, ...payloadGuards(spec.TaskTemplate.ContainerSpec)];

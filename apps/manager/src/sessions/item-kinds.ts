@@ -35,6 +35,8 @@ export interface ItemKind {
   watch?(rebuild: (id: string) => void): () => void;
   /** The nodes that receive all items of the kind. Absent for Swarm's kinds, which follow the traffic: see `NodeNeeds`. */
   audience?(node: Readonly<Node>): boolean;
+  /** While this holds for any node, the audience has only such nodes. */
+  prefers?(node: Readonly<Node>): boolean;
   /**
    * The services whose tasks the audience connects to because of this item. All nodes get the networks and peers that lead to them,
    * and those tasks stop only when no node has a request in flight to them.

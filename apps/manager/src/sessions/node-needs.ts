@@ -17,6 +17,7 @@ import type {
   TaskId,
 } from '#libs/model';
 import { isTold, isUnconfined, splitKey, type ItemKey } from './assignment-items.js';
+import { Audience } from './audience.js';
 import type { ItemKind } from './item-kinds.js';
 import type { Neighbours } from './neighbours.js';
 import { NodeGroups } from './node-groups.js';
@@ -75,12 +76,12 @@ export class NodeNeeds {
   /** How many published services each network leads to. */
   readonly #entries = new Map<NetworkId, number>();
 
-  readonly #featureKinds: readonly ItemKind[];
+  readonly #audiences: ReadonlyMap<Topic, Audience>;
   /** Keys of the existing items, by feature kind. */
   readonly #featureItems: ReadonlyMap<string, Set<ItemKey>>;
 
   constructor(listener: NeedsListener, neighbours: Neighbours, featureKinds: readonly ItemKind[] = []) {
-    this.#featureKinds = [...featureKinds];
+    this.#audiences = new Map(featureKinds.map((each) => [audienceOf(each.kind), new Audience(each)]));
     this.#featureItems = new Map(featureKinds.map(({ kind }) => [kind, new Set()]));
     this.#listener = listener;
     this.#neighbours = neighbours;
@@ -223,10 +224,12 @@ export class NodeNeeds {
     if (before === undefined) this.#neighbours.add(node.id, node.index, tell);
     if (after === undefined) this.#neighbours.remove(node.id, tell);
     if (before?.manager === undefined && after?.manager !== undefined) this.#enter(published, node.id);
-    for (const each of this.#featureKinds) {
-      const [was, is] = [before, after].map((one) => one !== undefined && each.audience?.(one) === true);
-      if (is && !was) this.#enter(audienceOf(each.kind), node.id);
-      if (was && !is) this.#leave(audienceOf(each.kind), node.id);
+    for (const [topic, audience] of this.#audiences) {
+      for (const id of audience.update(node.id, after)) {
+        const [was, is] = [this.#groups.has(topic, id), audience.has(id)];
+        if (is && !was) this.#enter(topic, id);
+        if (was && !is) this.#leave(topic, id);
+      }
     }
   }
 

@@ -163,6 +163,9 @@ function decodeGateway({ ports, errors }: Record<string, unknown>): NonNullable<
   return { ports: few(ports).map(count), ...(reasons.length === 0 ? {} : { errors: reasons }) };
 }
 
+const exposedPortsMax = 8;
+const isPort = (port: number): boolean => Number.isInteger(port) && port > 0 && port < 65_536;
+
 /** A status as an agent may report it: a state that agents own, and words of bounded length. */
 export function decodeReport(bytes: Buffer): TaskStatusReport {
   const value = parse(bytes, 'task status');
@@ -191,6 +194,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
               pid: count(container.pid),
               ...(typeof container.exitCode === 'number' ? { exitCode: container.exitCode } : {}),
               ...(container.oomKilled === true ? { oomKilled: true } : {}),
+              ...(Array.isArray(container.exposedPorts)
+                ? { exposedPorts: container.exposedPorts.slice(0, exposedPortsMax).filter(isPort) }
+                : {}),
               ...(Array.isArray(container.sharedVolumes)
                 ? { sharedVolumes: container.sharedVolumes.slice(0, namesMax).map((name) => text(name)) }
                 : {}),

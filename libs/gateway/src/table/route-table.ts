@@ -69,6 +69,10 @@ export class RouteTable {
     return this.#services.get(id as ServiceId)?.facts;
   }
 
+  get serviceCount(): number {
+    return this.#services.size;
+  }
+
   serviceIds(): ServiceId[] {
     return [...this.#services.keys()];
   }

@@ -1,0 +1,106 @@
+/** On the leader: what gateways are told. The route table follows the store change by change. */
+import type { EndpointsItem, GatewayItem, RoutesItem, RouteTable } from '#libs/gateway';
+import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
+import { mayBalanceTo } from '../sessions/assignment-items.js';
+import type { ItemKind } from '../sessions/index.js';
+import { newRouteTable } from './cluster-routes.js';
+import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
+import { gatewayAudience } from './gateway-nodes.js';
+import { gatewaySettings, settingsId, settingsTable } from './gateway-settings.js';
+
+/** The order matters: the dispatcher asks each kind in turn, and the first one keeps the table up to date for the others. */
+export function gatewayItemKinds(): ItemKind[] {
+  let table: RouteTable;
+  /** The services whose routes the latest change may have affected. */
+  let affected: Iterable<ServiceId> = [];
+
+  function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
+    if (change.table === 'services') {
+      table.set(change.id, change.after);
+      return table.settle();
+    }
+    if (change.table !== settingsTable.name) return [];
+    const before = table.serviceIds();
+    if (table.readsTraefikLabels !== gatewaySettings(view).readsTraefikLabels) table = newRouteTable(view);
+    return [...before, ...table.serviceIds()];
+  }
+
+  const settings: ItemKind = {
+    kind: 'gateway/settings',
+    ...gatewayAudience,
+    ids(view) {
+      table = newRouteTable(view);
+      return [settingsId];
+    },
+    build(view): GatewayItem | undefined {
+      const { isEnabled, trustedPeers, expectsProxyProtocol, writesAccessLog } = gatewaySettings(view);
+      if (!isEnabled || !table.hasRoutes) return undefined;
+      return {
+        kind: 'gateway/settings',
+        id: settingsId,
+        trustedPeers,
+        expectsProxyProtocol,
+        writesAccessLog,
+      };
+    },
+    onChange(change, view, rebuild) {
+      const hadRoutes = table.hasRoutes;
+      affected = follow(change, view);
+      if (change.table === settingsTable.name || hadRoutes !== table.hasRoutes) rebuild(settingsId);
+    },
+  };
+
+  const routes: ItemKind = {
+    kind: 'gateway/routes',
+    ...gatewayAudience,
+    ids: () => Array.from(table.all(), ({ service }) => service.id),
+    build(view, id): RoutesItem | undefined {
+      const resolved = table.get(id);
+      if (!resolved?.routes.length || !gatewaySettings(view).isEnabled) return undefined;
+      return {
+        kind: 'gateway/routes',
+        id: resolved.service.id,
+        name: resolved.service.name,
+        routes: resolved.routes,
+      };
+    },
+    onChange(_change, _view, rebuild) {
+      for (const id of affected) rebuild(id);
+    },
+  };
+
+  const endpoints: ItemKind = {
+    kind: 'gateway/endpoints',
+    ...gatewayAudience,
+    ids: () => table.serviceIds().filter((id) => table.isReached(id)),
+    build(view, id): EndpointsItem | undefined {
+      const service = view.services.get(id);
+      if (service === undefined || !table.isReached(id) || !gatewaySettings(view).isEnabled) return undefined;
+      const { traffic, spec } = service;
+      const all = gatewayEndpoints(view, service.id);
+      return {
+        kind: 'gateway/endpoints',
+        id: service.id,
+        name: spec.Name,
+        endpoints: all,
+        ...(traffic && { traffic }),
+      };
+    },
+    reaches: (item) => [item.id as ServiceId],
+    onChange({ table: name, id, before, after }, view, rebuild) {
+      for (const each of affected) rebuild(each);
+      if (!table.hasRoutes) return;
+      const ofService = (serviceId: string): void => void (table.isReached(serviceId) && rebuild(serviceId));
+      if (name === 'services') ofService(id);
+      if (name === 'tasks' && (isServing(before) || isServing(after)))
+        ofService((after ?? before)!.serviceId);
+      if (
+        name === 'nodes' &&
+        (mayBalanceTo(before) !== mayBalanceTo(after) || before?.status.address !== after?.status.address)
+      )
+        for (const task of view.tasksOfNode(id)) ofService(task.serviceId);
+    },
+  };
+
+  return [settings, routes, endpoints];
+}

@@ -1,0 +1,25 @@
+/** What `enxame gateway enable` and `disable` store. A cluster that has run neither has no row. */
+import type { GatewaySettings } from '#libs/gateway';
+import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
+
+export interface Settings extends GatewaySettings {
+  /** False: no node listens, even if there are routes. */
+  isEnabled: boolean;
+}
+
+export const settingsId = 'settings';
+export const settingsTable = new FeatureTable<ObjectMeta & Settings & { id: string }>({
+  name: 'gateway/settings',
+});
+
+const defaults: Settings = {
+  isEnabled: true,
+  readsTraefikLabels: false,
+  trustedPeers: [],
+  expectsProxyProtocol: false,
+  writesAccessLog: false,
+};
+
+export function gatewaySettings(view: ClusterView): Readonly<Settings> {
+  return settingsTable.rows(view).get(settingsId) ?? defaults;
+}
