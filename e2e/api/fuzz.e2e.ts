@@ -173,6 +173,15 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
     ['node.labels.a == b', 'node.ip!=10.0.0.0/8'],
     (rule) => service({}, { Placement: { Constraints: [rule] } }),
   ],
+  'rollout labels': [
+    ['steps=5%,25,50', 'step-time=1m30s', 'max-errors=0.5%'],
+    (setting) => {
+      const [name, value = ''] = setting.split('=');
+      const call = service({});
+      const Labels = { 'enxame.rollout': 'canary', [`enxame.rollout.${name}`]: value };
+      return { ...call, body: { ...call.body, Labels } };
+    },
+  ],
   'plugin configurations': [
     [
       '{"entrypoint":["/a"],"interface":{"types":["docker.volumedriver/1.0"],"socket":"a"},"env":[{"name":"A","value":"1"}]}',

@@ -20,7 +20,7 @@ export type Verdict = (typeof verdicts)[number];
 export interface VersionFigures {
   requests: number;
   errors: number;
-  /** Upper bound of the bucket that holds the 95th percentile. Absent without requests, and above the last bucket. */
+  /** Estimated from a histogram. Absent without requests. */
   p95Ms?: number;
 }
 

@@ -48,7 +48,7 @@ function stepRow(step: Step, verdict: string): string[] {
   return [
     `${step.percent}%`,
     ...sides.map(({ errors, requests }) => `${errors}/${requests}`),
-    ...sides.map(({ p95Ms }) => (p95Ms === undefined ? '-' : `<${p95Ms}ms`)),
+    ...sides.map(({ p95Ms }) => (p95Ms === undefined ? '-' : `${p95Ms}ms`)),
     verdict,
   ];
 }

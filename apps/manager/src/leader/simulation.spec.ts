@@ -7,9 +7,11 @@ import {
   type ServiceSpec,
   type UpdateConfig,
 } from '#libs/model';
+import { isOnTrial, pastSpecs, requestCounts } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import { allCheckers, serving } from './testing/checkers.js';
+import { promote, reportRequests } from './testing/rollout-actions.js';
 import { World } from './testing/world.js';
 
 const second = 1_000_000_000;
@@ -200,7 +202,57 @@ function disturbWriters(world: World, random: SeededRandom, version: number): vo
   }
 }
 
+function drawCanary(random: SeededRandom, name: string): ServiceSpec {
+  const Labels = {
+    'enxame.rollout': random.pick(['canary', 'blue-green']),
+    'enxame.rollout.step-time': `${1 + random.below(10)}s`,
+    'enxame.rollout.promote': random.pick(['auto', 'manual']),
+    'enxame.rollout.deadline': '40s',
+  };
+  return { ...drawSpec(random, name), Labels };
+}
+
+function disturbCanaries(world: World, random: SeededRandom): void {
+  for (const { id } of world.view.services.all()) {
+    const errors = random.pick([0, 0, 0, 50]);
+    reportRequests(world, id, { old: { requests: 400, errors: 0 }, new: { requests: 400, errors } });
+    if (random.chance(0.3) && isOnTrial(world.service(id))) promote(world, id);
+  }
+}
+
 describe('the control plane in a seeded simulation', () => {
+  it('finishes canary and blue-green rollouts through failures and changes of leader', function () {
+    this.timeout(600_000);
+    for (let seed = firstSeed; seed < firstSeed + seeds / 2; seed++) {
+      const random = new SeededRandom(seed);
+      const world = worldFor(random, 3);
+      if (seed % 2 === 0)
+        world.loseRest = (changes) => (random.chance(0.3) ? random.below(changes) : changes);
+      try {
+        let version = 2;
+        for (; version < 30; version++) {
+          if (world.view.services.size < 2) world.createService(drawCanary(random, `c${version}`));
+          disturb(world, random, version);
+          disturbCanaries(world, random);
+          world.runFor(random.below(8000));
+        }
+        // Nobody promotes from here on.
+        for (const { id, spec } of world.view.services.all())
+          world.updateService(id, { ...spec, Labels: { 'enxame.rollout': 'canary' } });
+        heal(world, version);
+        world.runFor(10 * 60_000);
+        expectConverged(world);
+        for (const { id, traffic } of world.view.services.all()) {
+          expect(traffic, `the split of ${id}`).to.equal(undefined);
+          world.removeService(id);
+        }
+        expect(pastSpecs.rows(world.view).size + requestCounts.rows(world.view).size).to.equal(0);
+      } catch (cause) {
+        throw new Error(`seed ${seed}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+      }
+    }
+  });
+
   it('never runs two writers, by whichever path one task follows another', function () {
     this.timeout(120_000);
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {

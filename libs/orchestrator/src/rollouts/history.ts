@@ -8,6 +8,7 @@ import {
   isWanted,
   managersWithout,
   shownServiceSpec,
+  wantedReplicas,
   type Change,
   type ClusterView,
   type ObjectMeta,
@@ -72,7 +73,7 @@ export function outcomeOf(view: ClusterView, service: Readonly<Service>): Outcom
   if (isJob(service.spec) || state === 'completed' || state === 'rollback_completed') return 'succeeded';
   if (state === 'paused' || state === 'rollback_paused') return 'failed';
   const tasks = view.tasksOfService(service.id);
-  if (tasks.length === 0 && (service.spec.Mode?.Replicated?.Replicas ?? 0) > 0) return 'in-progress';
+  if (tasks.length === 0 && (wantedReplicas(service) ?? 0) > 0) return 'in-progress';
   const wanted = tasks.filter(isWanted);
   const templates = new TemplateComparison(view);
   const hasOld = wanted.some((task) => !templates.sameButForConstraints(task.revisionId, service.revisionId));

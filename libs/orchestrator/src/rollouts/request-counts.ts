@@ -3,7 +3,8 @@
  * numbers and every manager can show them. They have a table of their own: a change of the service each second would wake its watchers.
  */
 import {
-  emptyHistogram,
+  addTraffic,
+  emptyTraffic,
   FeatureTable,
   type Change,
   type ClusterView,
@@ -25,7 +26,7 @@ interface RequestCounts extends ObjectMeta, Comparison {
 
 export const requestCounts = new FeatureTable<RequestCounts>({ name: 'rollouts/request-counts' });
 
-const none: RevisionTraffic = { requests: 0, errors: 0, latency: emptyHistogram() };
+const none = emptyTraffic();
 const oldRequestsMin = 30;
 
 /** Adds the gateways' reports to the counts of a service. Nothing if it has no rollout that is judged. */
@@ -43,7 +44,9 @@ export function countRequests(
   }
   const fields = { ...counts, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);
-  return [row === undefined ? requestCounts.put({ id, ...fields }) : requestCounts.patch(row, fields)];
+  if (row !== undefined) return [requestCounts.patch(row, fields)];
+  // The empty patch fails if the service has been removed, which would leave the row behind.
+  return [{ op: 'patch', table: 'services', id, fields: {} }, requestCounts.put({ id, ...fields })];
 }
 
 /** When nearly all traffic goes to the new version, as after a blue-green switch, it is compared with the old one's earlier requests. */
@@ -61,14 +64,8 @@ function countsOf(view: ClusterView, service: Readonly<Service>): Comparison & {
   return { old: none, new: none, earlier: row.old.requests < oldRequestsMin ? row.earlier : row.old };
 }
 
-function added(a: RevisionTraffic, b: RevisionTraffic): RevisionTraffic {
-  return {
-    requests: a.requests + b.requests,
-    errors: a.errors + b.errors,
-    latency: {
-      bounds: b.latency.bounds,
-      counts: b.latency.counts.map((count, at) => count + (a.latency.counts[at] ?? 0)),
-      sum: a.latency.sum + b.latency.sum,
-    },
-  };
+function added(...parts: readonly RevisionTraffic[]): RevisionTraffic {
+  const sum = emptyTraffic();
+  for (const part of parts) addTraffic(sum, part);
+  return sum;
 }

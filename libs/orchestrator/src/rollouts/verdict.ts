@@ -2,7 +2,13 @@
  * Compares the requests of two versions. A version fails only if chance is a poor explanation: a one-sided likelihood-ratio test
  * (G-test) of "the new share of bad requests is at most a margin above the old one".
  */
-import type { HistogramState, RevisionTraffic, StepResult, VersionFigures } from '#libs/model';
+import {
+  quantile,
+  type HistogramState,
+  type RevisionTraffic,
+  type StepResult,
+  type VersionFigures,
+} from '#libs/model';
 
 export type Judgement = Omit<StepResult, 'percent'>;
 
@@ -97,15 +103,8 @@ function sum(counts: readonly number[]): number {
   return counts.reduce((total, count) => total + count, 0);
 }
 
-/** Undefined without requests, and above the last bucket. */
-function p95SecondsOf({ counts, bounds }: HistogramState): number | undefined {
-  const wanted = 0.95 * sum(counts);
-  let seen = 0;
-  return wanted === 0 ? undefined : bounds.find((_, at) => (seen += counts[at] ?? 0) >= wanted);
-}
-
 function slowSecondsOf(old: HistogramState): number {
-  const least = Math.max(2 * (p95SecondsOf(old) ?? Infinity), slowSecondsMin);
+  const least = Math.max(2 * quantile(old, 0.95), slowSecondsMin);
   return old.bounds.find((bound) => bound >= least) ?? Infinity;
 }
 
@@ -115,6 +114,6 @@ function slowerThan({ counts, bounds }: HistogramState, seconds: number): Sample
 }
 
 function figuresOf({ requests, errors, latency }: RevisionTraffic): VersionFigures {
-  const seconds = p95SecondsOf(latency);
-  return { requests, errors, ...(seconds === undefined ? {} : { p95Ms: seconds * 1000 }) };
+  const seconds = quantile(latency, 0.95);
+  return { requests, errors, ...(seconds === 0 ? {} : { p95Ms: Math.ceil(seconds * 1000) }) };
 }

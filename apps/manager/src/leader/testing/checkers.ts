@@ -8,7 +8,7 @@ import {
   type ClusterView,
   type Task,
 } from '#libs/model';
-import { localVolumesOf } from '#libs/orchestrator';
+import { isOnTrial, localVolumesOf } from '#libs/orchestrator';
 
 export type Checker = (before: ClusterView, after: ClusterView, changes: readonly Change[]) => void;
 
@@ -152,6 +152,37 @@ export const tasksStayWithVolumes: Checker = (before, after) => {
   }
 };
 
+/** Until a new version has passed its steps, its share of the traffic is fixed and no old task stops for its sake. */
+export const trialsKeepOldTasks: Checker = (before, after) => {
+  for (const service of after.services.all()) {
+    const { id, rollout, traffic, spec, revisionId } = service;
+    if (!isOnTrial(service) || rollout?.revisionId !== revisionId) continue;
+    if (traffic?.revisionId !== revisionId || traffic.percent > rollout.steps[rollout.step]!)
+      broken('a version gets more traffic than its step allows', service);
+    const oldSlots = (view: ClusterView): number =>
+      new Set(
+        view
+          .tasksOfService(id)
+          .filter(
+            (task) => task.revisionId !== revisionId && isWanted(task) && !isTerminal(task.status.state),
+          )
+          .map(({ slot }) => slot),
+      ).size;
+    const isPlanned = before.services.get(id)?.rollout?.revisionId === revisionId;
+    const hasEndedOne = hasNewEnd(before, after, id);
+    const least = Math.min(oldSlots(before), spec.Mode?.Replicated?.Replicas ?? 0);
+    if (isPlanned && !hasEndedOne && oldSlots(after) < least) broken('a trial stopped an old task', service);
+  }
+};
+
+function hasNewEnd(before: ClusterView, after: ClusterView, id: Task['serviceId']): boolean {
+  return after
+    .tasksOfService(id)
+    .some(
+      ({ id, status }) => isTerminal(status.state) && before.tasks.get(id)?.status.state !== status.state,
+    );
+}
+
 export const allCheckers: readonly Checker[] = [
   tasksGoForward,
   nothingRunningIsForgotten,
@@ -161,6 +192,7 @@ export const allCheckers: readonly Checker[] = [
   slotsStaySmall,
   neverTwoWriters,
   tasksStayWithVolumes,
+  trialsKeepOldTasks,
 ];
 
 function holdsPlace(task: Readonly<Task>): boolean {

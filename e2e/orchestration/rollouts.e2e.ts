@@ -1,0 +1,125 @@
+/** Canary and blue-green rollouts, the history, and a stack's changing configs and secrets, with the stock docker CLI. */
+import type { Operations } from '#libs/api-client';
+import { expect } from 'chai';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
+import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { LoadClient } from '../harness/load.js';
+
+type Rollout = Operations['getRollout']['response'];
+
+describe('rollouts', function () {
+  this.timeout(180_000);
+  const cluster = new TestCluster('e2e-rollouts', 1);
+  const directory = mkdtempSync(join(tmpdir(), 'enxame-rollouts-'));
+
+  before(async () => {
+    await cluster.up();
+    await cluster.loadDemo();
+    await loadBusybox(cluster);
+  });
+  after(async () => {
+    await cluster.end();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  const enxame = (...args: string[]) =>
+    run(process.execPath, [enxameMain, ...args], { env: cluster.dockerEnvironment(), timeoutMs: 120_000 });
+  const labels = (flag: string, ...settings: string[]): string[] =>
+    settings.flatMap((setting) => [flag, `enxame.${setting}`]);
+  const update = (...args: string[]) => cluster.docker(['service', 'update', '--no-resolve-image', ...args]);
+  const reaches = (service: string, state: Rollout['state']): Promise<Rollout> =>
+    eventually(`the rollout of ${service} is ${state}`, 60_000, async () => {
+      const { body } = await cluster.ask<Rollout>(1, 'GET', `/enxame/v1/services/${service}/rollout`);
+      return body.state === state ? body : undefined;
+    });
+
+  /** The share of version 2 among at least 600 new connections. */
+  async function shareAt(port: number): Promise<number> {
+    const targets = [1, 2].map((node) => ({ host: cluster.addressOf(node), port }));
+    const load = new LoadClient(targets, 4, 0, 'all new').start();
+    await eventually('600 requests', 60_000, async () => load.sent >= 600);
+    const { sent, failures, versions } = await load.stop();
+    expect(failures).to.deep.equal([]);
+    return (versions.get('2') ?? 0) / sent;
+  }
+
+  it('split the connections of a service without a route, and wait for a promotion', async () => {
+    const port = 18_431;
+    const settings = ['rollout=canary', 'rollout.steps=20', 'rollout.step-time=1s', 'rollout.promote=manual'];
+    const options = ['--no-resolve-image', '--update-monitor', '1s', ...labels('--label', ...settings)];
+    await cluster.serveDemo('tcp', { port, replicas: 1, options, host: cluster.addressOf(1) });
+    let hasEnded = false;
+    const progress = update('--image', 'enxame/demo:2', 'tcp').finally(() => (hasEnded = true));
+    expect((await reaches('tcp', 'waiting')).steps).to.containSubset([{ verdict: 'too-little-traffic' }]);
+    await eventually('a share of 20%', 30_000, async () => Math.abs((await shareAt(port)) - 0.2) < 0.06);
+    expect(await cluster.docker(['service', 'ps', '--no-trunc', 'tcp'])).to.include('20% of traffic');
+    expect((await enxame('rollout', 'status', 'tcp')).stdout).to.include('judged by health');
+    expect(hasEnded, 'docker service update has ended').to.equal(false);
+    expect((await enxame('rollout', 'promote', 'tcp')).code).to.equal(0);
+    expect(await progress).to.include('waiting for "enxame rollout promote"');
+    expect((await enxame('rollout', 'status', '--watch', 'tcp')).code).to.equal(0);
+    expect(await shareAt(port)).to.equal(1);
+
+    await update('-d', '--image', 'enxame/demo:1', ...labels('--label-add', 'rollout=blue-green'), 'tcp');
+    await reaches('tcp', 'waiting');
+    expect(await shareAt(port), 'the green tasks get nothing before the switch').to.equal(1);
+    expect((await enxame('rollout', 'abort', 'tcp')).stdout).to.include('Rolling back service tcp to spec 2');
+    expect((await enxame('rollout', 'status', '--watch', 'tcp')).code).to.equal(1);
+    expect((await enxame('rollout', 'history', 'tcp')).stdout)
+      .to.match(/3 .* root +rolled back +Image: enxame\/demo:2 -> enxame\/demo:1/)
+      .and.include('Spec 3: aborted by root');
+  });
+
+  it("roll a stack's service once when its config and secret change, and undo gets the old content", async () => {
+    const service = {
+      image: busyboxImage,
+      command: ['sleep', '1000'],
+      stop_signal: 'SIGKILL',
+      configs: ['conf'],
+      secrets: ['key'],
+      deploy: { update_config: { monitor: '1s' }, rollback_config: { monitor: '1s' } },
+    };
+    const stack = {
+      services: { web: service },
+      configs: { conf: { file: 'conf' } },
+      secrets: { key: { file: 'key' } },
+    };
+    const file = join(directory, 'stack.json');
+    writeFileSync(file, JSON.stringify(stack));
+    const deploy = async (content: string): Promise<void> => {
+      for (const name of ['conf', 'key']) writeFileSync(join(directory, name), `${name}-${content} `);
+      await cluster.docker(['stack', 'deploy', '-d', '--resolve-image', 'never', '-c', file, 'shop']);
+      await reaches('shop_web', 'completed');
+    };
+    const contents = async (): Promise<string> => {
+      const [task] = await cluster.allRunning('shop_web', 1);
+      return cluster.docker(['exec', `shop_web.1.${task!.ID}`, 'cat', '/conf', '/run/secrets/key']);
+    };
+    await deploy('one');
+    await deploy('two');
+    await deploy('two');
+    expect(await contents()).to.equal('conf-two key-two');
+    expect(await cluster.tasks('shop_web')).to.have.length(2);
+    expect(await cluster.docker(['secret', 'ls', '--format', '{{.Name}}'])).to.equal('shop_key');
+
+    expect((await enxame('rollout', 'undo', '--json', 'shop_web')).stdout).to.include('"restores": 1');
+    await reaches('shop_web', 'rolled-back');
+    expect(await contents()).to.equal('conf-one key-one');
+
+    const id = await cluster.docker([
+      'inspect',
+      '-f',
+      '{{(index .Spec.TaskTemplate.ContainerSpec.Secrets 0).SecretID}}',
+      'shop_web',
+    ]);
+    await cluster.docker(['stack', 'rm', 'shop']);
+    await eventually(
+      'the old version is gone',
+      30_000,
+      async () => (await cluster.ask(1, 'GET', `/secrets/${id}`)).status === 404,
+    );
+  });
+});
