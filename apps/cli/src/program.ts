@@ -4,6 +4,7 @@ import { addBackupCommands } from './commands/backup.js';
 import { CliCommand } from './commands/command.js';
 import { addDebugCommands } from './commands/debug.js';
 import { addDevCommands } from './commands/dev.js';
+import { addGatewayCommands } from './commands/gateway.js';
 import { addMachineCommands } from './commands/machines.js';
 import { addManualCommands } from './commands/manual.js';
 import { addMigrateCommand } from './commands/migrate.js';
@@ -23,6 +24,7 @@ export const program = new CliCommand('enxame')
 // The help lists commands in this order.
 addMachineCommands(program);
 addStatusCommands(program);
+addGatewayCommands(program);
 addRolloutCommands(program);
 addTokenCommands(program);
 addVolumeCommands(program);

@@ -4,6 +4,7 @@ import { BackupModule } from './backup/backup.module.js';
 import { ChangesModule } from './changes/changes.module.js';
 import { EventsModule } from './events/events.module.js';
 import { FeaturesModule } from './features/features.module.js';
+import { GatewayModule } from './gateway/gateway.module.js';
 import { HealthModule } from './health/health.module.js';
 import { LogsModule } from './logs/logs.module.js';
 import { NetworksModule } from './networks/networks.module.js';
@@ -26,6 +27,7 @@ import { WhyModule } from './why/why.module.js';
     ChangesModule,
     EventsModule,
     FeaturesModule,
+    GatewayModule,
     HealthModule,
     LogsModule,
     NetworksModule,

@@ -10,6 +10,7 @@ import type {
 } from '#libs/model';
 
 export type VolumeLocations = Operations['listVolumeLocations']['response'];
+export type Routes = Operations['listRoutes']['response'];
 
 export interface ClusterFacts {
   kind: 'cluster';
@@ -18,6 +19,8 @@ export interface ClusterFacts {
   services: ServiceFacts[];
   /** Absent if the manager runs an earlier version. */
   volumeLocations?: VolumeLocations['locations'];
+  /** The routes that have errors. Absent if the manager runs an earlier version. */
+  routes?: Routes;
   /** Why nothing can be changed now; the nodes' states are those of before. */
   leaderFault?: string;
   certificateLifeMs: number;

@@ -2,6 +2,7 @@
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
 import { backupAge, redis, rootCertificate } from './findings/cluster.js';
 import { forLogin, type Finding, type Found } from './findings/finding.js';
+import { gateway } from './findings/gateway.js';
 import { localHealth, membership, noNode, warnings } from './findings/local-node.js';
 import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
@@ -22,6 +23,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   encryption,
   versions,
   serviceStates,
+  gateway,
   displacedVolumes,
   replicasOnOneNode,
   rootCertificate,

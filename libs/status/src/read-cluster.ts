@@ -8,7 +8,7 @@ import {
   type ServiceHealth,
 } from '#libs/model';
 import { blockedWays } from './blocked-ways.js';
-import type { BlockedWay, ClusterFacts, NodeFacts, ServiceFacts, VolumeLocations } from './facts.js';
+import type { BlockedWay, ClusterFacts, NodeFacts, Routes, ServiceFacts, VolumeLocations } from './facts.js';
 
 /** Answered by the leader, which is the manager that writes to Redis. */
 const statsPath = '/enxame/v1/stats?of=nodes&limit=1';
@@ -57,6 +57,7 @@ export async function readCluster(
   const nodes = hasLeader ? await ask<DockerNode[]>('/nodes') : undefined;
   const services = hasLeader ? await ask<ShownService[]>('/services?status=true') : undefined;
   const volumes = hasLeader ? await ask<VolumeLocations>('/enxame/v1/volume-locations') : undefined;
+  const routes = hasLeader ? await ask<Routes>('/enxame/v1/routes?failing=true') : undefined;
   const stats = hasLeader ? await ask<{ redisProblem?: string }>(statsPath) : undefined;
   const isUp = new Set((nodes ?? []).flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
   const blockedIn = (health: ClusterHealth): BlockedWay[] =>
@@ -77,6 +78,7 @@ export async function readCluster(
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the leader is not responding' } : {}),
     ...(volumes && { volumeLocations: volumes.locations }),
+    ...(routes && { routes }),
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,
     ...(backup === undefined ? {} : { backup }),

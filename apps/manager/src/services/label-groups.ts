@@ -2,5 +2,10 @@
 import { gatewayLabels } from '#libs/gateway';
 import type { LabelGroup } from '#libs/model';
 import { rolloutLabels, volumeLabels } from '#libs/orchestrator';
+import { routeWarnings } from '../gateway/route-warnings.js';
 
-export const labelGroups: readonly LabelGroup[] = [gatewayLabels, rolloutLabels, volumeLabels];
+export const labelGroups: readonly LabelGroup[] = [
+  { ...gatewayLabels, warnings: routeWarnings },
+  rolloutLabels,
+  volumeLabels,
+];

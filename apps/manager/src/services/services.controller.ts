@@ -59,10 +59,10 @@ export class ServicesController {
     @Headers('x-registry-auth') auth: string | undefined,
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
   ): Promise<unknown> {
-    return {
-      ID: await this.#writer.create(access, spec, parseRegistryAuth(auth)),
-      Warnings: warningsOf(this.store.view(), spec),
-    };
+    const id = await this.#writer.create(access, spec, parseRegistryAuth(auth));
+    const view = this.store.view();
+    // The stored spec has the name that was chosen for a service without one.
+    return { ID: id, Warnings: warningsOf(view, view.services.get(id)?.spec ?? spec) };
   }
 
   @Get(':id')

@@ -134,6 +134,40 @@ export interface FitRequest {
   remove?: Array<string>;
 }
 
+export interface Gateway {
+  /** False: no node listens, even if there are routes */
+  enabled: boolean;
+  /** Whether services' Traefik labels count */
+  traefikLabels: boolean;
+  /** Addresses and CIDR ranges whose X-Forwarded-* headers are believed */
+  trustedPeers: Array<string>;
+  /** Connections from trusted peers must start with a PROXY protocol header */
+  proxyProtocol: boolean;
+  /** Whether each gateway logs a JSON line for each request */
+  accessLog: boolean;
+  /** Host names of the nodes that are gateways */
+  nodes: Array<string>;
+}
+
+export interface GatewayChange {
+  /** False: no node listens, even if there are routes */
+  enabled?: boolean;
+  /** Whether services' Traefik labels count */
+  traefikLabels?: boolean;
+  /** Addresses and CIDR ranges whose X-Forwarded-* headers are believed */
+  trustedPeers?: Array<string>;
+  /** Connections from trusted peers must start with a PROXY protocol header */
+  proxyProtocol?: boolean;
+  /** Whether each gateway logs a JSON line for each request */
+  accessLog?: boolean;
+}
+
+export interface GatewayProblem {
+  message: string;
+  /** Host names of the nodes that report it */
+  nodes: Array<string>;
+}
+
 export interface History {
   /** Oldest first. The last is the current spec */
   entries: Array<HistoryEntry>;
@@ -274,6 +308,43 @@ export interface RolloutStep {
   reason: string;
   old: VersionFigures;
   new: VersionFigures;
+}
+
+export interface Route {
+  /** SERVICE@enxame for enxame.http, and ROUTER@swarm for a Traefik router */
+  name: string;
+  /** One entry of enxame.http, or a Traefik rule. Empty if it cannot be read */
+  rule: string;
+  hosts: Array<string>;
+  urls: Array<string>;
+  /** The service that has the labels */
+  service: string;
+  serviceId: string;
+  stack?: string;
+  /** no-tasks: it answers 503 or holds requests. closed: it answers 404. refused: it is not served */
+  state: 'active' | 'no-tasks' | 'closed' | 'refused';
+  /** Tasks that can take its requests */
+  tasks: number;
+  certificates: Array<RouteCertificate>;
+  errors: Array<string>;
+  warnings: Array<string>;
+}
+
+export interface RouteCertificate {
+  name: string;
+  /** cluster, acme or secret. Absent: there is none yet */
+  issuer?: string;
+  /** RFC 3339 */
+  expiresAt?: string;
+  error?: string;
+}
+
+export interface RouteList {
+  items: Array<Route>;
+  /** Of the gateways themselves. Empty for tokens limited to stacks */
+  problems: Array<GatewayProblem>;
+  /** Services whose Traefik labels are not read, because that is turned off */
+  ignoredTraefikServices: number;
 }
 
 export interface SecretComparison {
@@ -518,6 +589,18 @@ export interface Operations {
     request: object;
     response: FeatureList;
   };
+  /** Get the gateway's settings */
+  getGateway: {
+    request: object;
+    response: Gateway;
+  };
+  /** Change the gateway's settings. Those left out stay as they are */
+  updateGateway: {
+    request: {
+      body: GatewayChange;
+    };
+    response: Gateway;
+  };
   /** List nodes, ordered by id */
   listNodes: {
     request: {
@@ -548,6 +631,18 @@ export interface Operations {
       body: FitRequest;
     };
     response: Fit;
+  };
+  /** List the gateway's routes with their certificates and errors */
+  listRoutes: {
+    request: {
+      query?: {
+        /** Only the routes of this service, by name or ID */
+        service?: string;
+        /** Only routes with errors */
+        failing?: boolean;
+      };
+    };
+    response: RouteList;
   };
   /** Check whether data differs from a secret's content. Changes nothing */
   compareSecret: {
@@ -752,9 +847,12 @@ export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
   watchChanges: ['GET', '/enxame/v1/changes'],
   listFeatures: ['GET', '/enxame/v1/features'],
+  getGateway: ['GET', '/enxame/v1/gateway'],
+  updateGateway: ['PATCH', '/enxame/v1/gateway'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],
+  listRoutes: ['GET', '/enxame/v1/routes'],
   compareSecret: ['POST', '/enxame/v1/secrets/{name}/compare'],
   explainService: ['GET', '/enxame/v1/services/{id}/why'],
   listServiceHistory: ['GET', '/enxame/v1/services/{service}/history'],

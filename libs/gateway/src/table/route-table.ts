@@ -82,9 +82,10 @@ export class RouteTable {
     return this.#reached.has(id);
   }
 
-  /** The services whose routers use a middleware or a Traefik service of this name that is not their own. */
-  usersOf(noun: 'middleware' | 'service', name: string): ServiceId[] {
-    return this.#readers.of(`${noun} ${name}`);
+  /** The services that define a Traefik middleware or service, and those that use it without defining it. */
+  referencesTo(noun: 'middleware' | 'service', name: string): Record<'definers' | 'users', ServiceFacts[]> {
+    const factsIn = (groups: Groups) => groups.of(`${noun} ${name}`).map((id) => this.#facts(id));
+    return { definers: factsIn(this.#offers), users: factsIn(this.#readers) };
   }
 
   /** `service` is undefined for a removed one. The table shows the change after `settle`. */

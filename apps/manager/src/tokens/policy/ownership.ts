@@ -12,6 +12,7 @@ import {
   type StackScope,
 } from '#libs/model';
 import { describeStacks, forbidden, inScope, stackLabel, type Access } from '../../api/routing/index.js';
+import type { RouteScope } from '../../gateway/route-policy.js';
 import { tokenTable } from '../token-table.js';
 import { templateRefusal } from './spec-allowlist.js';
 
@@ -42,6 +43,18 @@ export class Ownership {
     throw this.#outside(
       `${noun} ${name} ${owner ? `belongs to stack ${owner}` : `does not start with ${prefixes}`}`,
     );
+  }
+
+  routeScope(): RouteScope | undefined {
+    const { scope } = this;
+    if (scope === undefined) return undefined;
+    const owns = (service: { spec: ServiceSpec } | undefined) =>
+      service && inScope(this.#access, service.spec);
+    return {
+      hasService: (id) => owns(this.#view.services.get(id)) ?? false,
+      hasServiceName: (name) =>
+        owns(this.#view.serviceByName(name)) ?? scope.own.includes(stackOfName(name, scope) ?? ''),
+    };
   }
 
   requireVolumeUse(source: string, serviceName: string): void {

@@ -17,6 +17,7 @@ import {
   type Named,
   type WritePolicy,
 } from '../../api/routing/index.js';
+import { routeRefusal } from '../../gateway/route-policy.js';
 import type { Token } from '../token-table.js';
 import { imagesOf, Ownership } from './ownership.js';
 import { isEmpty, networkRefusal, serviceRefusal } from './spec-allowlist.js';
@@ -92,6 +93,8 @@ class TokenPolicy implements WritePolicy {
         throw forbidden(access, `may not use a placeholder in the image name ${image}`);
       ownership.requireImageUse(image);
     }
+    const refusal = routeRefusal(view, spec, ownership.routeScope());
+    if (refusal !== undefined) throw forbidden(access, `may not ${refusal}`);
   }
 
   checkNetwork(view: ClusterView, spec: NetworkSpec): void {

@@ -1,0 +1,98 @@
+/** `enxame routes`, and `enxame gateway enable`, `disable` and `status`. */
+import type { Operations } from '#libs/api-client';
+import { apiClient } from '../api.js';
+import { printJson } from '../print-json.js';
+import { aligned } from '../status/screen.js';
+
+type RouteList = Operations['listRoutes']['response'];
+type Route = RouteList['items'][number];
+type Gateway = Operations['getGateway']['response'];
+
+const ruleWidthMax = 70;
+
+export async function listRoutes(service: string | undefined, { json }: { json: boolean }): Promise<void> {
+  const list = await apiClient().call('listRoutes', { query: { service } });
+  if (json) return printJson(list);
+  console.log(routeLines(list).join('\n'));
+}
+
+export function routeLines({ items, problems, ignoredTraefikServices: ignored }: RouteList): string[] {
+  const rows = items.map((route) => [
+    shownRule(route),
+    route.service,
+    shownState(route),
+    shownCertificate(route),
+  ]);
+  const notes = new Set([
+    ...problems.map(
+      ({ message, nodes }) => `Error: ${nodes.length > 0 ? `${nodes.join(', ')}: ` : ''}${message}`,
+    ),
+    ...items.flatMap(({ name, service, errors }) =>
+      errors.map(
+        (error) => `Error: service ${service}${name.endsWith('@swarm') ? `, router ${name}` : ''}: ${error}`,
+      ),
+    ),
+    ...items.flatMap(({ service, warnings }) =>
+      warnings.map((warning) => `Warning: service ${service}: ${warning}`),
+    ),
+  ]);
+  if (ignored > 0)
+    notes.add(
+      `The Traefik labels of ${ignored} ${ignored === 1 ? 'service' : 'services'} are ignored. To use them: enxame gateway enable --traefik-labels`,
+    );
+  return [
+    ...(rows.length > 0
+      ? aligned([['ROUTE', 'SERVICE', 'STATE', 'CERTIFICATE'], ...rows])
+      : ['There are no routes. To add one: docker service update --label-add enxame.http=HOST SERVICE']),
+    ...(notes.size > 0 ? ['', ...notes] : []),
+  ];
+}
+
+function shownRule({ name, rule }: Route): string {
+  return rule.length > ruleWidthMax ? `${rule.slice(0, ruleWidthMax - 3)}...` : rule || name;
+}
+
+function shownState({ state, tasks }: Route): string {
+  if (state === 'active' && tasks > 0) return `active (${tasks} ${tasks === 1 ? 'task' : 'tasks'})`;
+  return state.replace('-', ' ');
+}
+
+/** Of several certificates, the one that expires first. */
+function shownCertificate({ certificates }: Route): string {
+  const [first] = certificates.toSorted((a, b) => (a.expiresAt ?? '').localeCompare(b.expiresAt ?? ''));
+  if (first === undefined) return '-';
+  return first.expiresAt === undefined
+    ? 'pending'
+    : `${first.issuer}, expires ${first.expiresAt.slice(0, 10)}`;
+}
+
+type GatewayOptions = Operations['updateGateway']['request']['body'] & { json: boolean };
+
+export async function enableGateway({ json, ...change }: GatewayOptions): Promise<void> {
+  printGateway(await apiClient().call('updateGateway', { body: { ...change, enabled: true } }), json);
+  if (json || !change.traefikLabels) return;
+  console.log();
+  await listRoutes(undefined, { json });
+}
+
+export async function disableGateway({ json }: { json: boolean }): Promise<void> {
+  printGateway(await apiClient().call('updateGateway', { body: { enabled: false } }), json);
+}
+
+export async function showGateway({ json }: { json: boolean }): Promise<void> {
+  printGateway(await apiClient().call('getGateway'), json);
+}
+
+function printGateway(gateway: Gateway, json: boolean): void {
+  if (json) return printJson(gateway);
+  const onOrOff = (isOn: boolean): string => (isOn ? 'on' : 'off');
+  const rows = [
+    ['Gateway:', gateway.enabled ? 'enabled; it listens while there is a route' : 'disabled'],
+    ['Nodes:', gateway.nodes.join(', ') || 'none'],
+    ['Traefik labels:', onOrOff(gateway.traefikLabels)],
+    ['Trusted peers:', gateway.trustedPeers.join(', ') || 'none'],
+    ['PROXY protocol:', onOrOff(gateway.proxyProtocol)],
+    ['Access log:', onOrOff(gateway.accessLog)],
+  ];
+  console.log(aligned(rows).join('\n'));
+}

@@ -1,0 +1,119 @@
+/** What `enxame routes` shows. Pure. */
+import {
+  hasTraefikLabels,
+  isOwnRoute,
+  portLabel,
+  type RouteStatus,
+  type ServiceRoutes,
+  type Target,
+} from '#libs/gateway';
+import type { ClusterView, Service } from '#libs/model';
+import { routesIn } from './cluster-routes.js';
+import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
+import { gatewayNodeLabel, gatewayNodes } from './gateway-nodes.js';
+import { gatewaySettings } from './gateway-settings.js';
+import type { GatewayProblemDto, RouteCertificateDto, RouteDto } from './gateway.dto.js';
+
+export function presentRoutes(view: ClusterView, services: readonly Readonly<Service>[]): RouteDto[] {
+  const table = routesIn(view);
+  return services
+    .flatMap(({ id }) => table.get(id) ?? [])
+    .sort((a, b) => a.service.name.localeCompare(b.service.name, 'en', { numeric: true }))
+    .flatMap((resolved) => resolved.statuses.map((status) => presentRoute(view, resolved, status)));
+}
+
+function presentRoute(view: ClusterView, { service }: ServiceRoutes, status: RouteStatus): RouteDto {
+  const { name, rule, hosts, schemes, target } = status;
+  const isSecure = schemes.includes('https');
+  const reach = target && reachOf(view, status, target);
+  const certificates = isSecure && status.state !== 'refused' ? certificatesOf(view, hosts) : [];
+  const state = reach?.tasks === 0 ? 'no-tasks' : 'active';
+  return {
+    name,
+    rule,
+    hosts,
+    urls: (isOwnRoute(status) && rule ? [rule] : hosts).map(
+      (each) => `${isSecure ? 'https' : 'http'}://${each}`,
+    ),
+    service: service.name,
+    serviceId: service.id,
+    ...(service.stack !== undefined && { stack: service.stack }),
+    state: status.state === 'open' ? state : status.state,
+    tasks: reach?.tasks ?? 0,
+    certificates,
+    errors: [
+      status.error ?? reach?.error ?? [],
+      certificates.flatMap(({ name, error }) =>
+        error === undefined ? [] : `certificate for ${name}: ${error}`,
+      ),
+    ].flat(),
+    warnings: service.warnings,
+  };
+}
+
+function certificatesOf(_view: ClusterView, names: readonly string[]): RouteCertificateDto[] {
+  return names.map((name) => ({ name }));
+}
+
+/** How many tasks can take the route's requests, and why some that run cannot. */
+function reachOf(
+  view: ClusterView,
+  status: RouteStatus,
+  { serviceId, port }: Target,
+): { tasks: number; error?: string } {
+  const endpoints = gatewayEndpoints(view, serviceId);
+  const portless = endpoints.filter(({ exposedPort }) => (port ?? exposedPort) === undefined);
+  const tasks = endpoints.length - portless.length;
+  if (portless[0] !== undefined) {
+    const exposed = view.tasks.get(portless[0].taskId)?.status.container?.exposedPorts ?? [];
+    const label = isOwnRoute(status) ? portLabel : 'traefik.http.services.NAME.loadbalancer.server.port';
+    const why =
+      exposed.length === 0
+        ? 'the tasks report no exposed port'
+        : `the image exposes several ports (${exposed.join(', ')})`;
+    return { tasks, error: `${why}. Set the label ${label}` };
+  }
+  const isUnreachable =
+    tasks === 0 &&
+    view.tasksOfService(serviceId).some((task) => isServing(task) && task.networks.length === 0);
+  return isUnreachable
+    ? {
+        tasks,
+        error: "the tasks are only on their nodes' local networks. Attach the service to an overlay network",
+      }
+    : { tasks };
+}
+
+/** What keeps gateways from working. Nodes that report the same error share one entry. */
+export function gatewayProblems(view: ClusterView): GatewayProblemDto[] {
+  if (!gatewaySettings(view).isEnabled || !routesIn(view).hasRoutes) return [];
+  const all = gatewayNodes(view);
+  const up = all.filter(({ status }) => status.state !== 'down');
+  if (all.length === 0)
+    return [
+      {
+        message: `no node is a gateway. Upgrade the nodes, or check their label ${gatewayNodeLabel}`,
+        nodes: [],
+      },
+    ];
+  if (up.length === 0)
+    return [
+      { message: 'all gateway nodes are down', nodes: all.map(({ description }) => description.hostname) },
+    ];
+  const problems = new Map<string, GatewayProblemDto>();
+  for (const { description } of up) {
+    for (const message of description.gateway?.errors ?? []) {
+      if (!problems.has(message)) problems.set(message, { message, nodes: [] });
+      problems.get(message)?.nodes.push(description.hostname);
+    }
+  }
+  return [...problems.values()];
+}
+
+export function countIgnoredTraefikServices(
+  view: ClusterView,
+  services: readonly Readonly<Service>[],
+): number {
+  if (gatewaySettings(view).readsTraefikLabels) return 0;
+  return services.filter(({ spec }) => hasTraefikLabels(spec.Labels ?? {})).length;
+}

@@ -1,0 +1,139 @@
+/**
+ * Which routes a token below `admin` may declare. What the stored service has already is allowed, so an admin can deploy a
+ * stack once with anything, and its token can go on updating it. Pure.
+ */
+import {
+  declarationOf,
+  hostsOf,
+  matchersOf,
+  requires,
+  serviceNameIn,
+  wildcardOf,
+  type Declaration,
+  type DeclaredRoute,
+  type ForwardAuth,
+} from '#libs/gateway';
+import type { ClusterView, ServiceSpec } from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+import { routesIn } from './cluster-routes.js';
+import { gatewaySettings } from './gateway-settings.js';
+
+/** What a token that is limited to stacks has. */
+export interface RouteScope {
+  hasService(id: string): boolean;
+  hasServiceName(name: string): boolean;
+}
+
+/** Continues the sentence "the token may not ...". Undefined: the spec is allowed. */
+export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: RouteScope): string | undefined {
+  const { readsTraefikLabels } = gatewaySettings(view);
+  const wanted = declarationOf(spec, readsTraefikLabels);
+  const stored = declarationOf(
+    view.serviceByName(spec.Name)?.spec ?? { ...spec, Labels: {} },
+    readsTraefikLabels,
+  );
+  const known = forwardAuthsOf(stored).map(({ address }) => address);
+  for (const { address } of forwardAuthsOf(wanted).filter((auth) => !known.includes(auth.address))) {
+    const name = serviceNameIn(address);
+    // The node sends this request, so any other host could be the node itself or its cloud's metadata service.
+    if (name === undefined)
+      return `use forward auth at ${new URL(address).host}, which is not a service: it needs the role admin`;
+    if (scope?.hasServiceName(name) === false)
+      return `use forward auth at ${name}: give the full name of a service of its own stacks, such as STACK_${name}`;
+  }
+  if (scope === undefined || wanted.routes.length + wanted.middlewares.size + wanted.services.size === 0)
+    return undefined;
+  return (
+    targetRefusal(wanted, stored) ??
+    hostRefusal(view, wanted, stored, scope) ??
+    definitionRefusal(view, wanted, scope)
+  );
+}
+
+function forwardAuthsOf({ middlewares }: Declaration): ForwardAuth[] {
+  return [...middlewares.values()].flatMap(({ value = [] }) =>
+    value.filter((step) => step.kind === 'forward-auth'),
+  );
+}
+
+/** A route to another stack's service would get around that stack's passwords. */
+function targetRefusal(wanted: Declaration, stored: Declaration): string | undefined {
+  for (const { name, target } of wanted.routes) {
+    if (typeof target !== 'string' || wanted.services.has(target)) continue;
+    const isKnown = !stored.services.has(target) && stored.routes.some((route) => route.target === target);
+    if (!isKnown)
+      return `lead router ${name} to the Traefik service ${target}, which is not defined in the same labels`;
+  }
+  return undefined;
+}
+
+function hostRefusal(
+  view: ClusterView,
+  wanted: Declaration,
+  stored: Declaration,
+  scope: RouteScope,
+): string | undefined {
+  const rulesOf = ({ rules, schemes }: DeclaredRoute) =>
+    rules.map((rule) => ({ rule, key: JSON.stringify([rule, schemes]) }));
+  const knownRules = new Set(stored.routes.flatMap(rulesOf).map(({ key }) => key));
+  const knownNames = new Set(stored.routes.flatMap(({ certificateNames }) => certificateNames));
+  const rules = wanted.routes.flatMap(rulesOf).flatMap(({ rule, key }) => (knownRules.has(key) ? [] : rule));
+  const open = rules.find(({ match }) => !requires(match, ['host']));
+  if (open) return `use the rule ${open.text}, which matches any host: add Host(...)`;
+  const names = new Set([
+    ...rules.flatMap(({ match }) => hostsOf(match)),
+    ...wanted.routes
+      .flatMap(({ certificateNames }) => certificateNames)
+      .filter((name) => !knownNames.has(name)),
+  ]);
+  const wildcard = [...names].find((name) => name.startsWith('*'));
+  if (wildcard) return `route the wildcard ${wildcard}, which could take the names of other stacks`;
+  if (names.size === 0) return undefined;
+  const foreign = [...routesIn(view).all()].flatMap(({ service }) =>
+    scope.hasService(service.id) ? [] : service.routes,
+  );
+  const matchers = foreign.flatMap((route) => route.rules).flatMap(({ match }) => matchersOf(match));
+  const taken = new Set([
+    ...foreign.flatMap(({ certificateNames }) => certificateNames),
+    ...matchers.flatMap((each) => (each.kind === 'host' ? each.name : [])),
+  ]);
+  const domains = matchers.flatMap((each) => (each.kind === 'host-pattern' ? domainsIn(each.pattern) : []));
+  const name = [...names].find(
+    (each) =>
+      taken.has(each) || taken.has(wildcardOf(each)) || domains.some((domain) => each.includes(domain)),
+  );
+  return name && `route ${name}: a service outside its stacks has that name`;
+}
+
+/** The domains that a pattern spells out. A catch-all has none, so it owns no name. Running the pattern could take for ever. */
+function domainsIn(pattern: string): string[] {
+  const literal = pattern
+    .replace(/\\[^x]|\[[^\]]*\]|\.[*+?{]/g, ' ')
+    .replaceAll('\\x2E', '.')
+    .replaceAll('\\x2D', '-');
+  return literal.toLowerCase().match(/\.?[a-z0-9-]+(?:\.[a-z0-9-]+)+/g) ?? [];
+}
+
+/** Defining a name that another stack's router looks up would close that route, or replace its password. */
+function definitionRefusal(view: ClusterView, wanted: Declaration, scope: RouteScope): string | undefined {
+  const table = routesIn(view);
+  for (const [noun, field] of [
+    ['middleware', 'middlewares'],
+    ['service', 'services'],
+  ] as const) {
+    for (const [name, definition] of wanted[field]) {
+      const { definers, users } = table.referencesTo(noun, name);
+      const isCopy =
+        noun === 'middleware' &&
+        definers.some((each) => isDeepStrictEqual(each[field].get(name), definition));
+      const isKnown = noun === 'service' && definers.some(({ id }) => scope.hasService(id));
+      const stacks = new Set(definers.flatMap(({ stack }) => stack ?? []));
+      const isUsed = users.some(
+        ({ id, stack }) => !scope.hasService(id) && (stack === undefined || !stacks.has(stack)),
+      );
+      if (isUsed && !isCopy && !isKnown)
+        return `define the Traefik ${noun} ${name}: a service outside its stacks uses that name`;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,35 @@
+/** What the docker CLI prints about a service's routes after it was created or updated. Pure. */
+import { hasTraefikLabels, httpLabel, isOwnRoute } from '#libs/gateway';
+import type { ClusterView, ServiceSpec } from '#libs/model';
+import { routesIn } from './cluster-routes.js';
+import { gatewaySettings } from './gateway-settings.js';
+
+const gatewayPorts = [80, 443];
+
+export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, view: ClusterView): string[] {
+  const { isEnabled, readsTraefikLabels } = gatewaySettings(view);
+  const service = view.serviceByName(name);
+  const publishers = gatewayPorts.flatMap((port) =>
+    view.servicesOfPort(`${port}/tcp`).map((each) => ({ port, ...each })),
+  );
+  const published = publishers.filter(({ id }) => id === service?.id);
+  const hasLabels = labels[httpLabel] !== undefined || (readsTraefikLabels && hasTraefikLabels(labels));
+  if (service === undefined || (!hasLabels && published.length === 0)) return [];
+  const table = routesIn(view);
+  const { routes = [], statuses = [] } = table.get(service.id) ?? {};
+  const conflicts = isEnabled && table.hasRoutes ? (routes.length > 0 ? publishers : published) : [];
+  return [
+    ...statuses.flatMap((status) => {
+      if (status.error === undefined) return [];
+      return isOwnRoute(status) ? status.error : `router ${status.name} is not served: ${status.error}`;
+    }),
+    ...(table.factsOf(service.id)?.warnings ?? []),
+    ...conflicts.map(
+      ({ port, spec }) =>
+        `service ${spec.Name} publishes port ${port}, so the gateway cannot serve routes there`,
+    ),
+    ...(!isEnabled && routes.length > 0
+      ? ['the gateway is disabled. Run "enxame gateway enable" to serve the routes']
+      : []),
+  ];
+}
