@@ -54,6 +54,7 @@ const agentFolders = [
   'engine/usage/',
   'log-drivers/',
   'metrics/',
+  'gateway/',
   'tasks/',
   'session/',
   'swarm/',

@@ -15,6 +15,8 @@ const programs = {
   manager: 'dist/apps/manager/src/main.js',
   // The manager's thread that writes the Raft log.
   'storage-worker': 'dist/libs/raft/src/wal/storage-worker.js',
+  // The agent's thread that checks passwords for the gateway.
+  'password-worker': 'dist/apps/agent/src/gateway/password-worker.js',
 };
 
 /** The part of enxame-runtime that is not C. It is started for each container, so it is what Node starts quickest: a script. */

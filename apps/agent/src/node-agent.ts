@@ -11,6 +11,7 @@ import {
   type NodeConfig,
   type SwarmCounts,
   joinHostPort,
+  sharedBy,
   trafficReportKind,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
@@ -26,6 +27,8 @@ import { attachmentRoutes } from './engine/networks/attachment-routes.js';
 import { predefinedNetworkIds } from './engine/networks/network-ids.js';
 import { networkRoutes } from './engine/networks/network-routes.js';
 import { engineIdOf } from './engine/system/engine-id.js';
+import { Gateway } from './gateway/gateway.js';
+import type { GatewayFolder } from './gateway/gateway-folder.js';
 import type { Log } from '#libs/log';
 import { EngineMetrics, GatewayMetrics, MetricsServer, renderMetrics } from './metrics/index.js';
 import { ClusterAccess } from './node/cluster-access.js';
@@ -56,6 +59,7 @@ export interface NodeAgentOptions {
   plugins: NodePlugins;
   images: ImageStore;
   network: NodeNetwork;
+  gatewayFolder: GatewayFolder;
   volumes: VolumeStore;
   datagrams: DatagramRelay;
   /** This node's own events, in process. */
@@ -84,6 +88,7 @@ export class NodeAgent {
   readonly #metrics = new EngineMetrics();
   readonly #gatewayMetrics = new GatewayMetrics();
   readonly #traffic: TrafficCounter;
+  readonly #gateway: Gateway;
   readonly #metricsServer: MetricsServer | undefined;
   readonly #swarm: Swarm;
   #ending: Promise<void> | undefined;
@@ -124,6 +129,8 @@ export class NodeAgent {
       nowMs: () => performance.now(),
       log,
     });
+    const gateway = new Gateway({ ...options, folder: options.gatewayFolder, traffic: this.#traffic });
+    this.#gateway = sharedBy(faults, gateway);
     this.#selfTest = new SelfTest(options);
     const privateRoutes: Route[] = [shutdownRoute((how) => this.#end(how))];
     this.#frontDoor = createFrontDoor({
@@ -201,6 +208,7 @@ export class NodeAgent {
       closeEnginePort: () => this.#frontDoor.closeEnginePort(),
       clearWorkload: () =>
         clearWorkload({
+          gateway: this.#gateway,
           runtime,
           network,
           containers: this.#engine.networks.containers,
@@ -253,9 +261,11 @@ export class NodeAgent {
     await this.#engine.plugins.start();
     this.#events.start();
     this.#engine.start();
+    this.#gateway.start();
     this.#swarm.start();
     // Without a cluster nobody sends a program, and containers need the node's own network all the same.
-    if (this.#swarm.status().state === 'inactive') await network.apply(idleProgram());
+    if (this.#swarm.status().state === 'inactive')
+      await Promise.all([network.apply(idleProgram()), this.#gateway.apply(undefined)]);
     await this.#frontDoor.start();
     void this.#selfTest.removeLeftovers();
     this.#metricsServer?.start();
@@ -317,6 +327,7 @@ export class NodeAgent {
       cluster: this.#cluster,
       events: this.#events,
       traffic: this.#traffic,
+      gateway: this.#gateway,
       containers: this.#engine.containers,
       servicePlugins: this.#engine.servicePlugins,
       attachments: this.#engine.networks.ofCluster,
@@ -352,6 +363,8 @@ export class NodeAgent {
     this.#swarm.stop();
     this.#events.stop();
     this.#engine.stop();
+    if (how.stopContainers) await this.#gateway.apply(undefined);
+    await attempt('stopping the gateway', () => this.#gateway.stop());
     await attempt('stopping the manager', () => manager.stop());
     if (how.stopContainers) {
       await attempt('stopping containers', () => stopAllContainers(runtime, log, config.shutdownTimeoutMs));

@@ -9,6 +9,7 @@ import { createVolumeStore, type ContainerRuntime, type NodePlugins } from '#lib
 import { createTelemetry } from '#libs/telemetry';
 import { join } from 'node:path';
 import type { Log } from '#libs/log';
+import { GatewayFolder } from './gateway/gateway-folder.js';
 import { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { ManagerProcess } from './node/manager-process.js';
 import { NodeAgent } from './node-agent.js';
@@ -36,8 +37,10 @@ export function createAgent(parts: AgentParts): NodeAgent {
   // The whole node depends on these: a fault in them restarts the agent.
   const shared = <Part extends object>(part: Part): Part => sharedBy(faults, part);
   const fraction = (): number => Math.random();
+  const gatewayFolder = new GatewayFolder(config.runDir);
   return new NodeAgent({
     config,
+    gatewayFolder,
     probePath: parts.probePath,
     runtime,
     plugins,
@@ -78,6 +81,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
         address: config.address,
         resolverSocket: parts.resolverSocket,
         ports: { binaryPath: parts.portsPath, socketPath: join(config.runDir, 'ports.sock') },
+        gatewayPorts: () => gatewayFolder.listeners,
         warn: (reason) => log('warn', "this node's network is only partly configured", { reason }),
       }),
     ),

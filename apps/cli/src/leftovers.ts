@@ -41,7 +41,7 @@ export async function removeMountsAndCgroupsOf(traces: Traces): Promise<void> {
   for (const folder of cgroupFolders(traces)) await removeCgroup(folder);
 }
 
-/** Daemons, managers, launchers and shims: our programs that were started with these places. */
+/** Daemons, managers, launchers, shims and gateways: our programs that were started with these places. */
 function processesOf({ places }: Traces): number[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
@@ -51,6 +51,7 @@ function processesOf({ places }: Traces): number[] {
       const line = readProcessFile(pid, 'cmdline');
       const ours =
         line.includes('enxame-') ||
+        line.includes('/gateway/haproxy.cfg') ||
         line.includes('/programs/agent.js') ||
         line.includes('/programs/manager.js');
       return ours && places.some((place) => line.includes(place));

@@ -16,6 +16,7 @@ import { readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
+import type { Gateway } from '../gateway/gateway.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { CertificateRenewer } from '../node/certificate-renewer.js';
 import type { Log } from '#libs/log';
@@ -32,6 +33,7 @@ import { AssignmentSet } from './assignment-set.js';
 import { evacuate } from './evacuation.js';
 import type { FollowedCluster } from './followed-cluster.js';
 import { Consumers, type Consumer } from './consumers.js';
+import { gatewayConsumer } from './gateway-consumer.js';
 import { networkConsumer } from './network-consumer.js';
 import { imageListOf } from './image-queries.js';
 import { SessionClient } from './session-client.js';
@@ -56,6 +58,7 @@ export interface ClusterConnectionOptions {
   attachments: Pick<ClusterNetworks, 'claims' | 'take'>;
   events: NodeEvents;
   traffic: TrafficCounter;
+  gateway: Pick<Gateway, 'apply' | 'watch' | 'status' | 'busyTaskIds'>;
   sessionBegun(): void;
   onDirectives(directives: NodeDirectives): void;
   nowMs(): number;
@@ -80,7 +83,7 @@ export class ClusterConnection {
 
   constructor(options: ClusterConnectionOptions) {
     this.#options = options;
-    const { config, identity, description, runtime, images, network, log, faults } = options;
+    const { config, identity, description, runtime, images, network, gateway, log, faults } = options;
     const { nodeId } = identity.identity.identity;
     const kernelNetwork = networkConsumer(network, nodeId);
     const networkSettled = (): Promise<void> => this.#consumers.settled(kernelNetwork);
@@ -131,7 +134,8 @@ export class ClusterConnection {
       ipv4Address: () =>
         (config.dataPathAddress ?? config.address).includes(':') ? ipv4Address() : undefined,
       learnLinks: (links) => network.learnLinks(links),
-      describe: () => this.#plugins.added(description),
+      describe: () => ({ ...this.#plugins.added(description), ...(gateway.status && { gateway: gateway.status }) }),
+      busyTasks: () => gateway.busyTaskIds,
       appliedGeneration: () => this.#set.generation,
       statuses: () => this.#worker.reports(),
       images: () => imageListOf(images),
@@ -152,6 +156,11 @@ export class ClusterConnection {
     });
     const consumers: Consumer[] = [
       kernelNetwork,
+      gatewayConsumer(async (assignment) => {
+        // A task must be reachable before it gets requests. Meanwhile the node may have left the cluster.
+        await networkSettled();
+        if (options.cluster.session === this.#session) await gateway.apply(assignment);
+      }),
       {
         name: 'attached containers',
         kinds: ['attachment'],
@@ -192,10 +201,14 @@ export class ClusterConnection {
   }
 
   start(): void {
-    const { cluster, images, events } = this.#options;
+    const { cluster, images, events, gateway } = this.#options;
     cluster.session = this.#session;
     this.#worker.start();
     this.#stops = [
+      gateway.watch({
+        statusChanged: () => this.#session.descriptionChanged(),
+        busyTasksChanged: () => this.#session.busyTasksChanged(),
+      }),
       images.watch(() => this.#session.imagesChanged()),
       events.watch((event) => this.#session.publishEvent(event)),
     ];

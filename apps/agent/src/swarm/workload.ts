@@ -5,8 +5,10 @@ import type { ContainerRuntime } from '#libs/runtime';
 import type { Log } from '#libs/log';
 import type { ContainerNetworks } from '../engine/networks/container-networks.js';
 import type { ServicePlugins } from '../engine/plugins/index.js';
+import type { Gateway } from '../gateway/gateway.js';
 
 export interface WorkloadOptions {
+  gateway: Pick<Gateway, 'apply'>;
   runtime: Pick<ContainerRuntime, 'list' | 'stop' | 'remove'>;
   network: Pick<NodeNetwork, 'apply'>;
   containers: Pick<ContainerNetworks, 'leaveCluster'>;
@@ -34,7 +36,8 @@ export function idleProgram(): NetworkProgram {
  * the kernel.
  */
 export async function clearWorkload(options: WorkloadOptions): Promise<void> {
-  const { runtime, network, containers, plugins, log } = options;
+  const { gateway, runtime, network, containers, plugins, log } = options;
+  await gateway.apply(undefined);
   const tasks = runtime.list().filter(({ config }) => config.labels[taskLabel] !== undefined);
   await Promise.all(
     tasks.map(async ({ config: { id, stopGraceMs }, phase }) => {

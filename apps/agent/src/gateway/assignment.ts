@@ -1,0 +1,15 @@
+/** What the cluster tells a node's gateway. Plain data, so that it can be saved for the next agent. */
+import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
+import type { CertificateItem, ChallengeItem } from '#libs/model';
+
+export const gatewayPorts = { http: 80, https: 443 } as const;
+
+export interface GatewayAssignment {
+  settings: GatewayItem;
+  routes: RoutesItem[];
+  endpoints: EndpointsItem[];
+  certificates: CertificateItem[];
+  challenges: ChallengeItem[];
+  /** Services that publish one of the gateway's ports on this node. */
+  publishers: { port: number; service: string }[];
+}

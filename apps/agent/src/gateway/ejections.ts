@@ -1,0 +1,60 @@
+/** Takes tasks that keep failing out of this node's gateway for a while. Pure: the time is an argument. */
+import type { EndpointsItem } from '#libs/gateway';
+import type { TaskId } from '#libs/model';
+
+const failuresMax = 5;
+const ejectionMs = { first: 10_000, max: 300_000 };
+
+interface TaskRecord {
+  /** Since its last success. */
+  failures: number;
+  /** How long it was ejected last, and until when. */
+  ejectedMs: number;
+  untilMs: number;
+}
+
+export class Ejections {
+  readonly #tasks = new Map<TaskId, TaskRecord>();
+
+  succeeded(taskId: TaskId): void {
+    const record = this.#tasks.get(taskId);
+    if (record !== undefined) record.failures = 0;
+  }
+
+  /** True if the task is now ejected. `service` has its endpoints. */
+  failed(taskId: TaskId, service: EndpointsItem, nowMs: number, count = 1): boolean {
+    const record = this.#tasks.get(taskId) ?? { failures: 0, ejectedMs: 0, untilMs: Number.NEGATIVE_INFINITY };
+    this.#tasks.set(taskId, record);
+    // Requests that were in flight when it was ejected.
+    if (nowMs < record.untilMs) return false;
+    record.failures += count;
+    if (record.failures < failuresMax) return false;
+    const group = groupsOf(service).find((tasks) => tasks.includes(taskId)) ?? [];
+    if (this.#ejectedAmong(group, nowMs).length >= Math.floor(group.length / 2)) return false;
+    const isRepeated = nowMs - record.untilMs < ejectionMs.max;
+    record.ejectedMs = isRepeated ? Math.min(2 * record.ejectedMs, ejectionMs.max) : ejectionMs.first;
+    record.untilMs = nowMs + record.ejectedMs;
+    record.failures = 0;
+    return true;
+  }
+
+  /** The tasks that are out now: never more than half of a service's, also after it has shrunk. Forgets tasks that are gone. */
+  ejected(services: readonly EndpointsItem[], nowMs: number): Set<TaskId> {
+    if (this.#tasks.size === 0) return new Set();
+    const groups = services.flatMap(groupsOf);
+    const existing = new Set(groups.flat());
+    for (const taskId of this.#tasks.keys()) if (!existing.has(taskId)) this.#tasks.delete(taskId);
+    return new Set(groups.flatMap((group) => this.#ejectedAmong(group, nowMs).slice(0, Math.floor(group.length / 2))));
+  }
+
+  #ejectedAmong(tasks: readonly TaskId[], nowMs: number): TaskId[] {
+    return tasks.filter((taskId) => nowMs < (this.#tasks.get(taskId)?.untilMs ?? nowMs));
+  }
+}
+
+/** While traffic is split, each side counts by itself: ejecting a whole canary would hide its errors from the rollout. */
+function groupsOf({ endpoints, traffic }: EndpointsItem): TaskId[][] {
+  return [true, false].map((isNew) =>
+    endpoints.filter(({ revisionId }) => (revisionId === traffic?.revisionId) === isNew).map(({ taskId }) => taskId),
+  );
+}

@@ -1,0 +1,115 @@
+/** Asks another server whether a request may pass, the way Traefik's `forwardAuth` middleware does. */
+import type { EndpointsItem, ForwardAuth, GatewayEndpoint, Question, Verdict } from '#libs/gateway';
+import { EnxameError } from '#libs/model';
+import { lookup } from 'node:dns/promises';
+import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http';
+import { Agent as HttpsAgent, request as httpsRequest, type RequestOptions } from 'node:https';
+import { BlockList, isIP } from 'node:net';
+
+type Check = Extract<Question, { kind: 'check' }>;
+
+const answerMsMax = 30_000;
+/** More does not fit into the answer that HAProxy sends for a refusal. */
+const bodyBytesMax = 16_000;
+const ownHeaders = new Set(
+  'host connection keep-alive proxy-authorization te trailer transfer-encoding upgrade content-length expect x-forwarded-method x-forwarded-uri'.split(
+    ' ',
+  ),
+);
+
+/** The agent runs in the node's network namespace, where these lead to programs that no container can reach. */
+const nodeOnly = new BlockList();
+nodeOnly.addSubnet('127.0.0.0', 8);
+nodeOnly.addSubnet('0.0.0.0', 8);
+nodeOnly.addSubnet('169.254.0.0', 16);
+nodeOnly.addSubnet('::', 127, 'ipv6');
+
+export interface ForwardAuthOptions {
+  /** The source address that reaches tasks. */
+  source: string;
+  endpointsOf(serviceId: NonNullable<ForwardAuth['serviceId']>): EndpointsItem | undefined;
+}
+
+export class ForwardAuthClient {
+  readonly #options: ForwardAuthOptions;
+  // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
+  readonly #http = new HttpAgent({ keepAlive: true, timeout: 1_000 });
+  readonly #https = new HttpsAgent({ keepAlive: true, timeout: 1_000 });
+  #turn = 0;
+
+  constructor(options: ForwardAuthOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects if the server cannot be asked. */
+  async ask(auth: ForwardAuth, check: Check): Promise<Verdict> {
+    const signal = AbortSignal.timeout(answerMsMax);
+    // The second try goes to the next task, in case the first is stopping.
+    const response = await this.#send(auth, check, signal).catch(() => this.#send(auth, check, signal));
+    const body = await readBody(response);
+    const status = response.statusCode ?? 500;
+    const headers = Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
+      values.map((value): [string, string] => [name, value]),
+    );
+    if (status < 200 || status > 299) return { isAllowed: false, status, headers, ...(body && { body }) };
+    const { responseHeaders, responseHeaderPrefix: prefix } = auth;
+    const isCopied = (name: string): boolean =>
+      responseHeaders.includes(name) || (prefix !== undefined && name.startsWith(prefix));
+    return { isAllowed: true, requestHeaders: headers.filter(([name]) => isCopied(name)) };
+  }
+
+  stop(): void {
+    this.#http.destroy();
+    this.#https.destroy();
+  }
+
+  async #send(auth: ForwardAuth, check: Check, signal: AbortSignal): Promise<IncomingMessage> {
+    const url = new URL(auth.address);
+    const name = url.hostname.replace(/^\[|\]$/g, '');
+    const isTls = url.protocol === 'https:';
+    const isSent = (header: string): boolean =>
+      !ownHeaders.has(header) &&
+      (header.startsWith('x-forwarded-') || (auth.requestHeaders?.some((each) => each.toLowerCase() === header) ?? true));
+    const headers: Record<string, string[] | string> = Object.create(null);
+    for (const [header, value] of check.headers) if (isSent(header)) headers[header] = [...(headers[header] ?? []), value];
+    const options: RequestOptions = {
+      ...(await this.#destination(auth, name)),
+      headers: { ...headers, host: url.host, 'x-forwarded-method': check.method, 'x-forwarded-uri': check.target },
+      agent: isTls ? this.#https : this.#http,
+      servername: isIP(name) === 0 ? name : '',
+      rejectUnauthorized: !auth.skipsTlsVerification,
+      signal,
+    };
+    return new Promise((resolve, reject) => {
+      (isTls ? httpsRequest : httpRequest)(url, options, resolve).on('error', reject).end();
+    });
+  }
+
+  async #destination({ serviceId }: ForwardAuth, name: string): Promise<RequestOptions> {
+    if (serviceId === undefined) {
+      const { address, family } = await lookup(name);
+      if (nodeOnly.check(address, family === 6 ? 'ipv6' : 'ipv4'))
+        throw new EnxameError('forbidden', `${name} is a loopback or link-local address. Use the name of a service`);
+      return { hostname: address };
+    }
+    const { endpoints = [] } = this.#options.endpointsOf(serviceId) ?? {};
+    const endpoint = endpoints[this.#turn++ % endpoints.length];
+    if (endpoint === undefined) throw new EnxameError('unavailable', `service ${name} has no running task`);
+    return { hostname: endpoint.address, localAddress: sourceFor(endpoint, this.#options.source) };
+  }
+}
+
+/** A task on the host network is reached like any other machine. */
+export function sourceFor({ isOnHost }: GatewayEndpoint, source: string): string | undefined {
+  return isOnHost ? undefined : source;
+}
+
+/** Undefined if it is too long. */
+async function readBody(response: IncomingMessage): Promise<Buffer | undefined> {
+  let body = Buffer.alloc(0);
+  for await (const chunk of response) {
+    body = Buffer.concat([body, chunk as Buffer]);
+    if (body.length > bodyBytesMax) return undefined;
+  }
+  return body;
+}

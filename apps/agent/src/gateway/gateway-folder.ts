@@ -1,0 +1,106 @@
+/**
+ * HAProxy's working directory, and its workers' root directory. It is in the node's run directory, so private keys never reach a disk,
+ * and everything in it lasts as long as HAProxy can: until the machine restarts.
+ */
+import { isMissing, replaceWhole } from '#libs/files';
+import { filesOf, type DesiredState } from '#libs/gateway';
+import { defaultCertificateId, type CertificateItem } from '#libs/model';
+import type { GatewayPort } from '#libs/network';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { GatewayAssignment } from './assignment.js';
+
+/** User and group of HAProxy's workers. Neither Debian nor systemd hands out this number, so it needs no account. */
+export const gatewayUserId = 60_989;
+export const certificateList = 'certificates.list';
+
+/** All that one HAProxy worker runs with. */
+export interface Configuration {
+  state: DesiredState;
+  /** By id. Empty while the gateway does not listen for HTTPS. */
+  certificates: ReadonlyMap<string, CertificateItem>;
+  listeners: readonly GatewayPort[];
+}
+
+export function certificateFile({ id }: CertificateItem): string {
+  return `${id}.pem`;
+}
+
+export function certificateLine(item: CertificateItem): string {
+  return `${certificateFile(item)} ${item.id === defaultCertificateId ? '!*' : item.names.join(' ')}`;
+}
+
+export class GatewayFolder {
+  readonly path: string;
+  #listeners: readonly GatewayPort[];
+
+  constructor(runDir: string) {
+    this.path = join(runDir, 'gateway');
+    this.#listeners = this.#readJson<GatewayPort[]>('listeners.json') ?? [];
+  }
+
+  pathOf(file: string): string {
+    return join(this.path, file);
+  }
+
+  /** Where HAProxy listens, also if an earlier agent started it. */
+  get listeners(): readonly GatewayPort[] {
+    return this.#listeners;
+  }
+
+  set listeners(listeners: readonly GatewayPort[]) {
+    this.#listeners = listeners;
+    this.write('listeners.json', JSON.stringify(listeners));
+  }
+
+  create(): void {
+    mkdirSync(this.path, { recursive: true });
+    // Workers may connect to the sockets, but can read no file.
+    chmodSync(this.path, 0o711);
+  }
+
+  remove(): void {
+    this.#listeners = [];
+    rmSync(this.path, { recursive: true, force: true });
+  }
+
+  /** HAProxy reads these files only when it starts or reloads. */
+  writeConfiguration({ state, certificates }: Configuration): void {
+    const files = filesOf(state);
+    const isDefault = ({ id }: CertificateItem): number => Number(id === defaultCertificateId);
+    // The first certificate is for clients that ask for an unknown name.
+    const items = [...certificates.values()].sort((a, b) => isDefault(b) - isDefault(a));
+    files.set(certificateList, items.map((item) => `${certificateLine(item)}\n`).join(''));
+    for (const item of items) files.set(certificateFile(item), item.pem);
+    for (const file of readdirSync(this.path))
+      if (file.endsWith('.pem') && !files.has(file)) rmSync(this.pathOf(file));
+    for (const [file, text] of files) this.write(file, text);
+  }
+
+  saveAssignment(assignment: GatewayAssignment): void {
+    this.write('assignment.json', JSON.stringify(assignment));
+  }
+
+  savedAssignment(): GatewayAssignment | undefined {
+    return this.#readJson('assignment.json');
+  }
+
+  write(file: string, text: string): void {
+    replaceWhole(this.pathOf(file), text);
+  }
+
+  /** Undefined if there is no such file. */
+  read(file: string): string | undefined {
+    try {
+      return readFileSync(this.pathOf(file), 'utf8');
+    } catch (error) {
+      if (isMissing(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #readJson<Value>(file: string): Value | undefined {
+    const text = this.read(file);
+    return text === undefined ? undefined : (JSON.parse(text) as Value);
+  }
+}

@@ -1,0 +1,223 @@
+/** The one loop that starts, changes, reloads and stops HAProxy. Nothing else writes to it, because a reload forgets all commands. */
+import { Reconciler } from '#libs/concurrency';
+import type { DesiredState } from '#libs/gateway';
+import { throttled, type Log } from '#libs/log';
+import { describeError, type NodeConfig, type NodeDescription } from '#libs/model';
+import type { NodeNetwork } from '#libs/network';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { GatewayAssignment } from './assignment.js';
+import { configurationOf, connectionLimit } from './configuration.js';
+import type { Configuration, GatewayFolder } from './gateway-folder.js';
+import { RefusedConfiguration, type Haproxy } from './haproxy.js';
+import { HaproxyUpdater } from './haproxy-updater.js';
+import { ListenPorts } from './listen-ports.js';
+import { Quarantine } from './quarantine.js';
+import { BusyTasks, readRequests } from './requests-in-flight.js';
+
+export type GatewayStatus = NodeDescription['gateway'];
+
+const watchIntervalMs = 100;
+const retryIntervalMs = 1_000;
+
+export interface GatewayReconcilerOptions {
+  config: Pick<NodeConfig, 'gatewayAddresses' | 'network'>;
+  folder: GatewayFolder;
+  haproxy: Haproxy;
+  network: Pick<NodeNetwork, 'portHolders' | 'updateFirewall'>;
+  /** The parts that HAProxy needs, and those that serve it. Both calls may be repeated. */
+  turnOn(): Promise<void>;
+  turnOff(): void;
+  /** Tasks to leave out. */
+  avoided(assignment: GatewayAssignment): ReadonlySet<string>;
+  statusChanged(): void;
+  busyTasksChanged(): void;
+  log: Log;
+}
+
+export class GatewayReconciler {
+  readonly #options: GatewayReconcilerOptions;
+  readonly #log: Log;
+  readonly #updater: HaproxyUpdater;
+  readonly #ports: ListenPorts;
+  readonly #busy: BusyTasks;
+  readonly #quarantine = new Quarantine();
+  readonly #reconciler: Reconciler;
+  /** Absent: the gateway is to be off. */
+  #assignment: GatewayAssignment | undefined;
+  /** The assignment is an earlier agent's, and may be older than what HAProxy has. */
+  #isRestored = false;
+  /** Callers of `apply` whose assignment no run has taken yet. */
+  #waiting: (() => void)[] = [];
+  #rendered: DesiredState | undefined;
+  #applied: GatewayAssignment | undefined;
+  #status: GatewayStatus;
+  #retryAtMs = Number.POSITIVE_INFINITY;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: GatewayReconcilerOptions) {
+    this.#options = options;
+    const { haproxy, folder, config, network, log } = options;
+    this.#log = throttled(log);
+    this.#updater = new HaproxyUpdater(haproxy, folder, log);
+    this.#ports = new ListenPorts({ addresses: config.gatewayAddresses, network });
+    this.#busy = new BusyTasks({ read: () => readRequests(haproxy), changed: options.busyTasksChanged });
+    this.#reconciler = new Reconciler({
+      name: 'gateway',
+      run: () => this.#run(),
+      retryMs: { first: 100, max: retryIntervalMs },
+      failed: (error) => this.#log('error', 'updating the gateway failed; retrying', { error }),
+      nowMs: () => performance.now(),
+    });
+  }
+
+  get status(): GatewayStatus {
+    return this.#status;
+  }
+
+  get busyTaskIds(): string[] {
+    return this.#busy.taskIds;
+  }
+
+  /** The newest assignment whose tasks HAProxy has. */
+  get applied(): GatewayAssignment | undefined {
+    return this.#applied;
+  }
+
+  /** Newest first. They differ while HAProxy reloads, or cannot. */
+  get states(): DesiredState[] {
+    return [this.#rendered, this.#updater.loaded?.state].filter((state) => state !== undefined);
+  }
+
+  start(restored: GatewayAssignment | undefined): void {
+    this.#assignment = restored;
+    this.#isRestored = true;
+    this.#options.haproxy.adopt();
+    this.#reconciler.start();
+  }
+
+  /** HAProxy keeps running. */
+  async stop(): Promise<void> {
+    await this.#reconciler.stop();
+    this.#endWatch();
+    for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+
+  /** Resolves when HAProxy has been updated as far as it can be. Never rejects: what fails is retried, and shown in `status`. */
+  apply(assignment: GatewayAssignment | undefined): Promise<void> {
+    const staysOff = !this.#isRestored && assignment === undefined && this.#assignment === undefined;
+    this.#assignment = assignment;
+    this.#isRestored = false;
+    if (!this.#reconciler.isOn || (staysOff && !this.#options.haproxy.isRunning)) return Promise.resolve();
+    this.kick('assignment');
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  kick(cause: string): void {
+    this.#reconciler.kick(cause);
+  }
+
+  async #run(): Promise<void> {
+    const waiting = this.#waiting.splice(0);
+    const assignment = this.#assignment;
+    try {
+      if (assignment !== undefined && (await this.#serve(assignment)) === 'again') {
+        this.#waiting.push(...waiting.splice(0));
+        this.kick('reload');
+      }
+      // Without a saved assignment, only the cluster can say whether an adopted HAProxy is wanted.
+      if (assignment === undefined && !this.#isRestored) await this.#turnOff();
+    } catch (error) {
+      if (assignment !== undefined) this.#publish([describeError(error)]);
+      throw error;
+    } finally {
+      for (const resolve of waiting) resolve();
+    }
+  }
+
+  async #serve(assignment: GatewayAssignment): Promise<'done' | 'again'> {
+    const { haproxy, folder, config, avoided, log } = this.#options;
+    const isRestored = this.#isRestored;
+    await this.#options.turnOn();
+    this.#timer ??= setInterval(() => this.#watch(), watchIntervalMs).unref();
+    if (haproxy.hasDied) log('warn', 'HAProxy has exited; starting it again');
+    const held = haproxy.isRunning || haproxy.hasDied ? folder.listeners : [];
+    const { listeners, errors } = await this.#ports.choose(assignment.publishers, held);
+    const { errors: refusals, ...accepted } = this.#quarantine.filter(assignment);
+    const node = {
+      listeners,
+      source: config.network.linkLocalGateway,
+      connectionsMax: connectionLimit(),
+      avoided: avoided(assignment),
+    };
+    const wanted = configurationOf({ ...assignment, ...accepted }, node, this.#rendered);
+    this.#rendered = wanted.state;
+    const pauseMs = this.#updater.pauseMsBefore(wanted);
+    if (pauseMs > 0) return sleep(pauseMs, 'again');
+    let hasFailed = false;
+    try {
+      if (!isRestored || !haproxy.isRunning) await this.#update(wanted);
+    } catch (error) {
+      if (error instanceof RefusedConfiguration && this.#quarantine.blame(error.alert, wanted, assignment)) return 'again';
+      hasFailed = true;
+      errors.push(describeError(error));
+    }
+    this.#applied = assignment;
+    await this.#recordListeners();
+    this.#publish([...errors, ...refusals]);
+    if (!isRestored) await this.#busy.follow(assignment.endpoints);
+    if (haproxy.isRunning) await this.#updater.deleteRetired(this.#busy.taskIds);
+    const isUnfinished = hasFailed || this.#ports.isWaiting || this.#updater.hasRetiredServers || node.avoided.size > 0;
+    this.#retryAtMs = isUnfinished ? performance.now() + retryIntervalMs : Number.POSITIVE_INFINITY;
+    return 'done';
+  }
+
+  #update(wanted: Configuration): Promise<void> {
+    return wanted.listeners.length === 0 ? this.#updater.stop() : this.#updater.update(wanted);
+  }
+
+  async #recordListeners(): Promise<void> {
+    const { haproxy, folder, network } = this.#options;
+    const listeners = haproxy.isRunning ? (this.#updater.loaded?.listeners ?? folder.listeners) : [];
+    if (isDeepStrictEqual(listeners, folder.listeners)) return;
+    folder.listeners = listeners;
+    await network.updateFirewall();
+  }
+
+  async #turnOff(): Promise<void> {
+    const { folder, network, statusChanged } = this.#options;
+    const hadListeners = folder.listeners.length > 0;
+    this.#endWatch();
+    await this.#updater.stop();
+    this.#options.turnOff();
+    folder.remove();
+    this.#rendered = undefined;
+    this.#applied = undefined;
+    this.#status = undefined;
+    statusChanged();
+    this.#options.busyTasksChanged();
+    if (hadListeners) await network.updateFirewall();
+  }
+
+  #watch(): void {
+    if (this.#options.haproxy.hasDied) this.kick('HAProxy has exited');
+    if (performance.now() < this.#retryAtMs) return;
+    this.#retryAtMs = Number.POSITIVE_INFINITY;
+    this.kick('retry');
+  }
+
+  #endWatch(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+    this.#busy.stop();
+  }
+
+  #publish(errors: string[]): void {
+    const ports = [...new Set(this.#options.folder.listeners.map(({ port }) => port))];
+    const status = { ports, ...(errors.length === 0 ? {} : { errors }) };
+    if (isDeepStrictEqual(status, this.#status)) return;
+    this.#status = status;
+    this.#log(errors.length === 0 ? 'info' : 'warn', 'gateway status changed', status);
+    this.#options.statusChanged();
+  }
+}

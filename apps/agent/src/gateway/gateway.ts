@@ -1,0 +1,204 @@
+/** The HTTP gateway of a node, put together. It lives as long as the agent, and is off while the cluster gives it no assignment. */
+import { findHaproxy } from '#libs/configuration';
+import { LogLimiter } from '#libs/files';
+import type { EndpointsItem, Question, Verdict } from '#libs/gateway';
+import { throttled, type Log } from '#libs/log';
+import type { FaultDomains, NodeConfig, ServiceId } from '#libs/model';
+import type { NodeNetwork } from '#libs/network';
+import { once } from 'node:events';
+import { createConnection } from 'node:net';
+import { join } from 'node:path';
+import type { TrafficCounter } from '../traffic/traffic-counter.js';
+import type { GatewayAssignment } from './assignment.js';
+import { PasswordChecker } from './basic-auth.js';
+import { ForwardAuthClient, sourceFor } from './forward-auth.js';
+import type { GatewayFolder } from './gateway-folder.js';
+import { GatewayReconciler, type GatewayStatus } from './gateway-reconciler.js';
+import { Haproxy, haproxyLogFile } from './haproxy.js';
+import { HaproxyCallbacks } from './haproxy-callbacks.js';
+import { HeldRequests, unavailable } from './held-requests.js';
+import { RequestMonitor } from './request-monitor.js';
+
+const saveDelayMs = 1_000;
+const connectMsMax = 1_000;
+const haproxyLogBytesMax = 2 ** 20;
+
+export interface GatewayOptions {
+  config: NodeConfig;
+  folder: GatewayFolder;
+  network: Pick<NodeNetwork, 'portHolders' | 'updateFirewall' | 'watchWithdrawn'>;
+  traffic: TrafficCounter;
+  nowMs(): number;
+  log: Log;
+  faults: FaultDomains;
+}
+
+export interface GatewayListener {
+  statusChanged(): void;
+  busyTasksChanged(): void;
+}
+
+export class Gateway {
+  readonly #options: GatewayOptions;
+  readonly #log: Log;
+  readonly #reconciler: GatewayReconciler;
+  readonly #callbacks: HaproxyCallbacks;
+  readonly #monitor: RequestMonitor;
+  readonly #passwords = new PasswordChecker();
+  readonly #forwardAuth: ForwardAuthClient;
+  readonly #held: HeldRequests;
+  readonly #haproxyLog: LogLimiter;
+  #assignment: GatewayAssignment | undefined;
+  #endpoints: ReadonlyMap<ServiceId, EndpointsItem> = new Map();
+  #withdrawn: ReadonlySet<string> = new Set();
+  #isOn = false;
+  #listener: GatewayListener | undefined;
+  #unwatch: (() => void) | undefined;
+  #saveTimer: NodeJS.Timeout | undefined;
+
+  constructor(options: GatewayOptions) {
+    this.#options = options;
+    const { config, folder, network, traffic, faults, log } = options;
+    this.#log = throttled(log);
+    const haproxy = new Haproxy(folder, findHaproxy());
+    const endpointsOf = (serviceId: ServiceId): EndpointsItem | undefined => this.#endpoints.get(serviceId);
+    this.#haproxyLog = new LogLimiter(folder.pathOf(haproxyLogFile), haproxyLogBytesMax);
+    this.#forwardAuth = new ForwardAuthClient({ source: config.network.linkLocalGateway, endpointsOf });
+    this.#held = new HeldRequests({
+      isReady: (serviceId) => this.#accepts(serviceId),
+      counted: (serviceId, held) => traffic.setHeld(serviceId, held),
+    });
+    this.#monitor = new RequestMonitor({
+      haproxy,
+      traffic,
+      accessLogFile: join(config.stateDir, 'gateway-access.log'),
+      endpointsOf,
+      backends: () => this.#reconciler.states.at(-1)?.backends,
+      changed: () => faults.outside(() => this.#reconciler.kick('ejection')),
+      nowMs: options.nowMs,
+      log,
+    });
+    this.#callbacks = new HaproxyCallbacks({
+      folder,
+      answer: (question) => this.#answer(question),
+      finished: (record) => this.#monitor.finished(record),
+      challenges: () => new Map(this.#assignment?.challenges.map((item) => [item.id, item])),
+      faults,
+      log: this.#log,
+    });
+    this.#reconciler = new GatewayReconciler({
+      config,
+      folder,
+      haproxy,
+      network,
+      turnOn: () => this.#turnOn(),
+      turnOff: () => this.#turnOff(),
+      avoided: ({ endpoints }) => new Set([...this.#withdrawn, ...this.#monitor.ejected(endpoints)]),
+      statusChanged: () => this.#listener?.statusChanged(),
+      busyTasksChanged: () => this.#listener?.busyTasksChanged(),
+      log,
+    });
+  }
+
+  get status(): GatewayStatus {
+    return this.#reconciler.status;
+  }
+
+  /** Tasks that have left this gateway but still have requests in flight. */
+  get busyTaskIds(): string[] {
+    return this.#reconciler.busyTaskIds;
+  }
+
+  /** There is one listener at a time: the session. Returns a function that stops watching. */
+  watch(listener: GatewayListener): () => void {
+    this.#listener = listener;
+    return () => {
+      if (this.#listener === listener) this.#listener = undefined;
+    };
+  }
+
+  /** Goes on where an earlier agent stopped, without waiting for the cluster. */
+  start(): void {
+    const { folder, network } = this.#options;
+    this.#unwatch = network.watchWithdrawn((taskIds) => {
+      const before = this.#withdrawn;
+      this.#withdrawn = new Set(taskIds);
+      const isSame = taskIds.size === before.size && [...taskIds].every((taskId) => before.has(taskId));
+      if (!isSame && this.#isOn) this.#reconciler.kick('unreachable tasks');
+    });
+    this.#take(folder.savedAssignment());
+    this.#reconciler.start(this.#assignment);
+  }
+
+  /** Undefined turns the gateway off. Resolves when no new request goes to a task that the assignment lacks. Never rejects. */
+  apply(assignment: GatewayAssignment | undefined): Promise<void> {
+    this.#take(assignment);
+    if (assignment !== undefined) this.#saveTimer ??= setTimeout(() => this.#save(), saveDelayMs).unref();
+    return this.#reconciler.apply(assignment);
+  }
+
+  /** The agent ends. HAProxy keeps serving, unless it was turned off first. */
+  async stop(): Promise<void> {
+    this.#unwatch?.();
+    await this.#reconciler.stop();
+    this.#save();
+    this.#turnOff();
+  }
+
+  #take(assignment: GatewayAssignment | undefined): void {
+    this.#assignment = assignment;
+    this.#endpoints = new Map(assignment?.endpoints.map((item) => [item.id, item]));
+  }
+
+  #save(): void {
+    clearTimeout(this.#saveTimer);
+    this.#saveTimer = undefined;
+    try {
+      if (this.#assignment !== undefined) this.#options.folder.saveAssignment(this.#assignment);
+    } catch (error) {
+      this.#log('warn', "cannot save the gateway's routes for the next agent", { error });
+    }
+  }
+
+  async #turnOn(): Promise<void> {
+    if (this.#isOn) return;
+    this.#options.folder.create();
+    await this.#callbacks.start();
+    this.#monitor.start();
+    this.#haproxyLog.start();
+    this.#isOn = true;
+  }
+
+  #turnOff(): void {
+    this.#isOn = false;
+    this.#held.stop();
+    this.#callbacks.stop();
+    this.#monitor.stop();
+    this.#haproxyLog.stop();
+    this.#passwords.stop();
+    this.#forwardAuth.stop();
+  }
+
+  async #answer(question: Question): Promise<Verdict> {
+    if (question.kind === 'hold') return this.#held.hold(question.serviceId);
+    const [check] = this.#reconciler.states.flatMap(({ checks }) => checks.get(question.checkId) ?? []);
+    if (check === undefined) return unavailable;
+    if (check.kind === 'forward-auth') return this.#forwardAuth.ask(check, question);
+    return this.#passwords.verify(check, question.headers.find(([name]) => name === 'authorization')?.[1]);
+  }
+
+  /** A task without a health check counts as running before its program listens. */
+  async #accepts(serviceId: ServiceId): Promise<boolean> {
+    const { applied } = this.#reconciler;
+    if (!this.#endpoints.get(serviceId)?.endpoints.length) return false;
+    const [endpoint] = applied?.endpoints.find(({ id }) => id === serviceId)?.endpoints ?? [];
+    if (applied === undefined || endpoint === undefined) return false;
+    const routes = applied.routes.flatMap((item) => item.routes);
+    const port = routes.find(({ target }) => target?.serviceId === serviceId)?.target?.port ?? endpoint.exposedPort;
+    if (port === undefined) return true;
+    const localAddress = sourceFor(endpoint, this.#options.config.network.linkLocalGateway);
+    const socket = createConnection({ host: endpoint.address, port, localAddress });
+    const connected = once(socket, 'connect', { signal: AbortSignal.timeout(connectMsMax) });
+    return connected.then(() => true, () => false).finally(() => socket.destroy());
+  }
+}

@@ -1,0 +1,221 @@
+/**
+ * The HAProxy processes of a node: a master that binds the ports and handles no traffic, the current worker, and old workers that
+ * finish their connections. They outlive the agent, and the next agent adopts them.
+ */
+import { gatewayFiles } from '#libs/gateway';
+import { EnxameError } from '#libs/model';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { GatewayFolder } from './gateway-folder.js';
+
+export const haproxyLogFile = 'haproxy.log';
+const masterSocket = 'master.sock';
+const pidFile = 'master.pid';
+const commandMsMax = 10_000;
+/** For reading the configuration: 10,000 routes on a slow machine. */
+const loadMsMax = 120_000;
+const exitMsMax = 1_000;
+const pollMs = 10;
+/** HAProxy reads a line of commands into one buffer. */
+const lineBytesMax = 12_000;
+
+/** HAProxy has refused its configuration. `alert` is in its own words. */
+export class RefusedConfiguration extends EnxameError {
+  constructor(readonly alert: string) {
+    super('internal', `HAProxy refused its configuration: ${alert}`);
+  }
+}
+
+export interface Workers {
+  current: number | undefined;
+  /** Oldest first. */
+  old: number[];
+}
+
+export class Haproxy {
+  readonly #folder: GatewayFolder;
+  readonly #binary: string | undefined;
+  #pid: number | undefined;
+
+  constructor(folder: GatewayFolder, binary: string | undefined) {
+    this.#folder = folder;
+    this.#binary = binary;
+  }
+
+  /** Looks for a master that an earlier agent started. */
+  adopt(): void {
+    const pid = Number(this.#folder.read(pidFile));
+    if (this.#argumentsOf(pid) !== undefined) this.#pid = pid;
+  }
+
+  get isRunning(): boolean {
+    return this.#pid !== undefined && isAlive(this.#pid);
+  }
+
+  /** It was started or adopted, and has ended by itself. */
+  get hasDied(): boolean {
+    return this.#pid !== undefined && !isAlive(this.#pid);
+  }
+
+  /**
+   * Starts HAProxy with the files in the folder, or makes it read them again. Resolves when only the new worker takes requests.
+   * After a `RefusedConfiguration`, a worker that ran before still runs.
+   */
+  async load(): Promise<void> {
+    // A master reloads by executing the path that it was started with, which may be that of another installation.
+    if (this.isRunning && this.#argumentsOf(this.#pid!)?.[0] === this.#binary) return this.#reload();
+    await this.kill();
+    await this.#start();
+  }
+
+  /** Stops listening, and lets `finish` wait for the requests in flight. */
+  async stop(finish: () => Promise<void>): Promise<void> {
+    if (this.isRunning) {
+      signal(this.#pid!, 'SIGUSR1');
+      await finish();
+    }
+    await this.kill();
+  }
+
+  /** Resolves when the ports are free. */
+  async kill(): Promise<void> {
+    const pid = this.#pid;
+    if (pid === undefined) return;
+    const workers = childrenOf(pid);
+    signal(-pid, 'SIGKILL');
+    await until(exitMsMax, async () => ![pid, ...workers].some(isAlive));
+    this.#pid = undefined;
+  }
+
+  /** Sends commands to the current worker, in order, and returns the lines of all answers. */
+  async send(commands: readonly string[]): Promise<string[]> {
+    const answers: string[] = [];
+    for (const line of batchesOf(commands)) answers.push(await this.#ask(gatewayFiles.apiSocket, line));
+    return answers.flatMap((answer) => answer.split('\n')).filter((line) => line !== '');
+  }
+
+  askWorker(pid: number, command: string): Promise<string> {
+    return this.#ask(masterSocket, `@!${pid} ${command}`);
+  }
+
+  async workers(): Promise<Workers> {
+    const [current = '', old = ''] = (await this.#ask(masterSocket, 'show proc')).split('# old workers');
+    const pidsIn = (part: string): number[] => Array.from(part.matchAll(/^(\d+) +worker /gm), ([, pid]) => Number(pid));
+    return { current: pidsIn(current)[0], old: pidsIn(old).reverse() };
+  }
+
+  /** Cuts an old worker's connections. */
+  endWorker(pid: number): void {
+    signal(pid, 'SIGTERM');
+  }
+
+  async #start(): Promise<void> {
+    if (this.#binary === undefined)
+      throw new EnxameError('unavailable', 'HAProxy is missing from this installation. Reinstall Enxame');
+    this.#folder.write(haproxyLogFile, '');
+    const log = openSync(this.#folder.pathOf(haproxyLogFile), 'a');
+    const options = ['-W', '-S', `unix@${masterSocket},mode,600`, '-f', this.#folder.pathOf(gatewayFiles.config)];
+    const child = spawn(this.#binary, options, {
+      cwd: this.#folder.path,
+      detached: true,
+      env: {},
+      stdio: ['ignore', log, log],
+    });
+    closeSync(log);
+    child.unref();
+    this.#pid = child.pid;
+    await once(child, 'spawn');
+    this.#folder.write(pidFile, String(child.pid));
+    const isUp = async (): Promise<boolean> =>
+      (await this.workers().catch(() => undefined))?.current !== undefined;
+    if ((await until(loadMsMax, async () => !this.isRunning || (await isUp()))) && this.isRunning) return;
+    await this.kill();
+    throw new RefusedConfiguration(firstAlert(this.#folder.read(haproxyLogFile) ?? ''));
+  }
+
+  async #reload(): Promise<void> {
+    const { current: previous } = await this.workers();
+    const answer = await this.#ask(masterSocket, 'reload', loadMsMax);
+    if (answer.startsWith('Success=0')) throw new RefusedConfiguration(firstAlert(answer));
+    if (!answer.startsWith('Success=1')) throw new EnxameError('unavailable', 'HAProxy exited during a reload');
+    if (previous === undefined) return;
+    // Until it is stopping, it still sends requests to the tasks that it knew.
+    const isStopping = async (): Promise<boolean> =>
+      !isAlive(previous) || /^Stopping: 1$/m.test(await this.askWorker(previous, 'show info').catch(() => ''));
+    if (!(await until(commandMsMax, isStopping))) signal(previous, 'SIGKILL');
+  }
+
+  #ask(file: string, line: string, waitMs = commandMsMax): Promise<string> {
+    const socket = createConnection(this.#folder.pathOf(file));
+    socket.setTimeout(waitMs, () =>
+      socket.destroy(new EnxameError('unavailable', `HAProxy did not answer within ${waitMs / 1000} s`)),
+    );
+    socket.end(`${line}\n`);
+    return text(socket);
+  }
+
+  /** Undefined if that process is not this node's HAProxy. */
+  #argumentsOf(pid: number): string[] | undefined {
+    const words = readProcess(pid, 'cmdline').split('\0');
+    return words.includes(this.#folder.pathOf(gatewayFiles.config)) ? words : undefined;
+  }
+}
+
+/** Joins commands into few lines. One with a payload must be the only one on its line. */
+function batchesOf(commands: readonly string[]): string[] {
+  const lines: string[] = [];
+  for (const command of commands) {
+    const last = lines.at(-1);
+    const joined = `${last};${command}`;
+    if (last === undefined || joined.length > lineBytesMax || joined.includes('\n')) lines.push(command);
+    else lines[lines.length - 1] = joined;
+  }
+  return lines;
+}
+
+function firstAlert(output: string): string {
+  return /^\[ALERT\] +\(\d+\) : (?:config : )?(.*)$/m.exec(output)?.[1] ?? 'it gave no reason';
+}
+
+/** False: not within the time. */
+export async function until(waitMs: number, isDone: () => Promise<boolean>): Promise<boolean> {
+  const untilMs = performance.now() + waitMs;
+  while (!(await isDone())) {
+    if (performance.now() > untilMs) return false;
+    await sleep(pollMs);
+  }
+  return true;
+}
+
+export function residentBytes(pid: number): number {
+  return Number(/^RssAnon:\s+(\d+)/m.exec(readProcess(pid, 'status'))?.[1] ?? 0) * 1024;
+}
+
+function isAlive(pid: number): boolean {
+  return /\) [^ZX]/.test(readProcess(pid, 'stat'));
+}
+
+function childrenOf(pid: number): number[] {
+  return readProcess(pid, `task/${pid}/children`).split(' ').filter(Boolean).map(Number);
+}
+
+/** Empty if the process is gone. */
+function readProcess(pid: number, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, 'latin1');
+  } catch {
+    return '';
+  }
+}
+
+function signal(pid: number, name: NodeJS.Signals): void {
+  try {
+    process.kill(pid, name);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
+}

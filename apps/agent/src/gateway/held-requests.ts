@@ -1,0 +1,67 @@
+/** Requests that wait for a service's first task, as when it scales up from zero. */
+import type { Verdict } from '#libs/gateway';
+import type { ServiceId } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const limitsDefault = { perServiceMax: 1_000, totalMax: 4_000, waitMsMax: 60_000 };
+const pollMs = 25;
+
+export const unavailable: Verdict = {
+  isAllowed: false,
+  status: 503,
+  headers: [
+    ['retry-after', '5'],
+    ['content-type', 'text/plain'],
+  ],
+  body: Buffer.from('no available server\n'),
+};
+
+export interface HeldRequestsOptions {
+  /** Whether HAProxy has a task of the service, and that task accepts connections. */
+  isReady(serviceId: ServiceId): Promise<boolean>;
+  /** This is what wakes the service. */
+  counted(serviceId: ServiceId, held: number): void;
+  limits?: typeof limitsDefault;
+}
+
+export class HeldRequests {
+  readonly #options: HeldRequestsOptions;
+  readonly #services = new Map<ServiceId, Set<(verdict: Verdict) => void>>();
+  #total = 0;
+
+  constructor(options: HeldRequestsOptions) {
+    this.#options = options;
+  }
+
+  hold(serviceId: ServiceId): Promise<Verdict> {
+    const { counted, limits = limitsDefault } = this.#options;
+    const known = this.#services.get(serviceId);
+    const waiting = known ?? new Set();
+    if (waiting.size >= limits.perServiceMax || this.#total >= limits.totalMax) return Promise.resolve(unavailable);
+    return new Promise((resolve) => {
+      const release = (verdict: Verdict): void => {
+        clearTimeout(timer);
+        waiting.delete(release);
+        this.#total--;
+        counted(serviceId, waiting.size);
+        resolve(verdict);
+      };
+      const timer = setTimeout(release, limits.waitMsMax, unavailable);
+      waiting.add(release);
+      this.#total++;
+      counted(serviceId, waiting.size);
+      if (known === undefined) void this.#watch(serviceId, waiting);
+    });
+  }
+
+  stop(): void {
+    for (const waiting of this.#services.values()) for (const release of waiting) release(unavailable);
+  }
+
+  async #watch(serviceId: ServiceId, waiting: Set<(verdict: Verdict) => void>): Promise<void> {
+    this.#services.set(serviceId, waiting);
+    while (waiting.size > 0 && !(await this.#options.isReady(serviceId))) await sleep(pollMs);
+    this.#services.delete(serviceId);
+    for (const release of waiting) release({ isAllowed: true });
+  }
+}

@@ -1,0 +1,109 @@
+/** The requests that HAProxy's workers are handling now, and the removed tasks that those keep busy. */
+import { Turns } from '#libs/concurrency';
+import { routeOfBackend, taskOfServer, type EndpointsItem } from '#libs/gateway';
+import type { RevisionId, ServiceId, TaskId } from '#libs/model';
+import type { Haproxy } from './haproxy.js';
+
+export interface RequestInFlight {
+  worker: number;
+  isInOldWorker: boolean;
+  route: string;
+  serviceId?: ServiceId;
+  /** Absent: no task has been chosen yet. */
+  taskId?: TaskId;
+  revisionId?: RevisionId;
+}
+
+/** Pure: the output of `show sess`, which has a line for each request. Unlike `show stat`, it does not grow with the routes. */
+export function parseSessions(output: string, worker: number, isInOldWorker: boolean): RequestInFlight[] {
+  return Array.from(output.matchAll(/ be=(\S+) srv=(\S+)/g)).flatMap(([, backend = '', server = '']) => {
+    const route = routeOfBackend(backend);
+    return route === undefined ? [] : { worker, isInOldWorker, ...route, ...taskOfServer(server) };
+  });
+}
+
+export async function readRequests(haproxy: Haproxy): Promise<RequestInFlight[]> {
+  if (!haproxy.isRunning) return [];
+  const { current, old } = await haproxy.workers();
+  const requests: RequestInFlight[][] = [];
+  // The master answers with an error text for a worker that has just exited, which parses as no request.
+  for (const pid of current === undefined ? old : [current, ...old])
+    requests.push(parseSessions(await haproxy.askWorker(pid, 'show sess'), pid, pid !== current));
+  return requests.flat();
+}
+
+const pollMs = { min: 20, max: 1_000 };
+
+export interface BusyTasksOptions {
+  read(): Promise<readonly RequestInFlight[]>;
+  changed(): void;
+}
+
+/** The node's half of the removal gate: the leader lets a task stop only when no gateway lists it here. */
+export class BusyTasks {
+  readonly #options: BusyTasksOptions;
+  readonly #turns = new Turns();
+  /** The tasks that HAProxy may send new requests to. Absent until the first `follow`. */
+  #endpoints: ReadonlyMap<TaskId, ServiceId> | undefined;
+  #busy = new Map<TaskId, ServiceId | undefined>();
+  #removedAtMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: BusyTasksOptions) {
+    this.#options = options;
+  }
+
+  get taskIds(): TaskId[] {
+    return [...this.#busy.keys()];
+  }
+
+  /** HAProxy sends new requests only to these endpoints now. Resolves when `taskIds` covers all tasks that have left. */
+  follow(items: readonly EndpointsItem[]): Promise<void> {
+    return this.#turns.take(async () => {
+      const before = this.#endpoints;
+      const now = new Map(items.flatMap(({ id, endpoints }) => endpoints.map(({ taskId }) => [taskId, id] as const)));
+      this.#endpoints = now;
+      const removed = [...(before ?? [])].filter(([taskId]) => !now.has(taskId));
+      // An adopted HAProxy may have requests to tasks that left before this agent started.
+      if (before !== undefined && removed.length === 0) return;
+      for (const [taskId, serviceId] of removed) this.#busy.set(taskId, serviceId);
+      this.#removedAtMs = performance.now();
+      await this.#check();
+    });
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#endpoints = undefined;
+    this.#busy.clear();
+  }
+
+  async #check(): Promise<void> {
+    const startedAtMs = performance.now();
+    // Without an answer, the tasks stay busy. The leader does not wait for them beyond their grace period.
+    const requests = await this.#options.read().catch(() => undefined);
+    const endpoints = this.#endpoints;
+    if (endpoints === undefined) return;
+    if (requests !== undefined) this.#update(requests, endpoints);
+    clearTimeout(this.#timer);
+    if (this.#busy.size === 0) return;
+    // Most requests end within milliseconds, but a WebSocket may stay for hours.
+    const nowMs = performance.now();
+    const waitMs = Math.min(pollMs.min + (nowMs - this.#removedAtMs) / 10, pollMs.max) + 3 * (nowMs - startedAtMs);
+    this.#timer = setTimeout(() => void this.#turns.take(() => this.#check()), waitMs).unref();
+  }
+
+  #update(requests: readonly RequestInFlight[], endpoints: ReadonlyMap<TaskId, ServiceId>): void {
+    const before = this.#busy;
+    const busy = new Map<TaskId, ServiceId | undefined>();
+    // A request that waits for a password check in an old worker may still choose any task that this worker knew.
+    const undecided = new Set<ServiceId | undefined>();
+    for (const { taskId, serviceId, isInOldWorker } of requests) {
+      if (taskId !== undefined && !endpoints.has(taskId)) busy.set(taskId, serviceId);
+      if (taskId === undefined && isInOldWorker) undecided.add(serviceId);
+    }
+    for (const [taskId, serviceId] of before) if (undecided.has(serviceId)) busy.set(taskId, serviceId);
+    this.#busy = busy;
+    if (busy.size !== before.size || [...busy.keys()].some((taskId) => !before.has(taskId))) this.#options.changed();
+  }
+}

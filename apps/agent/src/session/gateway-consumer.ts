@@ -1,0 +1,51 @@
+/** Gives the node's HTTP gateway its part of the assignments. */
+import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
+import type { CertificateItem, ChallengeItem } from '#libs/model';
+import { gatewayPorts, type GatewayAssignment } from '../gateway/assignment.js';
+import type { AssignmentSet } from './assignment-set.js';
+import type { Consumer } from './consumers.js';
+
+export function gatewayConsumer(apply: (assignment: GatewayAssignment | undefined) => Promise<void>): Consumer {
+  return {
+    name: 'the gateway',
+    kinds: [
+      'gateway/settings',
+      'gateway/routes',
+      'gateway/endpoints',
+      'certificates/certificate',
+      'certificates/challenge',
+      'balance',
+      'task',
+    ],
+    apply: (set) => apply(gatewayAssignmentOf(set)),
+  };
+}
+
+/** Undefined if this node is no gateway. */
+function gatewayAssignmentOf(set: AssignmentSet): GatewayAssignment | undefined {
+  const settings = set.items<GatewayItem>('gateway/settings').get('settings');
+  return (
+    settings && {
+      settings,
+      routes: [...set.items<RoutesItem>('gateway/routes').values()],
+      endpoints: [...set.items<EndpointsItem>('gateway/endpoints').values()],
+      certificates: [...set.items<CertificateItem>('certificates/certificate').values()],
+      challenges: [...set.items<ChallengeItem>('certificates/challenge').values()],
+      publishers: publishersOf(set),
+    }
+  );
+}
+
+function publishersOf({ tables }: AssignmentSet): GatewayAssignment['publishers'] {
+  const hasTaskHere = (id: string): boolean =>
+    [...tables.task.values()].some(
+      ({ serviceId, desiredState }) => serviceId === id && (desiredState === 'ready' || desiredState === 'running'),
+    );
+  const wanted: number[] = Object.values(gatewayPorts);
+  return [...tables.balance.values()].flatMap(({ id, name, endpoint }) =>
+    endpoint.ports
+      .filter(({ Protocol, PublishedPort }) => Protocol === 'tcp' && wanted.includes(PublishedPort))
+      .filter(({ PublishMode }) => PublishMode !== 'host' || hasTaskHere(id))
+      .map(({ PublishedPort: port }) => ({ port, service: name })),
+  );
+}
