@@ -30,7 +30,8 @@ export class PasswordChecker {
     const waiting = this.#waiting.get(auth) ?? new Map<string, Promise<boolean>>();
     this.#waiting.set(auth, waiting);
     if (!waiting.has(authorization)) {
-      if (waiting.size >= waitingMax) return { isAllowed: false, status: 429, headers: [['retry-after', '1']] };
+      if (waiting.size >= waitingMax)
+        return { isAllowed: false, status: 429, headers: [['retry-after', '1']] };
       const comparison = this.#turns.take(() => this.#compare(password, hash));
       waiting.set(
         authorization,
@@ -52,7 +53,9 @@ export class PasswordChecker {
     try {
       // A copy: the buffer is a view of Node's shared pool.
       worker.postMessage({ password: Uint8Array.from(password), hash });
-      const [isMatch] = (await once(worker, 'message', { signal: AbortSignal.timeout(compareMsMax) })) as [boolean];
+      const [isMatch] = (await once(worker, 'message', { signal: AbortSignal.timeout(compareMsMax) })) as [
+        boolean,
+      ];
       this.#idleTimer = setTimeout(() => this.stop(), workerIdleMs).unref();
       return isMatch;
     } catch (error) {

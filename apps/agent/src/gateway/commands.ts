@@ -18,11 +18,17 @@ export function firstRefusal(answers: readonly string[]): string | undefined {
 }
 
 /** Whatever a step refers to is added before it and removed after it, so no request meets a gap. */
-export function planCommands(from: Configuration, to: Configuration, retiredBefore: ReadonlySet<string>): Plan {
+export function planCommands(
+  from: Configuration,
+  to: Configuration,
+  retiredBefore: ReadonlySet<string>,
+): Plan {
   const retired = new Set(retiredBefore);
   const servers = serverCommands(from.state.backends, to.state.backends, retired);
   const certificates = certificateCommands(from.certificates, to.certificates);
-  const maps = [...to.state.maps].map(([file, entries]) => mapCommands(file, from.state.maps.get(file), entries));
+  const maps = [...to.state.maps].map(([file, entries]) =>
+    mapCommands(file, from.state.maps.get(file), entries),
+  );
   const commands = [
     ...certificates.additions,
     ...servers.additions,
@@ -39,7 +45,11 @@ interface Changes {
   removals: string[];
 }
 
-function serverCommands(from: DesiredState['backends'], to: DesiredState['backends'], retired: Set<string>): Changes {
+function serverCommands(
+  from: DesiredState['backends'],
+  to: DesiredState['backends'],
+  retired: Set<string>,
+): Changes {
   const changes: Changes = { additions: [], removals: [] };
   for (const [backend, wanted] of to) {
     const present = from.get(backend);
@@ -48,7 +58,8 @@ function serverCommands(from: DesiredState['backends'], to: DesiredState['backen
     for (const { name, address, options, isChecked } of wanted.servers) {
       if (left.delete(name)) continue;
       const server = `${backend}/${name}`;
-      if (!retired.delete(server)) changes.additions.push(`add server ${server} ${address} ${options}`.trimEnd());
+      if (!retired.delete(server))
+        changes.additions.push(`add server ${server} ${address} ${options}`.trimEnd());
       if (isChecked) changes.additions.push(`enable health ${server}`);
       changes.additions.push(`enable server ${server}`);
     }
@@ -67,13 +78,17 @@ function mapCommands(file: string, from: MapEntries | undefined, to: MapEntries)
   for (const [key, value] of to) {
     const present = from?.get(key);
     // Adding a key again would keep both entries.
-    if (present !== value) changes.additions.push(`${present === undefined ? 'add' : 'set'} map ${file} ${key} ${value}`);
+    if (present !== value)
+      changes.additions.push(`${present === undefined ? 'add' : 'set'} map ${file} ${key} ${value}`);
   }
   for (const key of from?.keys() ?? []) if (!to.has(key)) changes.removals.push(`del map ${file} ${key}`);
   return changes;
 }
 
-function certificateCommands(from: Configuration['certificates'], to: Configuration['certificates']): Changes {
+function certificateCommands(
+  from: Configuration['certificates'],
+  to: Configuration['certificates'],
+): Changes {
   const changes: Changes = { additions: [], removals: [] };
   const store = (item: CertificateItem): string[] => [
     `set ssl cert ${certificateFile(item)} <<\n${item.pem.trimEnd()}\n`,
@@ -102,7 +117,9 @@ function certificateCommands(from: Configuration['certificates'], to: Configurat
  * tasks that are no longer wanted.
  */
 export function withServersOf(present: DesiredState, wanted: DesiredState): DesiredState {
-  const tasks = new Set([...wanted.backends.values()].flatMap(({ servers }) => servers.map(({ taskId }) => taskId)));
+  const tasks = new Set(
+    [...wanted.backends.values()].flatMap(({ servers }) => servers.map(({ taskId }) => taskId)),
+  );
   const backends = Array.from(present.backends, ([name, backend]): [string, Backend] => {
     const next = wanted.backends.get(name);
     if (next?.section === backend.section) return [name, next];

@@ -40,7 +40,9 @@ export function configurationOf(
     source: node.source,
     certificateList,
     httpChallengeSocket: challengeSockets.http,
-    ...(challenges.some(({ type }) => type === 'tls-alpn-01') ? { tlsChallengeSocket: challengeSockets.tls } : {}),
+    ...(challenges.some(({ type }) => type === 'tls-alpn-01')
+      ? { tlsChallengeSocket: challengeSockets.tls }
+      : {}),
   };
   const state = renderGateway(
     {

@@ -23,7 +23,11 @@ export class Ejections {
 
   /** True if the task is now ejected. `service` has its endpoints. */
   failed(taskId: TaskId, service: EndpointsItem, nowMs: number, count = 1): boolean {
-    const record = this.#tasks.get(taskId) ?? { failures: 0, ejectedMs: 0, untilMs: Number.NEGATIVE_INFINITY };
+    const record = this.#tasks.get(taskId) ?? {
+      failures: 0,
+      ejectedMs: 0,
+      untilMs: Number.NEGATIVE_INFINITY,
+    };
     this.#tasks.set(taskId, record);
     // Requests that were in flight when it was ejected.
     if (nowMs < record.untilMs) return false;
@@ -44,7 +48,9 @@ export class Ejections {
     const groups = services.flatMap(groupsOf);
     const existing = new Set(groups.flat());
     for (const taskId of this.#tasks.keys()) if (!existing.has(taskId)) this.#tasks.delete(taskId);
-    return new Set(groups.flatMap((group) => this.#ejectedAmong(group, nowMs).slice(0, Math.floor(group.length / 2))));
+    return new Set(
+      groups.flatMap((group) => this.#ejectedAmong(group, nowMs).slice(0, Math.floor(group.length / 2))),
+    );
   }
 
   #ejectedAmong(tasks: readonly TaskId[], nowMs: number): TaskId[] {
@@ -55,6 +61,8 @@ export class Ejections {
 /** While traffic is split, each side counts by itself: ejecting a whole canary would hide its errors from the rollout. */
 function groupsOf({ endpoints, traffic }: EndpointsItem): TaskId[][] {
   return [true, false].map((isNew) =>
-    endpoints.filter(({ revisionId }) => (revisionId === traffic?.revisionId) === isNew).map(({ taskId }) => taskId),
+    endpoints
+      .filter(({ revisionId }) => (revisionId === traffic?.revisionId) === isNew)
+      .map(({ taskId }) => taskId),
   );
 }

@@ -69,12 +69,19 @@ export class ForwardAuthClient {
     const isTls = url.protocol === 'https:';
     const isSent = (header: string): boolean =>
       !ownHeaders.has(header) &&
-      (header.startsWith('x-forwarded-') || (auth.requestHeaders?.some((each) => each.toLowerCase() === header) ?? true));
+      (header.startsWith('x-forwarded-') ||
+        (auth.requestHeaders?.some((each) => each.toLowerCase() === header) ?? true));
     const headers: Record<string, string[] | string> = Object.create(null);
-    for (const [header, value] of check.headers) if (isSent(header)) headers[header] = [...(headers[header] ?? []), value];
+    for (const [header, value] of check.headers)
+      if (isSent(header)) headers[header] = [...(headers[header] ?? []), value];
     const options: RequestOptions = {
       ...(await this.#destination(auth, name)),
-      headers: { ...headers, host: url.host, 'x-forwarded-method': check.method, 'x-forwarded-uri': check.target },
+      headers: {
+        ...headers,
+        host: url.host,
+        'x-forwarded-method': check.method,
+        'x-forwarded-uri': check.target,
+      },
       agent: isTls ? this.#https : this.#http,
       servername: isIP(name) === 0 ? name : '',
       rejectUnauthorized: !auth.skipsTlsVerification,
@@ -89,7 +96,10 @@ export class ForwardAuthClient {
     if (serviceId === undefined) {
       const { address, family } = await lookup(name);
       if (nodeOnly.check(address, family === 6 ? 'ipv6' : 'ipv4'))
-        throw new EnxameError('forbidden', `${name} is a loopback or link-local address. Use the name of a service`);
+        throw new EnxameError(
+          'forbidden',
+          `${name} is a loopback or link-local address. Use the name of a service`,
+        );
       return { hostname: address };
     }
     const { endpoints = [] } = this.#options.endpointsOf(serviceId) ?? {};

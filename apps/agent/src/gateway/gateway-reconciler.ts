@@ -158,7 +158,8 @@ export class GatewayReconciler {
     try {
       if (!isRestored || !haproxy.isRunning) await this.#update(wanted);
     } catch (error) {
-      if (error instanceof RefusedConfiguration && this.#quarantine.blame(error.alert, wanted, assignment)) return 'again';
+      if (error instanceof RefusedConfiguration && this.#quarantine.blame(error.alert, wanted, assignment))
+        return 'again';
       hasFailed = true;
       errors.push(describeError(error));
     }
@@ -167,7 +168,8 @@ export class GatewayReconciler {
     this.#publish([...errors, ...refusals]);
     if (!isRestored) await this.#busy.follow(assignment.endpoints);
     if (haproxy.isRunning) await this.#updater.deleteRetired(this.#busy.taskIds);
-    const isUnfinished = hasFailed || this.#ports.isWaiting || this.#updater.hasRetiredServers || node.avoided.size > 0;
+    const isUnfinished =
+      hasFailed || this.#ports.isWaiting || this.#updater.hasRetiredServers || node.avoided.size > 0;
     this.#retryAtMs = isUnfinished ? performance.now() + retryIntervalMs : Number.POSITIVE_INFINITY;
     return 'done';
   }

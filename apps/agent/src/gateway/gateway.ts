@@ -194,11 +194,17 @@ export class Gateway {
     const [endpoint] = applied?.endpoints.find(({ id }) => id === serviceId)?.endpoints ?? [];
     if (applied === undefined || endpoint === undefined) return false;
     const routes = applied.routes.flatMap((item) => item.routes);
-    const port = routes.find(({ target }) => target?.serviceId === serviceId)?.target?.port ?? endpoint.exposedPort;
+    const port =
+      routes.find(({ target }) => target?.serviceId === serviceId)?.target?.port ?? endpoint.exposedPort;
     if (port === undefined) return true;
     const localAddress = sourceFor(endpoint, this.#options.config.network.linkLocalGateway);
     const socket = createConnection({ host: endpoint.address, port, localAddress });
     const connected = once(socket, 'connect', { signal: AbortSignal.timeout(connectMsMax) });
-    return connected.then(() => true, () => false).finally(() => socket.destroy());
+    return connected
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => socket.destroy());
   }
 }

@@ -69,7 +69,12 @@ export class HaproxyCallbacks {
     return createServer((socket) => {
       this.#sockets.add(socket);
       socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
-      const domain = { kind: 'gateway', name: 'HAProxy', isOpen: () => true, faulted: () => socket.destroy() };
+      const domain = {
+        kind: 'gateway',
+        name: 'HAProxy',
+        isOpen: () => true,
+        faulted: () => socket.destroy(),
+      };
       faults.within(domain, () => {
         faults.adopt(socket);
         serve(socket);

@@ -63,7 +63,9 @@ export class HaproxyUpdater {
   /** Deletes the servers of tasks that have left. HAProxy refuses those that still have requests. */
   async deleteRetired(busyTaskIds: readonly string[]): Promise<void> {
     const busy = new Set(busyTaskIds);
-    const idle = [...this.#retired].filter((server) => !busy.has(taskOfServer(server.split('/')[1]!)!.taskId));
+    const idle = [...this.#retired].filter(
+      (server) => !busy.has(taskOfServer(server.split('/')[1]!)!.taskId),
+    );
     const answers = await this.#haproxy.send(idle.map((server) => `del server ${server}`));
     idle.forEach((server, index) => {
       if (/^(?:Server deleted|No such server)/.test(answers[index] ?? '')) this.#retired.delete(server);
@@ -71,7 +73,8 @@ export class HaproxyUpdater {
   }
 
   async stop(): Promise<void> {
-    const isIdle = async (): Promise<boolean> => (await readRequests(this.#haproxy).catch(() => [])).length === 0;
+    const isIdle = async (): Promise<boolean> =>
+      (await readRequests(this.#haproxy).catch(() => [])).length === 0;
     await this.#haproxy.stop(async () => void (await until(finishMsMax, isIdle)));
     this.#loaded = undefined;
     this.#refused = undefined;
@@ -114,6 +117,8 @@ export class HaproxyUpdater {
     this.#nextReloadAtMs = nowMs + Math.max(reloadPauseMsMin, nowMs - startedAtMs);
     const cut = (await limitOldWorkers(this.#haproxy)).filter(({ hasRequests }) => hasRequests);
     if (cut.length > 0)
-      this.#log('warn', 'too many old HAProxy workers; closed the connections of the oldest', { workers: cut.length });
+      this.#log('warn', 'too many old HAProxy workers; closed the connections of the oldest', {
+        workers: cut.length,
+      });
   }
 }

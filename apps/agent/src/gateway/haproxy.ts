@@ -104,7 +104,8 @@ export class Haproxy {
 
   async workers(): Promise<Workers> {
     const [current = '', old = ''] = (await this.#ask(masterSocket, 'show proc')).split('# old workers');
-    const pidsIn = (part: string): number[] => Array.from(part.matchAll(/^(\d+) +worker /gm), ([, pid]) => Number(pid));
+    const pidsIn = (part: string): number[] =>
+      Array.from(part.matchAll(/^(\d+) +worker /gm), ([, pid]) => Number(pid));
     return { current: pidsIn(current)[0], old: pidsIn(old).reverse() };
   }
 
@@ -118,7 +119,13 @@ export class Haproxy {
       throw new EnxameError('unavailable', 'HAProxy is missing from this installation. Reinstall Enxame');
     this.#folder.write(haproxyLogFile, '');
     const log = openSync(this.#folder.pathOf(haproxyLogFile), 'a');
-    const options = ['-W', '-S', `unix@${masterSocket},mode,600`, '-f', this.#folder.pathOf(gatewayFiles.config)];
+    const options = [
+      '-W',
+      '-S',
+      `unix@${masterSocket},mode,600`,
+      '-f',
+      this.#folder.pathOf(gatewayFiles.config),
+    ];
     const child = spawn(this.#binary, options, {
       cwd: this.#folder.path,
       detached: true,
@@ -141,11 +148,13 @@ export class Haproxy {
     const { current: previous } = await this.workers();
     const answer = await this.#ask(masterSocket, 'reload', loadMsMax);
     if (answer.startsWith('Success=0')) throw new RefusedConfiguration(firstAlert(answer));
-    if (!answer.startsWith('Success=1')) throw new EnxameError('unavailable', 'HAProxy exited during a reload');
+    if (!answer.startsWith('Success=1'))
+      throw new EnxameError('unavailable', 'HAProxy exited during a reload');
     if (previous === undefined) return;
     // Until it is stopping, it still sends requests to the tasks that it knew.
     const isStopping = async (): Promise<boolean> =>
-      !isAlive(previous) || /^Stopping: 1$/m.test(await this.askWorker(previous, 'show info').catch(() => ''));
+      !isAlive(previous) ||
+      /^Stopping: 1$/m.test(await this.askWorker(previous, 'show info').catch(() => ''));
     if (!(await until(commandMsMax, isStopping))) signal(previous, 'SIGKILL');
   }
 

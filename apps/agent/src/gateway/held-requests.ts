@@ -37,7 +37,8 @@ export class HeldRequests {
     const { counted, limits = limitsDefault } = this.#options;
     const known = this.#services.get(serviceId);
     const waiting = known ?? new Set();
-    if (waiting.size >= limits.perServiceMax || this.#total >= limits.totalMax) return Promise.resolve(unavailable);
+    if (waiting.size >= limits.perServiceMax || this.#total >= limits.totalMax)
+      return Promise.resolve(unavailable);
     return new Promise((resolve) => {
       const release = (verdict: Verdict): void => {
         clearTimeout(timer);

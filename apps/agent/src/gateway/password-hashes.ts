@@ -32,7 +32,9 @@ function md5Crypt(password: Buffer, magic: string, salt: string): string {
   }
   const encoded = byteGroups.map((group) => {
     const value = group.reduce((sum, index) => (sum << 8) | digest[index]!, 0);
-    return Array.from({ length: group.length + 1 }, (_, digit) => alphabet[(value >> (6 * digit)) & 63]).join('');
+    return Array.from({ length: group.length + 1 }, (_, digit) => alphabet[(value >> (6 * digit)) & 63]).join(
+      '',
+    );
   });
   return `${magic}${salt}$${encoded.join('')}`;
 }

@@ -11,7 +11,9 @@ export class Quarantine {
 
   /** False: the alert names nothing that can be left out. */
   blame(alert: string, refused: Configuration, { routes }: GatewayAssignment): boolean {
-    const certificate = [...refused.certificates.values()].find((item) => alert.includes(`'${certificateFile(item)}'`));
+    const certificate = [...refused.certificates.values()].find((item) =>
+      alert.includes(`'${certificateFile(item)}'`),
+    );
     if (certificate !== undefined) {
       const name = certificate.names[0] ?? 'unknown names';
       this.#certificates.set(certificate, `HAProxy refused the certificate for ${name}: ${alert}`);
@@ -25,7 +27,9 @@ export class Quarantine {
     if (item === undefined) return false;
     const { replacement, errors } = this.#routes.get(item) ?? { replacement: item, errors: [] };
     // Closed, not removed: its requests must not reach another route, which may lack its password.
-    const closed = replacement.routes.map((route) => (route.name === name ? { ...route, isClosed: true as const } : route));
+    const closed = replacement.routes.map((route) =>
+      route.name === name ? { ...route, isClosed: true as const } : route,
+    );
     this.#routes.set(item, {
       replacement: { ...item, routes: closed },
       errors: [...errors, `HAProxy refused route ${name}: ${alert}`],

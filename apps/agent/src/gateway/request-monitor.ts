@@ -109,7 +109,13 @@ export class RequestMonitor {
       const service = serviceId && endpointsOf(serviceId);
       if (service === undefined) continue;
       const key = `${route} ${revisionId}`;
-      const entry = counts.get(key) ?? { serviceId: service.id, serviceName: service.name, revisionId, route, open: 0 };
+      const entry = counts.get(key) ?? {
+        serviceId: service.id,
+        serviceName: service.name,
+        revisionId,
+        route,
+        open: 0,
+      };
       entry.open++;
       counts.set(key, entry);
     }

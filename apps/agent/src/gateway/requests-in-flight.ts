@@ -61,7 +61,9 @@ export class BusyTasks {
   follow(items: readonly EndpointsItem[]): Promise<void> {
     return this.#turns.take(async () => {
       const before = this.#endpoints;
-      const now = new Map(items.flatMap(({ id, endpoints }) => endpoints.map(({ taskId }) => [taskId, id] as const)));
+      const now = new Map(
+        items.flatMap(({ id, endpoints }) => endpoints.map(({ taskId }) => [taskId, id] as const)),
+      );
       this.#endpoints = now;
       const removed = [...(before ?? [])].filter(([taskId]) => !now.has(taskId));
       // An adopted HAProxy may have requests to tasks that left before this agent started.
@@ -89,7 +91,8 @@ export class BusyTasks {
     if (this.#busy.size === 0) return;
     // Most requests end within milliseconds, but a WebSocket may stay for hours.
     const nowMs = performance.now();
-    const waitMs = Math.min(pollMs.min + (nowMs - this.#removedAtMs) / 10, pollMs.max) + 3 * (nowMs - startedAtMs);
+    const waitMs =
+      Math.min(pollMs.min + (nowMs - this.#removedAtMs) / 10, pollMs.max) + 3 * (nowMs - startedAtMs);
     this.#timer = setTimeout(() => void this.#turns.take(() => this.#check()), waitMs).unref();
   }
 
@@ -104,6 +107,7 @@ export class BusyTasks {
     }
     for (const [taskId, serviceId] of before) if (undecided.has(serviceId)) busy.set(taskId, serviceId);
     this.#busy = busy;
-    if (busy.size !== before.size || [...busy.keys()].some((taskId) => !before.has(taskId))) this.#options.changed();
+    if (busy.size !== before.size || [...busy.keys()].some((taskId) => !before.has(taskId)))
+      this.#options.changed();
   }
 }

@@ -33,7 +33,10 @@ export class RetriedServers {
       const before = this.#counts.get(name);
       const rows = (await haproxy.send([`show stat ${name} 4 -1`])).map((line) => line.split(','));
       const counts = new Map(
-        rows.map((row) => [row[columns.server] ?? '', Number(row[columns.retries]) + Number(row[columns.redispatches])]),
+        rows.map((row) => [
+          row[columns.server] ?? '',
+          Number(row[columns.retries]) + Number(row[columns.redispatches]),
+        ]),
       );
       this.#counts.set(name, counts);
       for (const [server, total] of counts) {

@@ -134,7 +134,10 @@ export class ClusterConnection {
       ipv4Address: () =>
         (config.dataPathAddress ?? config.address).includes(':') ? ipv4Address() : undefined,
       learnLinks: (links) => network.learnLinks(links),
-      describe: () => ({ ...this.#plugins.added(description), ...(gateway.status && { gateway: gateway.status }) }),
+      describe: () => ({
+        ...this.#plugins.added(description),
+        ...(gateway.status && { gateway: gateway.status }),
+      }),
       busyTasks: () => gateway.busyTaskIds,
       appliedGeneration: () => this.#set.generation,
       statuses: () => this.#worker.reports(),

@@ -5,7 +5,9 @@ import { gatewayPorts, type GatewayAssignment } from '../gateway/assignment.js';
 import type { AssignmentSet } from './assignment-set.js';
 import type { Consumer } from './consumers.js';
 
-export function gatewayConsumer(apply: (assignment: GatewayAssignment | undefined) => Promise<void>): Consumer {
+export function gatewayConsumer(
+  apply: (assignment: GatewayAssignment | undefined) => Promise<void>,
+): Consumer {
   return {
     name: 'the gateway',
     kinds: [
@@ -39,7 +41,8 @@ function gatewayAssignmentOf(set: AssignmentSet): GatewayAssignment | undefined 
 function publishersOf({ tables }: AssignmentSet): GatewayAssignment['publishers'] {
   const hasTaskHere = (id: string): boolean =>
     [...tables.task.values()].some(
-      ({ serviceId, desiredState }) => serviceId === id && (desiredState === 'ready' || desiredState === 'running'),
+      ({ serviceId, desiredState }) =>
+        serviceId === id && (desiredState === 'ready' || desiredState === 'running'),
     );
   const wanted: number[] = Object.values(gatewayPorts);
   return [...tables.balance.values()].flatMap(({ id, name, endpoint }) =>
