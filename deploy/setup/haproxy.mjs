@@ -32,7 +32,7 @@ const debianPackages = [
  * are relative, so the clone can be moved.
  */
 const wrapper = `#!/bin/sh
-root=$(dirname "$0")/../haproxy
+root=\${0%/*}/../haproxy
 exec "$root/haproxy" --library-path "$root/usr/lib/${ownArchitecture.triplet}" --argv0 "$0" "$root/usr/sbin/haproxy" "$@"
 `;
 

@@ -93,6 +93,22 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
       body: tarOf({ Dockerfile: 'FROM scratch\nCOPY . /', '.dockerignore': text }),
     }),
   ],
+  'ACME resolvers': [
+    ['10.0.0.2:5353', '[fd00::1]:53'],
+    // The credentials are refused after the resolver was read, so nothing is stored.
+    (resolver) => ({
+      node: 1,
+      method: 'PUT',
+      path: '/enxame/v1/gateway/acme',
+      body: {
+        email: 'a@a.test',
+        directory: 'https://127.0.0.1:1/',
+        resolver,
+        dnsProvider: 'exec',
+        dnsCredentials: { '': '' },
+      },
+    }),
+  ],
   'JSON bodies': [
     [`{"Name":"v","Labels":{"a":"b\\u00e9"},"DriverOpts":{}}`],
     (text) => ({

@@ -1,6 +1,7 @@
 /** The manager's features: one directory and one module each. */
 import { Module } from '@nestjs/common';
 import { BackupModule } from './backup/backup.module.js';
+import { CertificatesModule } from './certificates/certificates.module.js';
 import { ChangesModule } from './changes/changes.module.js';
 import { EventsModule } from './events/events.module.js';
 import { FeaturesModule } from './features/features.module.js';
@@ -24,6 +25,7 @@ import { WhyModule } from './why/why.module.js';
 @Module({
   imports: [
     BackupModule,
+    CertificatesModule,
     ChangesModule,
     EventsModule,
     FeaturesModule,

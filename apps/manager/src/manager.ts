@@ -32,6 +32,7 @@ import { agentRoutes } from './agent-routes.js';
 import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
+import { certificateItemKinds } from './certificates/certificate-items.js';
 import { EventPublisher } from './events/event-publisher.js';
 import { gatewayItemKinds } from './gateway/gateway-items.js';
 import {
@@ -200,7 +201,7 @@ export class Manager {
       membership: this.#membership,
       leaders: this.#leaders,
       telemetry: this.#telemetry,
-      featureKinds: [this.#stats.itemKind, ...gatewayItemKinds()],
+      featureKinds: [this.#stats.itemKind, ...gatewayItemKinds(), ...certificateItemKinds],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
       clock: steadyClock,

@@ -10,4 +10,4 @@ export { hostsOf, matchersOf, requires, wildcardOf } from './rules/match.js';
 export { addressRange } from './rules/values.js';
 export { serviceNameIn, type RouteStatus, type ServiceRoutes } from './table/resolve.js';
 export { RouteTable } from './table/route-table.js';
-export { declarationOf, routeClaimsAfter } from './table/service-facts.js';
+export { claimedAtMs, declarationOf, routeClaimsAfter, ruleClaims } from './table/service-facts.js';

@@ -1,6 +1,7 @@
 /** Commands for the HTTPS gateway. */
 import { disableGateway, enableGateway, listRoutes, showGateway } from '../gateway/routes.js';
 import type { CliCommand } from './command.js';
+import { addCertificateCommands } from './gateway-certificates.js';
 
 export function addGatewayCommands(program: CliCommand): void {
   program
@@ -48,4 +49,6 @@ export function addGatewayCommands(program: CliCommand): void {
     .option('--json', 'Print JSON', false)
     .example('enxame gateway status')
     .action(showGateway);
+
+  addCertificateCommands(gateway);
 }

@@ -8,6 +8,7 @@ import {
   type Target,
 } from '#libs/gateway';
 import type { ClusterView, Service } from '#libs/model';
+import { certificateStatus } from '../certificates/certificate-status.js';
 import { routesIn } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayNodeLabel, gatewayNodes } from './gateway-nodes.js';
@@ -22,11 +23,14 @@ export function presentRoutes(view: ClusterView, services: readonly Readonly<Ser
     .flatMap((resolved) => resolved.statuses.map((status) => presentRoute(view, resolved, status)));
 }
 
-function presentRoute(view: ClusterView, { service }: ServiceRoutes, status: RouteStatus): RouteDto {
+function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, status: RouteStatus): RouteDto {
   const { name, rule, hosts, schemes, target } = status;
   const isSecure = schemes.includes('https');
   const reach = target && reachOf(view, status, target);
-  const certificates = isSecure && status.state !== 'refused' ? certificatesOf(view, hosts) : [];
+  // A Traefik router can name more hosts in `tls.domains`.
+  const certified =
+    (isOwnRoute(status) ? undefined : routes.find((route) => route.name === name)?.certificateNames) ?? hosts;
+  const certificates = isSecure && status.state !== 'refused' ? certificatesOf(view, certified) : [];
   const state = reach?.tasks === 0 ? 'no-tasks' : 'active';
   return {
     name,
@@ -51,8 +55,13 @@ function presentRoute(view: ClusterView, { service }: ServiceRoutes, status: Rou
   };
 }
 
-function certificatesOf(_view: ClusterView, names: readonly string[]): RouteCertificateDto[] {
-  return names.map((name) => ({ name }));
+function certificatesOf(view: ClusterView, names: readonly string[]): RouteCertificateDto[] {
+  return names.map((name) => {
+    const status = certificateStatus(view, name);
+    if (status === undefined) return { name };
+    const { expiresAtMs, ...rest } = status;
+    return { name, expiresAt: new Date(expiresAtMs).toISOString(), ...rest };
+  });
 }
 
 /** How many tasks can take the route's requests, and why some that run cannot. */

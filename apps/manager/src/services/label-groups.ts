@@ -2,10 +2,12 @@
 import { gatewayLabels } from '#libs/gateway';
 import type { LabelGroup } from '#libs/model';
 import { rolloutLabels, volumeLabels } from '#libs/orchestrator';
+import { certificateLabels } from '../certificates/own-certificate.js';
 import { routeWarnings } from '../gateway/route-warnings.js';
 
 export const labelGroups: readonly LabelGroup[] = [
   { ...gatewayLabels, warnings: routeWarnings },
+  certificateLabels,
   rolloutLabels,
   volumeLabels,
 ];

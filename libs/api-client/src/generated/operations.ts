@@ -1,5 +1,13 @@
 // Generated from the manager's controllers by `npm run generate:api`. Do not edit.
 
+export interface Acme {
+  enabled: boolean;
+  email?: string;
+  directory?: string;
+  resolver?: string;
+  dnsProvider?: string;
+}
+
 export interface AuditEntry {
   id: string;
   /** When the request arrived, RFC 3339 */
@@ -147,6 +155,11 @@ export interface Gateway {
   accessLog: boolean;
   /** Host names of the nodes that are gateways */
   nodes: Array<string>;
+}
+
+export interface GatewayCa {
+  /** PEM */
+  certificate: string;
 }
 
 export interface GatewayChange {
@@ -394,6 +407,21 @@ export interface ServiceSummary {
   updatedAt: string;
 }
 
+export interface SetAcme {
+  /** The contact of the account at the CA */
+  email: string;
+  /** The URL of the CA's ACME directory. Absent: Let's Encrypt */
+  directory?: string;
+  /** PEM certificates to trust for the directory's own HTTPS */
+  ca?: string;
+  /** IP[:PORT] of the DNS server for checking names. Absent: the leader's */
+  resolver?: string;
+  /** lego's code of the DNS provider, for DNS-01 */
+  dnsProvider?: string;
+  /** The provider's environment variables. They cannot be read back */
+  dnsCredentials?: Record<string, string>;
+}
+
 export interface SpecDifference {
   /** `Image`, `Env.LOG_LEVEL`, `UpdateConfig.Order` */
   field: string;
@@ -492,6 +520,17 @@ export interface UnreachableNode {
   reason: string;
 }
 
+export interface UpdatedAcme {
+  enabled: boolean;
+  email?: string;
+  directory?: string;
+  resolver?: string;
+  dnsProvider?: string;
+  /** The URL of the terms that the account has accepted */
+  termsOfService?: string;
+  warnings: Array<string>;
+}
+
 export interface Usage {
   /** 1 is one fully used CPU */
   cpus: number;
@@ -588,6 +627,28 @@ export interface Operations {
   listFeatures: {
     request: object;
     response: FeatureList;
+  };
+  /** Turn off ACME and forget its account. Issued certificates are served until they expire */
+  removeAcme: {
+    request: object;
+    response: void;
+  };
+  /** Show whether certificates are ordered by ACME, and where */
+  getAcme: {
+    request: object;
+    response: Acme;
+  };
+  /** Turn on ACME or replace its settings. This accepts the CA's terms of service and retries failed orders */
+  setAcme: {
+    request: {
+      body: SetAcme;
+    };
+    response: UpdatedAcme;
+  };
+  /** Get the certificate of the cluster's gateway CA */
+  getGatewayCa: {
+    request: object;
+    response: GatewayCa;
   };
   /** Get the gateway's settings */
   getGateway: {
@@ -847,6 +908,10 @@ export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
   watchChanges: ['GET', '/enxame/v1/changes'],
   listFeatures: ['GET', '/enxame/v1/features'],
+  removeAcme: ['DELETE', '/enxame/v1/gateway/acme'],
+  getAcme: ['GET', '/enxame/v1/gateway/acme'],
+  setAcme: ['PUT', '/enxame/v1/gateway/acme'],
+  getGatewayCa: ['GET', '/enxame/v1/gateway/ca'],
   getGateway: ['GET', '/enxame/v1/gateway'],
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
   listNodes: ['GET', '/enxame/v1/nodes'],

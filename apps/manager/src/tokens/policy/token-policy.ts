@@ -17,6 +17,7 @@ import {
   type Named,
   type WritePolicy,
 } from '../../api/routing/index.js';
+import { certificateSecretsOf } from '../../certificates/own-certificate.js';
 import { routeRefusal } from '../../gateway/route-policy.js';
 import type { Token } from '../token-table.js';
 import { imagesOf, Ownership } from './ownership.js';
@@ -80,6 +81,7 @@ class TokenPolicy implements WritePolicy {
       ...(container?.Secrets ?? []).map(
         ({ SecretID = '' }) => ['secret', view.secrets.get(SecretID)] as const,
       ),
+      ...certificateSecretsOf(spec).map((name) => ['secret', view.secretByName(name)] as const),
       ...(container?.Configs ?? []).map(
         ({ ConfigID = '' }) => ['config', view.configs.get(ConfigID)] as const,
       ),
@@ -87,6 +89,8 @@ class TokenPolicy implements WritePolicy {
     // The service's own validation refuses references to what does not exist.
     for (const [noun, object] of used) if (object !== undefined) requireInScope(access, noun, object.spec);
     const ownership = new Ownership(view, access);
+    // A certificate's secret may be created later, and then only its name says whose it is.
+    for (const name of certificateSecretsOf(spec)) ownership.requireOwnName('secret', name);
     for (const { Source } of namedVolumes(spec)) ownership.requireVolumeUse(Source ?? '', spec.Name);
     for (const image of imagesOf(spec)) {
       if (image.includes('{{'))

@@ -1,0 +1,132 @@
+/** Works through the names that need something from the ACME CA, a few at a time. One exists per leader and settings. */
+import { AcmeClient } from '#libs/acme';
+import type { Log } from '#libs/log';
+import { renewalIdOf } from '#libs/pki';
+import { createHash } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { NameOrder, type OrderContext } from './acme-order.js';
+import { dueWork, lookupDelayMs, renewalIn } from './acme-schedule.js';
+import { certificateTable, orderTable } from './certificate-tables.js';
+import { lookupProblem } from './preflight.js';
+
+const workersMax = 8;
+const renewalCheckRetryMs = 3_600_000;
+
+export class AcmeQueue {
+  readonly #context: OrderContext;
+  readonly #log: Log;
+  readonly #stopped = new AbortController();
+  /** The next name is the last. */
+  #waiting: string[] = [];
+  readonly #running = new Map<string, Promise<void>>();
+  /** Names that could not be ordered. Kept in memory, or thousands without DNS records would keep writing to the store. */
+  readonly #postponed = new Map<string, { count: number; untilMs: number }>();
+
+  constructor(context: Omit<OrderContext, 'client' | 'signal'>, log: Log) {
+    const { signal } = this.#stopped;
+    setMaxListeners(0, signal);
+    this.#context = { ...context, signal, client: new AcmeClient(context.settings, signal) };
+    this.#log = log;
+  }
+
+  get settingsVersion(): number {
+    return this.#context.settings.version;
+  }
+
+  /** `names` are all that should have an ACME certificate. */
+  update(names: ReadonlySet<string>): void {
+    const { store, settings, clock } = this.#context;
+    const [view, nowMs] = [store.view(), clock.nowMs()];
+    for (const name of this.#postponed.keys()) if (!names.has(name)) this.#postponed.delete(name);
+    const due = [...names].filter(
+      (name) =>
+        nowMs >= (this.#postponed.get(name)?.untilMs ?? 0) &&
+        dueWork(view, settings, name, nowMs) !== undefined,
+    );
+    // Renewals come first, then new names, and last those that failed before.
+    const rankOf = (name: string): number =>
+      certificateTable.find(view, 'acmeName', name)
+        ? 2
+        : Number(orderTable.rows(view).get(name)?.error === undefined);
+    this.#waiting = [0, 1, 2].flatMap((rank) => due.filter((name) => rankOf(name) === rank));
+    this.#startWorkers();
+  }
+
+  isRunning(name: string): boolean {
+    return this.#running.has(name);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#waiting = [];
+    await Promise.all(this.#running.values());
+  }
+
+  #startWorkers(): void {
+    while (this.#running.size < workersMax && this.#waiting.length > 0) {
+      const name = this.#waiting.pop()!;
+      if (this.#running.has(name)) continue;
+      const work = this.#work(name).catch((error: unknown) => {
+        if (this.#stopped.signal.aborted) return;
+        this.#postpone(name);
+        this.#log('warn', 'cannot store the state of a certificate order', { name, error });
+      });
+      this.#running.set(
+        name,
+        work.then(() => {
+          this.#running.delete(name);
+          this.#startWorkers();
+        }),
+      );
+    }
+  }
+
+  async #work(name: string): Promise<void> {
+    const { store, settings, clock } = this.#context;
+    const due = dueWork(store.view(), settings, name, clock.nowMs());
+    if (due === 'order') await this.#order(name);
+    else if (due === 'ask-about-renewal') await this.#askAboutRenewal(name);
+  }
+
+  async #order(name: string): Promise<void> {
+    const order = new NameOrder(name, this.#context);
+    if (!order.isPossible) return;
+    // A wildcard has no address of its own.
+    const problem = name.startsWith('*.')
+      ? undefined
+      : await lookupProblem(name, this.#context.settings.resolver);
+    if (problem !== undefined) {
+      this.#postpone(name);
+      if (order.row?.error !== problem) await order.save({ error: problem, challenge: undefined });
+      return;
+    }
+    this.#postponed.delete(name);
+    const error = await order.attempt();
+    if (error !== undefined) this.#log('warn', 'cannot get a certificate', { name, error });
+  }
+
+  #postpone(name: string): void {
+    const count = (this.#postponed.get(name)?.count ?? 0) + 1;
+    this.#postponed.set(name, { count, untilMs: this.#context.clock.nowMs() + lookupDelayMs(count) });
+  }
+
+  async #askAboutRenewal(name: string): Promise<void> {
+    const { store, client, clock, signal } = this.#context;
+    const certificate = certificateTable.find(store.view(), 'acmeName', name)!;
+    const { checkAtMs: _, ...acme } = certificate.acme!;
+    let times = {};
+    try {
+      const id = await renewalIdOf(certificate.pem);
+      const window = id === undefined ? undefined : await client.renewalWindow(id);
+      // The same for every answer: drawing again and again would favour the start of the window.
+      const fraction = createHash('sha256').update(certificate.id).digest().readUInt32BE() / 2 ** 32;
+      if (window !== undefined) times = renewalIn(window, certificate, { nowMs: clock.nowMs(), fraction });
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#log('warn', 'cannot ask the CA when to renew a certificate', { name, error });
+      times = { checkAtMs: clock.nowMs() + renewalCheckRetryMs };
+    }
+    const current = certificateTable.rows(store.view()).get(certificate.id);
+    if (current) await store.propose([certificateTable.patch(current, { acme: { ...acme, ...times } })]);
+  }
+}

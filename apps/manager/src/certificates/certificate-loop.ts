@@ -1,0 +1,182 @@
+/** The leader's loop that gives every routed name a certificate, and hands those that need ACME to its queue. */
+import { Reconciler } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import {
+  defaultCertificateId,
+  managersWithout,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+  type IdSource,
+  type NodeConfig,
+} from '#libs/model';
+import { createRootCa, issueSiteCertificate, type RootCa } from '#libs/pki';
+import { Inject, Injectable } from '@nestjs/common';
+import { dirname, join } from 'node:path';
+import { clockToken, configToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import { LeaderLoop } from '../api/routing/index.js';
+import type { Clock } from '../clock.js';
+import { settingsTable } from '../gateway/gateway-settings.js';
+import type { Duty } from '../leader-duties.js';
+import { AcmeQueue } from './acme-queue.js';
+import { planCertificates, type CertificatePlan } from './certificate-plan.js';
+import {
+  acmeSettingsOf,
+  acmeTable,
+  caTable,
+  certificateTable,
+  gatewayCaOf,
+  orderTable,
+  problemTable,
+  type Order,
+} from './certificate-tables.js';
+import { sitesIn } from './sites.js';
+
+/** Renewals and retries fall due without any change of the store. */
+const tickMs = 2_000;
+const watchedTables = new Set<string>([
+  'services',
+  'secrets',
+  settingsTable.name,
+  acmeTable.name,
+  certificateTable.name,
+]);
+
+@Injectable()
+@LeaderLoop()
+export class CertificateLoop implements Duty {
+  readonly reconciler: Reconciler;
+  #queue: AcmeQueue | undefined;
+  #unwatch: (() => void) | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(logToken) private readonly log: Log,
+  ) {
+    this.reconciler = new Reconciler({
+      name: 'certificates',
+      run: () => this.#reconcile(),
+      retryMs: { first: 200, max: 30_000 },
+      failed: (error) => log('warn', 'cannot update the certificates; retrying', { error }),
+      nowMs: () => clock.nowMs(),
+    });
+  }
+
+  start(): void {
+    this.reconciler.start();
+    this.#timer = setInterval(() => this.reconciler.kick('time passed'), tickMs).unref();
+    this.#unwatch = this.store.watch(({ changes }) => {
+      const change = changes.find(({ table }) => watchedTables.has(table));
+      if (change !== undefined) this.reconciler.kick(`${change.table} changed`);
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#unwatch?.();
+    clearInterval(this.#timer);
+    await this.reconciler.stop();
+    await this.#stopQueue();
+  }
+
+  async #stopQueue(): Promise<void> {
+    await this.#queue?.stop();
+    this.#queue = undefined;
+  }
+
+  async #reconcile(): Promise<number> {
+    const { store, clock, newId } = this;
+    if (this.#queue?.settingsVersion !== acmeSettingsOf(store.view())?.version) await this.#stopQueue();
+    const startedAtMs = performance.now();
+    const view = store.view();
+    const sites = sitesIn(view);
+    const settings = acmeSettingsOf(view);
+    // A cluster that never had a route stores nothing, so that it can still be downgraded.
+    const isUnused = sites === undefined && gatewayCaOf(view) === undefined;
+    if (isUnused || managersWithout(view, 'certificates').length > 0) return restAfter(startedAtMs);
+    const plan = planCertificates({
+      sites: sites ?? [],
+      certificates: [...certificateTable.rows(view).all()],
+      acme: settings && { hasDns: settings.dns !== undefined },
+      nowMs: clock.nowMs(),
+    });
+    const restMs = restAfter(startedAtMs);
+    const changes = [
+      ...this.#staleOrders(view, plan),
+      ...problemChanges(view, plan),
+      ...(await this.#certificateChanges(view, plan)),
+    ];
+    if (changes.length > 0) await store.propose(changes);
+    if (settings !== undefined) {
+      const folder = join(dirname(this.config.managerSocket), 'lego');
+      this.#queue ??= new AcmeQueue({ store, clock, newId, settings, folder }, this.log);
+      this.#queue.update(plan.acmeNames);
+    }
+    return restMs;
+  }
+
+  /** A name whose route is gone keeps its back-off, or deploying again and again would reach the CA's rate limits. */
+  #staleOrders(view: ClusterView, { acmeNames }: CertificatePlan): Change[] {
+    const settingsVersion = acmeSettingsOf(view)?.version;
+    const isStale = ({ id, settingsVersion: version, retryAtMs = 0 }: Order): boolean =>
+      version !== settingsVersion ||
+      (!acmeNames.has(id) && !this.#queue?.isRunning(id) && retryAtMs <= this.clock.nowMs());
+    return [...orderTable.rows(view).all()].filter(isStale).map(({ id }) => orderTable.delete(id));
+  }
+
+  async #certificateChanges(view: ClusterView, { kept, added, issued }: CertificatePlan): Promise<Change[]> {
+    const nowMs = this.clock.nowMs();
+    const changes: Change[] = [];
+    for (const row of certificateTable.rows(view).all()) {
+      const names = kept.get(row.id)?.sort();
+      if (names === undefined) changes.push(certificateTable.delete(row.id));
+      else if (names.join() !== row.names.join()) changes.push(certificateTable.patch(row, { names }));
+    }
+    for (const { certificate, names } of added)
+      changes.push(
+        certificateTable.put({
+          ...certificate,
+          id: this.newId<never>(),
+          issuer: 'secret',
+          names: names.sort(),
+        }),
+      );
+    let ca: RootCa | undefined = gatewayCaOf(view);
+    if (ca === undefined) {
+      // Trust stores tell CAs apart by name.
+      ca = await createRootCa({ nowMs, name: `Enxame gateway CA ${view.cluster?.id.slice(0, 12)}` });
+      changes.push(caTable.put({ id: 'ca', certificatePem: ca.certificatePem, keyPem: ca.keyPem }));
+    }
+    for (const names of issued) {
+      const isDefault = names.length === 0;
+      const certificate = await issueSiteCertificate({
+        ca,
+        names: isDefault ? ['gateway.invalid'] : names.sort(),
+        nowMs,
+      });
+      const id = isDefault ? defaultCertificateId : this.newId<never>();
+      changes.push(certificateTable.put({ ...certificate, id, issuer: 'cluster', names }));
+    }
+    return changes;
+  }
+}
+
+/** Planning looks at every service and name, so it rests in proportion. */
+function restAfter(startedAtMs: number): number {
+  return 4 * (performance.now() - startedAtMs);
+}
+
+function problemChanges(view: ClusterView, { problems }: CertificatePlan): Change[] {
+  const rows = problemTable.rows(view);
+  return [
+    ...[...rows.all()].filter(({ id }) => !problems.has(id)).map(({ id }) => problemTable.delete(id)),
+    ...[...problems].flatMap(([id, error]) => {
+      const row = rows.get(id);
+      if (row === undefined) return [problemTable.put({ id, error })];
+      return row.error === error ? [] : [problemTable.patch(row, { error })];
+    }),
+  ];
+}

@@ -1,0 +1,162 @@
+import { expect } from 'chai';
+import { boundedRenewal, challengeTypesFor, renewalIn, retryDelayMs } from './acme-schedule.js';
+import { planCertificates, type CertificatePlan, type PlanInput } from './certificate-plan.js';
+import type { Certificate } from './certificate-tables.js';
+import type { OwnCertificate } from './own-certificate.js';
+
+const dayMs = 24 * 3_600_000;
+const life = { notBeforeMs: 0, notAfterMs: 90 * dayMs };
+
+function stored(id: string, issuer: Certificate['issuer'], names: string[]): Certificate {
+  const acme = { name: names[0]!, directory: '', challengeType: 'http-01', renewAtMs: 0 } as const;
+  const meta = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
+  return {
+    id,
+    issuer,
+    names,
+    subjects: names,
+    pem: id,
+    ...life,
+    ...meta,
+    ...(issuer === 'acme' && { acme }),
+  };
+}
+
+const own = (pem: string, ...subjects: string[]): OwnCertificate => ({
+  source: 'secret tls',
+  certificate: { pem, subjects, ...life },
+});
+
+/** The plan without its empty parts and the default certificate. */
+function plan({
+  certificates = [],
+  ...input
+}: Partial<PlanInput>): Partial<Record<keyof CertificatePlan, unknown>> {
+  const all = [stored('default', 'cluster', []), ...certificates];
+  const made = planCertificates({ sites: [], acme: undefined, nowMs: dayMs, ...input, certificates: all });
+  made.kept.delete('default');
+  const parts = {
+    kept: Object.fromEntries(made.kept),
+    added: made.added.map(({ certificate, names }) => [certificate.pem, ...names]),
+    issued: made.issued.filter((names) => names.length > 0),
+    acmeNames: [...made.acmeNames],
+    problems: Object.fromEntries(made.problems),
+  };
+  return Object.fromEntries(Object.entries(parts).filter(([, part]) => Object.keys(part).length > 0));
+}
+
+describe('the plan of certificates', () => {
+  const acme = { hasDns: false };
+
+  it("gives every name a certificate of the cluster's CA, and orders only public names", () => {
+    const names = ['a.test', 'db.internal', 'demo.localhost', 'intranet', '10.0.0.1'];
+    const issued = names.map((name) => [name]);
+    expect(plan({ sites: [{ names }] })).to.deep.equal({ issued });
+    expect(plan({ sites: [{ names }], acme })).to.deep.equal({ issued, acmeNames: ['a.test'] });
+  });
+
+  it('orders wildcards only with DNS credentials', () => {
+    const sites = [{ names: ['*.a.test'] }];
+    expect(plan({ sites, acme }).problems).to.have.property('*.a.test').that.contains('needs DNS-01');
+    expect(plan({ sites, acme: { hasDns: true } }).acmeNames).to.deep.equal(['*.a.test']);
+  });
+
+  it("prefers ACME's certificates, and keeps them without a route until they expire", () => {
+    const certificates = [stored('c', 'cluster', ['a.test']), stored('a', 'acme', ['a.test'])];
+    const sites = [{ names: ['a.test'] }];
+    expect(plan({ sites, certificates })).to.deep.equal({ kept: { a: ['a.test'] } });
+    expect(plan({ certificates })).to.deep.equal({ kept: { a: [] } });
+    expect(plan({ sites, certificates, nowMs: 90 * dayMs })).to.deep.equal({ issued: [['a.test']] });
+  });
+
+  it("renews the cluster's certificates at two thirds, and those from a clock that was ahead", () => {
+    const input = { sites: [{ names: ['a.test'] }], certificates: [stored('c', 'cluster', ['a.test'])] };
+    expect(plan({ ...input, nowMs: 59 * dayMs })).to.deep.equal({ kept: { c: ['a.test'] } });
+    for (const nowMs of [60 * dayMs, -1])
+      expect(plan({ ...input, nowMs })).to.deep.equal({ issued: [['a.test']] });
+  });
+
+  it("serves a user's certificate for the names that it covers", () => {
+    const sites = [
+      { names: ['a.shop.test', 'other.test'], own: own('PEM', '*.shop.test') },
+      { names: ['b.shop.test'], own: own('PEM', '*.shop.test') },
+    ];
+    expect(plan({ sites, acme })).to.deep.equal({
+      added: [['PEM', 'a.shop.test', 'b.shop.test']],
+      issued: [['other.test']],
+      acmeNames: ['other.test'],
+    });
+  });
+
+  it("keeps the last good certificate when a user's is unusable, says why, and orders none", () => {
+    const certificates = [stored('old', 'secret', ['a.test'])];
+    const cases: [OwnCertificate, number, string][] = [
+      [{ source: '', error: 'no key' }, dayMs, 'no key'],
+      [
+        own('new', 'x.test'),
+        dayMs,
+        "the certificate in secret tls is for x.test, and for none of the service's names",
+      ],
+      [own('new', 'a.test'), -1, 'the certificate in secret tls is not valid before 1970-01-01'],
+      [own('new', 'a.test'), 90 * dayMs, 'the certificate in secret tls expired on 1970-04-01. Replace it'],
+      [own('old', 'a.test'), 80 * dayMs, 'the certificate in secret tls expires on 1970-04-01. Replace it'],
+    ];
+    for (const [given, nowMs, problem] of cases) {
+      expect(plan({ sites: [{ names: ['a.test'], own: given }], certificates, acme, nowMs })).to.deep.equal({
+        kept: { old: ['a.test'] },
+        problems: { 'a.test': problem },
+      });
+    }
+  });
+
+  it('shares certificates beyond 200 names, also when names come one at a time', () => {
+    const names = Array.from({ length: 10_000 }, (_, index) => `site-${index}.test`);
+    expect(plan({ sites: [{ names }] }).issued).to.have.length(250);
+    let certificates: Certificate[] = [];
+    for (let count = 1; count <= 300; count++) {
+      const sites = [{ names: names.slice(0, count) }];
+      const { kept, issued } = planCertificates({ sites, certificates, acme: undefined, nowMs: 0 });
+      const fresh = issued.map((group) =>
+        stored(group.length === 0 ? 'default' : `c${count}`, 'cluster', group),
+      );
+      certificates = [...certificates.filter(({ id }) => kept.has(id)), ...fresh];
+    }
+    expect(certificates.flatMap((certificate) => certificate.names)).to.have.members(names.slice(0, 300));
+    expect(certificates).to.have.length(201);
+  });
+});
+
+describe('the schedule of ACME', () => {
+  it('backs off, and waits as long as the CA asks', () => {
+    const minutes = [1, 2, 3, 5, 5_000].map((failures) => retryDelayMs(failures) / 60_000);
+    expect(minutes).to.deep.equal([5, 20, 80, 360, 360]);
+    expect([retryDelayMs(1, dayMs), retryDelayMs(1, 99 * dayMs)]).to.deep.equal([dayMs, 7 * dayMs]);
+  });
+
+  it("renews within the CA's window, but neither at once nor too late", () => {
+    const window = { startMs: 10 * dayMs, endMs: 12 * dayMs, retryAfterMs: 0 };
+    expect(renewalIn(window, { ...life, createdAtMs: 0 }, { nowMs: 5, fraction: 0.5 })).to.deep.equal({
+      renewAtMs: 11 * dayMs,
+      checkAtMs: 60_005,
+    });
+    expect([boundedRenewal(0, life, 0), boundedRenewal(99 * dayMs, life, 0)]).to.deep.equal([
+      3_600_000,
+      81 * dayMs,
+    ]);
+  });
+
+  it('picks the challenge that most gateways can answer', () => {
+    const usual = { name: 'a.test', hasDns: false, gatewayPorts: [[80, 443]], lastSuccess: undefined };
+    const cases: [Partial<Parameters<typeof challengeTypesFor>[0]>, string][] = [
+      [{}, 'http-01,tls-alpn-01'],
+      [{ gatewayPorts: [[443]] }, 'tls-alpn-01'],
+      [{ gatewayPorts: [[80, 443], [443]] }, 'tls-alpn-01,http-01'],
+      [{ lastSuccess: 'tls-alpn-01' }, 'tls-alpn-01,http-01'],
+      [{ hasDns: true }, 'dns-01,http-01,tls-alpn-01'],
+      [{ hasDns: true, name: '*.a.test' }, 'dns-01'],
+      [{ gatewayPorts: [] }, ''],
+    ];
+    for (const [changed, types] of cases)
+      expect(challengeTypesFor({ ...usual, ...changed }).join()).to.equal(types);
+  });
+});

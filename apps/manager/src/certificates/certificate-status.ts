@@ -1,0 +1,25 @@
+/** What `enxame routes` and `enxame status` show of a name's certificate. Pure. */
+import { remembered, type CertificateIssuer, type ClusterView, type TableView } from '#libs/model';
+import { certificateTable, orderTable, problemTable, type Certificate } from './certificate-tables.js';
+
+export interface CertificateStatus {
+  issuer: CertificateIssuer;
+  expiresAtMs: number;
+  /** Why the name does not have the certificate that it should, or why that is not renewed. */
+  error?: string;
+}
+
+/** The certificate that gateways serve for each name. */
+const certificatesByName = remembered((rows: TableView<Certificate>) => {
+  const served = new Map<string, Readonly<Certificate>>();
+  for (const row of rows.all()) for (const name of row.names) served.set(name, row);
+  return served as ReadonlyMap<string, Readonly<Certificate>>;
+});
+
+/** Undefined for a moment after the name's route was created. */
+export function certificateStatus(view: ClusterView, name: string): CertificateStatus | undefined {
+  const certificate = certificatesByName(certificateTable.rows(view)).get(name);
+  if (certificate === undefined) return undefined;
+  const error = problemTable.rows(view).get(name)?.error ?? orderTable.rows(view).get(name)?.error;
+  return { issuer: certificate.issuer, expiresAtMs: certificate.notAfterMs, ...(error && { error }) };
+}

@@ -1,0 +1,160 @@
+/** The certificate loop and its API, through the real controllers. Orders are in `acme-queue.spec.ts`. */
+import { supportedFeatures, type CertificateItem } from '#libs/model';
+import { createRootCa, issueSiteCertificate } from '#libs/pki';
+import { expect } from 'chai';
+import { X509Certificate } from 'node:crypto';
+import { stackLabel } from '../api/routing/index.js';
+import { managerId } from '../api/testing/test-api.js';
+import { TokenApi, until } from '../tokens/testing/token-api.js';
+import { certificateItemKinds } from './certificate-items.js';
+import { certificateStatus } from './certificate-status.js';
+import { acmeSettingsOf } from './certificate-tables.js';
+
+describe('certificates in the manager', function () {
+  this.timeout(60_000);
+  const acmePath = '/enxame/v1/gateway/acme';
+  /** Nothing listens there. */
+  const account = { email: 'ops@shop.test', directory: 'https://127.0.0.1:1/dir' };
+  let api: TokenApi;
+  const view = () => api.local.store.view();
+
+  beforeEach(async () => {
+    api = await new TokenApi().start();
+    const description = { ...view().nodes.get(managerId)!.description, features: [...supportedFeatures] };
+    await api.local.store.propose([{ op: 'patch', table: 'nodes', id: managerId, fields: { description } }]);
+  });
+  afterEach(() => api.close());
+
+  const service = (Name: string, hosts: string, secret?: string): object => ({
+    Name,
+    Labels: {
+      [stackLabel]: Name.split('_')[0],
+      'enxame.http': hosts,
+      'enxame.http.port': '80',
+      ...(secret !== undefined && { 'enxame.http.certificate': secret }),
+    },
+    TaskTemplate: { ContainerSpec: { Image: 'demo:1' } },
+  });
+  async function create(noun: string, spec: object): Promise<string[]> {
+    const { status, body } = await api.local.call('POST', `/${noun}/create`, spec);
+    expect(status, JSON.stringify(body)).to.equal(201);
+    return (body as { Warnings?: string[] }).Warnings ?? [];
+  }
+  async function createSecret(Name: string, ...names: string[]): Promise<void> {
+    const nowMs = Date.now();
+    const { pem } = await issueSiteCertificate({ ca: await createRootCa({ nowMs }), names, nowMs });
+    await create('secrets', { Name, Data: btoa(pem), Labels: { [stackLabel]: Name.split('_')[0] } });
+  }
+  const issuedBy = (name: string, issuer: string): Promise<void> =>
+    until(`${name} from ${issuer}`, () => certificateStatus(view(), name)?.issuer === issuer);
+
+  it('has no CA before the first route, and then sends gateways what that CA has signed', async () => {
+    expect((await api.local.call('GET', '/enxame/v1/gateway/ca')).status).to.equal(404);
+    await create('services', service('shop_web', 'shop.test,*.shop.test'));
+    await issuedBy('shop.test', 'cluster');
+    const { body } = await api.local.call('GET', '/enxame/v1/gateway/ca');
+    const ca = new X509Certificate((body as { certificate: string }).certificate);
+    const kind = certificateItemKinds[0]!;
+    const items = [...kind.ids(view())].map((id) => kind.build(view(), id) as CertificateItem);
+    expect(items.map(({ names }) => names)).to.have.deep.members([[], ['shop.test'], ['*.shop.test']]);
+    expect(items.every(({ pem }) => new X509Certificate(pem).verify(ca.publicKey))).to.equal(true);
+    expect(
+      kind.audience?.({
+        spec: { Labels: { 'enxame.gateway': 'false' } },
+        description: { features: supportedFeatures },
+      } as never),
+    ).to.equal(false);
+  });
+
+  it('warns of a missing secret, and serves its certificate once it exists', async () => {
+    await createSecret('shop_old', 'shop.test');
+    expect((await create('services', service('shop_a', 'a.test', 'old'))).join()).to.contain(
+      'Use its full name, shop_old',
+    );
+    await create('services', service('shop_web', 'shop.test', 'shop_tls'));
+    await issuedBy('shop.test', 'cluster');
+    expect(certificateStatus(view(), 'shop.test')?.error).to.contain('secret shop_tls in the label');
+    await createSecret('shop_tls', 'shop.test');
+    await issuedBy('shop.test', 'secret');
+    expect(certificateStatus(view(), 'shop.test')?.error).to.equal(undefined);
+  });
+
+  it('lets only the stack that had a host first choose its certificate', async () => {
+    for (const name of ['shop_tls', 'blog_tls']) await createSecret(name, 'shop.test', 'blog.test');
+    await create('services', service('shop_web', 'shop.test'));
+    await create('services', service('blog_web', 'shop.test/blog,blog.test', 'blog_tls'));
+    await issuedBy('blog.test', 'secret');
+    expect(certificateStatus(view(), 'shop.test')?.issuer).to.equal('cluster');
+    await create('services', service('shop_api', 'shop.test/api', 'shop_tls'));
+    await issuedBy('shop.test', 'secret');
+  });
+
+  it("lets a stack's token name only that stack's secrets", async () => {
+    const token = await api.token('deployer', { stacks: ['shop'] });
+    await createSecret('blog_tls', 'blog.test');
+    await create('secrets', { Name: 'shop_of_blog', Data: 'eA==', Labels: { [stackLabel]: 'blog' } });
+    const statuses = {
+      blog_tls: 403,
+      blog_later: 403,
+      shop_of_blog: 403,
+      'shop_tls,blog_tls': 403,
+      'a/b': 400,
+      shop_tls: 201,
+    };
+    for (const [secret, status] of Object.entries(statuses)) {
+      const reply = await api.call(token, 'POST /services/create', service('shop_web', 'shop.test', secret));
+      expect(reply.status, `${secret}: ${reply.text}`).to.equal(status);
+    }
+  });
+
+  it('keeps the ACME account across settings, and shows neither its key nor the credentials', async () => {
+    const token = await api.token('admin');
+    const saved = await api.call(token, `PUT ${acmePath}`, account);
+    expect(saved.text).to.contain('orders will fail: cannot reach the CA at 127.0.0.1:1');
+    const { keyPem } = acmeSettingsOf(view())!;
+    const withDns = {
+      ...account,
+      resolver: '::1',
+      dnsProvider: 'exec',
+      dnsCredentials: { TOKEN: 'hunter2' },
+    };
+    const replies = [
+      await api.call(token, `PUT ${acmePath}`, withDns),
+      await api.call(token, `GET ${acmePath}`),
+    ];
+    expect(JSON.parse(replies[1]!.text)).to.deep.equal({
+      enabled: true,
+      ...account,
+      resolver: '[::1]:53',
+      dnsProvider: 'exec',
+    });
+    expect(acmeSettingsOf(view())!.keyPem).to.equal(keyPem);
+    await until(
+      'the audit log',
+      async () => (await api.call(token, 'GET /enxame/v1/audit')).text.split('ACME account').length === 3,
+    );
+    replies.push(await api.call(token, 'GET /enxame/v1/audit'));
+    expect(JSON.stringify(replies)).to.not.match(/hunter2|PRIVATE KEY/);
+    await api.call(token, `DELETE ${acmePath}`);
+    expect((await api.call(token, `GET ${acmePath}`)).text).to.equal('{"enabled":false}');
+  });
+
+  it('refuses wrong ACME settings by name', async () => {
+    const cases: [object, string][] = [
+      [{ email: '../x@a.test' }, 'one email address'],
+      [{ directory: 'http://127.0.0.1:1/dir' }, 'invalid directory'],
+      [{ directory: '' }, 'invalid directory'],
+      [{ ca: '' }, 'no PEM certificate'],
+      [{ resolver: 'dns.test' }, 'invalid resolver'],
+      [{ resolver: '127.0.0.1:0' }, 'invalid resolver'],
+      [{ dnsProvider: '--help' }, 'code of a provider'],
+      [{ dnsCredentials: { A: 'b' } }, 'need a DNS provider'],
+      [{ dnsProvider: 'exec', dnsCredentials: { 'A B': 'c' } }, 'environment variables'],
+    ];
+    for (const [wrong, reason] of cases) {
+      const { status, body } = await api.local.call('PUT', acmePath, { ...account, ...wrong });
+      expect([status, JSON.stringify(body)]).to.match(new RegExp(`^400,.*${reason}`));
+    }
+    expect(acmeSettingsOf(view())).to.equal(undefined);
+  });
+});

@@ -1,0 +1,92 @@
+/** Checks before the CA is asked, because failed validations count against its rate limits. */
+import { httpChallengePath, tlsChallengeProtocol, type Challenge } from '#libs/model';
+import { X509Certificate } from 'node:crypto';
+import { Resolver } from 'node:dns/promises';
+import { get } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect } from 'node:tls';
+
+const probeMsMax = 2_000;
+const gatewayWaitMsMax = 15_000;
+/** All gateways get a challenge in the same round, so a sample will do. */
+const probedGatewaysMax = 10;
+
+/** Why the name has no address in DNS; undefined if it has one. Like the CA, this ignores /etc/hosts. */
+export async function lookupProblem(name: string, server: string | undefined): Promise<string | undefined> {
+  const resolver = new Resolver({ timeout: 2_000, tries: 2 });
+  if (server !== undefined) resolver.setServers([server]);
+  try {
+    await Promise.any([resolver.resolve4(name), resolver.resolve6(name)]);
+    return undefined;
+  } catch (error) {
+    const [{ code }] = (error as AggregateError).errors as [{ code: string }];
+    const advice = ['ENOTFOUND', 'ENODATA'].includes(code)
+      ? 'Add a DNS record that points to the gateways'
+      : `The DNS server failed with ${code}`;
+    return `no certificate was ordered, because ${name} does not resolve. ${advice}`;
+  }
+}
+
+/** Waits until the gateways answer the challenge. Gives up silently: a firewall between nodes need not stop the CA. */
+export async function untilAnswered(
+  name: string,
+  challenge: Challenge,
+  addresses: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const deadlineMs = performance.now() + gatewayWaitMsMax;
+  const wait = async (address: string): Promise<void> => {
+    while (!(await answers(address, name, challenge)) && performance.now() < deadlineMs)
+      await delay(200, undefined, { signal });
+  };
+  await Promise.all(addresses.slice(0, probedGatewaysMax).map(wait));
+}
+
+function answers(host: string, name: string, challenge: Challenge): Promise<boolean> {
+  return new Promise((resolve) => {
+    const end = (isRight: boolean): void => {
+      clearTimeout(timer);
+      probe.destroy();
+      resolve(isRight);
+    };
+    const timer = setTimeout(end, probeMsMax, false);
+    const probe =
+      challenge.type === 'http-01' ? askHttp(host, name, challenge, end) : askTls(host, name, challenge, end);
+    probe.on('error', () => end(false));
+  });
+}
+
+type Probe = NodeJS.EventEmitter & { destroy(): void };
+
+function askHttp(
+  host: string,
+  name: string,
+  { token, keyAuthorization }: Challenge & { type: 'http-01' },
+  end: (isRight: boolean) => void,
+): Probe {
+  return get({ host, path: httpChallengePath + token, headers: { host: name }, agent: false }, (response) =>
+    response
+      .on('error', () => end(false))
+      .once('data', (body: Buffer) => end(body.toString() === keyAuthorization)),
+  );
+}
+
+function askTls(
+  host: string,
+  name: string,
+  { pem }: { pem: string },
+  end: (isRight: boolean) => void,
+): Probe {
+  // The certificate is self-signed, so it is compared instead of verified.
+  const options = {
+    host,
+    port: 443,
+    servername: name,
+    ALPNProtocols: [tlsChallengeProtocol],
+    rejectUnauthorized: false,
+  };
+  const socket = connect(options, () =>
+    end(socket.getPeerX509Certificate()?.raw.equals(new X509Certificate(pem).raw) === true),
+  );
+  return socket;
+}

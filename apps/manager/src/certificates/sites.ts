@@ -1,0 +1,45 @@
+/** The names that need a certificate, grouped by the service that decides where it comes from. */
+import { claimedAtMs, hostsOf, ruleClaims, type ServiceRoutes } from '#libs/gateway';
+import type { ClusterView } from '#libs/model';
+import { routesIn } from '../gateway/cluster-routes.js';
+import type { Site } from './certificate-plan.js';
+import { ownCertificateOf } from './own-certificate.js';
+
+type Routed = Readonly<ServiceRoutes>;
+
+/** Undefined while the cluster has no route. */
+export function sitesIn(view: ClusterView): Site[] | undefined {
+  const table = routesIn(view);
+  if (!table.hasRoutes) return undefined;
+  const ownOf = ({ service }: Routed): Site['own'] =>
+    ownCertificateOf(view, view.services.get(service.id)!.spec);
+  const named = [...table.all()].flatMap((routed) =>
+    routed.routes.flatMap(({ certificateNames }) => certificateNames.map((name) => [name, routed] as const)),
+  );
+  const deciders = [...grouped(named)].map(([name, sharing]) => {
+    if (sharing.length === 1) return [sharing[0]!, name] as const;
+    // A service of another stack that adds a path to the host must not replace its certificate.
+    const [first] = sharing.sort(
+      (a, b) => sinceMs(a, name) - sinceMs(b, name) || (a.service.id < b.service.id ? -1 : 1),
+    );
+    return [
+      sharing.find((each) => each.service.stack === first!.service.stack && ownOf(each)) ?? first!,
+      name,
+    ] as const;
+  });
+  return Array.from(grouped(deciders), ([routed, names]) => ({ names, own: ownOf(routed) }));
+}
+
+/** Since when the service has a rule for the name. Traefik's `tls.domains` names hosts without one, and those come last. */
+function sinceMs({ service, routes }: Routed, name: string): number {
+  const claims = routes.flatMap(({ rules, schemes }) =>
+    rules.filter(({ match }) => hostsOf(match).includes(name)).flatMap((rule) => ruleClaims(rule, schemes)),
+  );
+  return Math.min(Number.MAX_SAFE_INTEGER, ...claims.map((claim) => claimedAtMs(service, claim)));
+}
+
+function grouped<Key, Value>(pairs: readonly (readonly [Key, Value])[]): Map<Key, Value[]> {
+  const groups = new Map<Key, Value[]>();
+  for (const [key, value] of pairs) (groups.get(key) ?? groups.set(key, []).get(key)!).push(value);
+  return groups;
+}
