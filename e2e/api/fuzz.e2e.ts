@@ -198,6 +198,14 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
       return { ...call, body: { ...call.body, Labels } };
     },
   ],
+  'autoscaling and start order': [
+    ['1..5', 'http://localhost:8080/queue', '1m30s', 'db:healthy,migrate:completed'],
+    (text) => {
+      const call = service({});
+      const name = ['scale', 'scale.url', 'scale.idle', 'depends-on'][text.length % 4]!;
+      return { ...call, body: { ...call.body, Labels: { [`enxame.${name}`]: text } } };
+    },
+  ],
   'plugin configurations': [
     [
       '{"entrypoint":["/a"],"interface":{"types":["docker.volumedriver/1.0"],"socket":"a"},"env":[{"name":"A","value":"1"}]}',

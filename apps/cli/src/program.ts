@@ -1,5 +1,6 @@
 /** The `enxame` command. Its help, shell completions and man page are generated from these definitions. */
 import { productVersion } from '#libs/configuration';
+import { addAutoscaleCommand } from './commands/autoscale.js';
 import { addBackupCommands } from './commands/backup.js';
 import { CliCommand } from './commands/command.js';
 import { addDebugCommands } from './commands/debug.js';
@@ -26,6 +27,7 @@ addMachineCommands(program);
 addStatusCommands(program);
 addGatewayCommands(program);
 addRolloutCommands(program);
+addAutoscaleCommand(program);
 addTokenCommands(program);
 addVolumeCommands(program);
 addBackupCommands(program);

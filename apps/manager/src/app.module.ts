@@ -1,5 +1,6 @@
 /** The manager's features: one directory and one module each. */
 import { Module } from '@nestjs/common';
+import { AutoscalingModule } from './autoscaling/autoscaling.module.js';
 import { BackupModule } from './backup/backup.module.js';
 import { CertificatesModule } from './certificates/certificates.module.js';
 import { ChangesModule } from './changes/changes.module.js';
@@ -24,6 +25,7 @@ import { WhyModule } from './why/why.module.js';
 
 @Module({
   imports: [
+    AutoscalingModule,
     BackupModule,
     CertificatesModule,
     ChangesModule,

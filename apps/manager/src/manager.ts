@@ -32,6 +32,7 @@ import { agentRoutes } from './agent-routes.js';
 import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
+import { loadRequests } from './autoscaling/load-requests.js';
 import { certificateItemKinds } from './certificates/certificate-items.js';
 import { EventPublisher } from './events/event-publisher.js';
 import { gatewayItemKinds } from './gateway/gateway-items.js';
@@ -201,7 +202,7 @@ export class Manager {
       membership: this.#membership,
       leaders: this.#leaders,
       telemetry: this.#telemetry,
-      featureKinds: [this.#stats.itemKind, ...gatewayItemKinds(), ...certificateItemKinds],
+      featureKinds: [this.#stats.itemKind, loadRequests, ...gatewayItemKinds(), ...certificateItemKinds],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
       clock: steadyClock,

@@ -16,6 +16,8 @@ export const features = {
   'volume-locations': '0.3.0',
   stats: '0.3.0',
   rollouts: '0.4.0',
+  autoscaling: '0.4.0',
+  'depends-on': '0.4.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -310,7 +310,7 @@ export interface Task extends ObjectMeta {
    * the time has come, and the named task has stopped. A task with a writable mount also waits for earlier writers.
    */
   startGate?: { notBeforeMs?: number; afterTask?: TaskId };
-  /** Writer: orchestrator. Explains a wait for an earlier writer that is taking unusually long. */
+  /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
   /**
    * Writer: orchestrator, at creation. Why the task exists: rollout failures count only tasks of the rollout, restart

@@ -5,6 +5,7 @@
  * down. And when the successor finds no place but would find one where the old task is, the old task makes room.
  */
 import type { Task } from '#libs/model';
+import { DependencyGate } from './dependencies/dependency-gate.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isWriter } from './task-data.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
@@ -13,6 +14,7 @@ import { isLive, isUnplaceable } from './task-predicates.js';
 export const movePatienceMs = 60_000;
 
 export function planHandovers(board: ServiceBoard): void {
+  const dependencies = new DependencyGate(board);
   for (const slot of board.sortedSlots()) {
     const live = slot.tasks.filter(isLive);
     if (live.length < 2) continue;
@@ -22,6 +24,9 @@ export function planHandovers(board: ServiceBoard): void {
     if (incoming === undefined) continue;
     const outgoing = live.filter((task) => task.id !== incoming.id);
     for (const task of outgoing) {
+      // The successor could not start, so the service would be left without a task.
+      const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
+      if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
       if (mayStop(board, slot, incoming, task)) board.desire(task, 'shutdown');
     }
   }

@@ -25,6 +25,6 @@ export interface Plan {
 export interface OrchestrationPlan extends Plan {
   /** When each service must be planned again, of those that said so. */
   wakes: Map<ServiceId, number>;
-  /** Services that wait for a task of another service to exit. Plan them again after every change. */
+  /** Services that wait for another service: a task's exit, or a dependency. Plan them again after every change. */
   waiting: ServiceId[];
 }

@@ -19,6 +19,7 @@ import {
   type TaskId,
   type TaskSpec,
 } from '#libs/model';
+import { dependenciesOf } from './dependencies/label.js';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
 import { isWriter, mayHaveData } from './task-data.js';
@@ -43,7 +44,7 @@ export interface NewTask {
   nodeId?: NodeId;
   cause: Task['cause'];
   revisionId: RevisionId;
-  /** With a gate the task is prepared and waits. Without one it starts as soon as it can, unless it is a single writer. */
+  /** With a gate the task is prepared and waits. Without one it starts as soon as it can, unless it is a single writer or has dependencies. */
   startGate?: Task['startGate'];
 }
 
@@ -52,6 +53,7 @@ export class ServiceBoard {
   /** One slot per node. */
   readonly isGlobal: boolean;
   readonly isJob: boolean;
+  readonly hasDependencies: boolean;
   readonly slots = new Map<SlotKey, Slot>();
   waitsForOtherService = false;
   readonly #taskChanges: Change[] = [];
@@ -71,6 +73,7 @@ export class ServiceBoard {
     const mode = service.spec.Mode;
     this.isGlobal = mode?.Global !== undefined || mode?.GlobalJob !== undefined;
     this.isJob = isJob(service.spec);
+    this.hasDependencies = dependenciesOf(service.spec).length > 0;
     this.#templates = new TemplateComparison(input.view);
     for (const task of tasks) this.slotFor(task).tasks.push(task);
     for (const slot of this.slots.values()) slot.tasks.sort(byAge);
@@ -264,7 +267,7 @@ export class ServiceBoard {
     };
     if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
     if (made.startGate !== undefined) draft.startGate = made.startGate;
-    if (this.isSingleWriter(draft)) draft.desiredState = 'ready';
+    if (this.isSingleWriter(draft) || this.hasDependencies) draft.desiredState = 'ready';
     this.#taskChanges.push({ op: 'put', table: 'tasks', object: draft });
     const task: Task = extended(draft, { version: 0, createdAtMs: nowMs, updatedAtMs: nowMs });
     this.slotFor(task).tasks.push(task);

@@ -1,5 +1,6 @@
-/** Releases tasks that wait with the desired state `ready`: their delay is over, and the tasks they follow have stopped. */
+/** Releases tasks that wait with the desired state `ready`: their dependencies are met, their delay is over, and the tasks they follow have stopped. */
 import { isWanted, taskNameOf, type Task } from '#libs/model';
+import { DependencyGate } from './dependencies/dependency-gate.js';
 import { stopGraceMs } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { findPredecessor, type Departure } from './single-writer.js';
@@ -12,9 +13,11 @@ import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 export const stopPatienceMs = 60_000;
 
 export function planStartGates(board: ServiceBoard, departures: () => readonly Departure[]): void {
+  const dependencies = new DependencyGate(board);
   for (const slot of board.sortedSlots()) {
     for (const task of slot.tasks) {
-      if (!isLive(task) || task.desiredState !== 'ready' || !gateIsOpen(board, slot, task)) continue;
+      if (!isLive(task) || task.desiredState !== 'ready') continue;
+      if (dependencies.holds(slot, task) || !gateIsOpen(board, slot, task)) continue;
       if (board.input.view.revisions.get(task.revisionId) === undefined) continue;
       const writer = board.isSingleWriter(task) ? findPredecessor(board, slot, task, departures) : undefined;
       if (writer !== undefined) waitFor(board, task, writer);

@@ -4,13 +4,15 @@
  */
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
-import type {
-  EnxameError,
-  FaultDomains,
-  MachineStop,
-  NodeConfig,
-  NodeDescription,
-  StatsRequestItem,
+import {
+  loadReportKind,
+  type EnxameError,
+  type FaultDomains,
+  type LoadRequestItem,
+  type MachineStop,
+  type NodeConfig,
+  type NodeDescription,
+  type StatsRequestItem,
 } from '#libs/model';
 import { readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
@@ -20,6 +22,9 @@ import type { Gateway } from '../gateway/gateway.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { CertificateRenewer } from '../node/certificate-renewer.js';
 import type { Log } from '#libs/log';
+import { LoadSampler } from '../node/load-sampler.js';
+import { hasAddress } from '../node/own-interfaces.js';
+import { fetchNumber, taskAddressOf } from '../node/reported-number.js';
 import { StatsSampler } from '../node/stats-sampler.js';
 import type { KnownManagers } from './known-managers.js';
 import { PluginWatch } from '../node/plugin-watch.js';
@@ -78,6 +83,7 @@ export class ClusterConnection {
   readonly #plugins: PluginWatch;
   readonly #session: SessionClient;
   readonly #stats: StatsSampler;
+  readonly #loads: LoadSampler;
   #stops: (() => void)[] = [];
   #keysTimer: NodeJS.Timeout | undefined;
 
@@ -175,6 +181,11 @@ export class ClusterConnection {
         apply: ({ tables }) => this.#worker.assign({ tasks: tables.task, revisions: tables.revision }),
       },
       {
+        name: 'autoscaling',
+        kinds: ['autoscaling/request'],
+        apply: (set) => this.#loads.follow(set.items<LoadRequestItem>('autoscaling/request')),
+      },
+      {
         name: 'stats',
         kinds: ['stats/request'],
         apply: (set) => this.#stats.follow(set.items<StatsRequestItem>('stats/request').get('request')),
@@ -182,6 +193,16 @@ export class ClusterConnection {
     ];
     const applied = (generation: number): void => this.#session.applied(generation);
     this.#consumers = new Consumers({ set: this.#set, consumers, applied, log });
+    this.#loads = new LoadSampler({
+      runtime,
+      askTask: async (container, url) => {
+        const host = taskAddressOf(container.config.network, hasAddress);
+        return fetchNumber({ ...url, host, localAddress: config.network.linkLocalGateway });
+      },
+      publish: (report) => this.#session.publishReport(loadReportKind, report),
+      nowMs: () => performance.now(),
+      log,
+    });
     this.#stats = new StatsSampler({
       runtime,
       publish: (report) => this.#session.publishStats(report),
@@ -267,6 +288,7 @@ export class ClusterConnection {
     if (cluster.session === this.#session) cluster.session = undefined;
     for (const stop of this.#stops.splice(0)) stop();
     this.#stats.stop();
+    this.#loads.stop();
     this.#starts.stop();
     this.#plugins.stop();
     this.#session.stop();

@@ -1,13 +1,14 @@
 /** Docker's events of cluster objects, made from the changes of the store. Pure. */
-import type {
-  AppliedChange,
-  ClusterEvent,
-  Config,
-  Network,
-  Node,
-  Secret,
-  Service,
-  StoreEvent,
+import {
+  wantedReplicas,
+  type AppliedChange,
+  type ClusterEvent,
+  type Config,
+  type Network,
+  type Node,
+  type Secret,
+  type Service,
+  type StoreEvent,
 } from '#libs/model';
 import { rolloutSettings } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
@@ -71,6 +72,7 @@ function isHousekeeping(change: AppliedChange): boolean {
     case 'services':
       return (
         isDeepStrictEqual(change.before?.spec, change.after?.spec) &&
+        replicasOf(change.before) === replicasOf(change.after) &&
         isDeepStrictEqual(change.before?.updateStatus, change.after?.updateStatus)
       );
     case 'networks':
@@ -94,6 +96,7 @@ function serviceAttributes(
     name: service?.spec.Name ?? '',
     ...changed('image', imageOf(before), imageOf(after)),
     ...changed('replicas', replicasOf(before), replicasOf(after)),
+    ...scaleReason(before, after),
     ...changed('updatestate', before?.updateStatus?.state, after?.updateStatus?.state),
     ...rolloutAttributes(before, after),
   };
@@ -112,6 +115,15 @@ function rolloutAttributes(
     'rollout.message': message,
     ...(after?.traffic && { 'rollout.percent': String(after.traffic.percent) }),
   };
+}
+
+function scaleReason(
+  before: Readonly<Service> | undefined,
+  after: Readonly<Service> | undefined,
+): Record<string, string> {
+  const decision = after?.scaleDecisions?.at(-1);
+  const isNew = decision !== undefined && !isDeepStrictEqual(decision, before?.scaleDecisions?.at(-1));
+  return isNew ? { 'scale.reason': decision.reason } : {};
 }
 
 function nodeAttributes(
@@ -136,7 +148,7 @@ function imageOf(service: Readonly<Service> | undefined): string | undefined {
 }
 
 function replicasOf(service: Readonly<Service> | undefined): string | undefined {
-  const replicas = service?.spec.Mode?.Replicated?.Replicas;
+  const replicas = service && wantedReplicas(service);
   return replicas === undefined ? undefined : String(replicas);
 }
 

@@ -4,6 +4,7 @@
  */
 import {
   isTerminal,
+  wantedReplicas,
   type AppliedChange,
   type ClusterView,
   type Network,
@@ -75,9 +76,10 @@ export class Agenda {
     const services = new Set(this.#refused);
     for (const { serviceId } of view.waitingTasks()) services.add(serviceId);
     // Tasks that are still to be made count, too.
-    const sizeOf = (id: ServiceId): number =>
-      1 +
-      Math.max(view.tasksOfService(id).length, view.services.get(id)?.spec.Mode?.Replicated?.Replicas ?? 0);
+    const sizeOf = (id: ServiceId): number => {
+      const service = view.services.get(id);
+      return 1 + Math.max(view.tasksOfService(id).length, (service && wantedReplicas(service)) ?? 0);
+    };
     let waiting = 0;
     for (const id of services) waiting += sizeOf(id);
     // As much again as what comes with every pass: else that would be most of the work.

@@ -129,6 +129,8 @@ class Stage {
         world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
         return world.settle();
       }
+      case 'unknown':
+        return world.patchNode(id, { status: { ...node.status, state: verb } });
       case 'silent':
         return world.agents.disconnect(world.view, id);
       case 'down':
@@ -247,6 +249,9 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
   for (const [key, [value = '']] of options)
     if (key.startsWith('rollout'))
       spec.Labels = { ...spec.Labels, [`enxame.${key.replace('-', '.')}`]: value };
+  if (option('depends-on') !== undefined)
+    spec.Labels = { ...spec.Labels, 'enxame.depends-on': option('depends-on')! };
+  if (option('job') !== undefined) spec.Mode = { ReplicatedJob: { TotalCompletions: Number(option('job')) } };
   const memory = option('memory');
   if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
   const constraints = options.get('constraint');

@@ -1,6 +1,7 @@
 import {
   isJob,
   isTerminal,
+  wantedReplicas,
   type Mount,
   type NodeId,
   type ServiceId,
@@ -10,8 +11,9 @@ import {
 import { isOnTrial, pastSpecs, requestCounts } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
-import { allCheckers, serving } from './testing/checkers.js';
 import { promote, reportRequests } from './testing/rollout-actions.js';
+import { allCheckers, dependenciesComeFirst, serving } from './testing/checkers.js';
+import { SimulatedLoad } from './testing/simulated-load.js';
 import { World } from './testing/world.js';
 
 const second = 1_000_000_000;
@@ -134,7 +136,7 @@ function expectConverged(world: World): void {
   const { view } = world;
   for (const service of view.services.all()) {
     const { Mode } = service.spec;
-    const wanted = Mode?.Global === undefined ? (Mode?.Replicated?.Replicas ?? 1) : view.nodes.size;
+    const wanted = Mode?.Global === undefined ? (wantedReplicas(service) ?? 1) : view.nodes.size;
     expect(serving(view, service.id), `${service.id} serves`).to.equal(wanted);
     const live = view.tasksOfService(service.id).filter(({ status }) => !isTerminal(status.state));
     expect(live.length, `${service.id} runs nothing else`).to.equal(wanted);
@@ -272,6 +274,96 @@ describe('the control plane in a seeded simulation', () => {
           if (isJob(spec)) world.removeService(id);
           else world.updateService(id, { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement: {} } });
         }
+        heal(world, version);
+        world.runFor(10 * 60_000);
+        expectConverged(world);
+      } catch (cause) {
+        throw new Error(`seed ${seed}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+      }
+    }
+  });
+
+  it('autoscales through failures and changes of leader, and comes to rest under a steady load', function () {
+    this.timeout(60_000);
+    const downAfterMs = 20_000;
+    const Labels = { 'enxame.scale': '0..6', 'enxame.scale.down-after': '20s', 'enxame.scale.idle': '20s' };
+    for (let seed = firstSeed; seed < firstSeed + seeds / 3; seed++) {
+      const random = new SeededRandom(seed);
+      const world = worldFor(random, 3);
+      const load = new SimulatedLoad(world);
+      const target = random.pick<Record<string, string>>([
+        { 'enxame.scale.cpu': '10' },
+        { 'enxame.scale.requests': '10' },
+      ]);
+      const spec = {
+        ...drawSpec(random, 'web'),
+        Mode: { Replicated: { Replicas: 1 } },
+        Labels: { ...Labels, ...target },
+      };
+      const id = world.createService(spec);
+      let ledSinceMs = world.nowMs;
+      world.checkers.push((before, after) => {
+        const decision = after.services.get(id)?.scaleDecisions?.at(-1);
+        const earlier = before.services.get(id);
+        if (decision === undefined || decision.atMs === earlier?.scaleDecisions?.at(-1)?.atMs) return;
+        if (decision.to >= decision.from) return;
+        expect(world.nowMs - ledSinceMs, `seed ${seed}: a new leader waits`).to.be.at.least(downAfterMs);
+        expect(earlier?.updateStatus?.state, `seed ${seed}`).to.not.be.oneOf([
+          'updating',
+          'rollback_started',
+        ]);
+        if (decision.to === 0)
+          expect(load.isGatewaySilent || !!load.loads.get(id)?.open, `seed ${seed}`).to.equal(false);
+      });
+      let version = 2;
+      for (; version < 20; version++) {
+        const open = random.pick([0, 0, 5, 25, 90]);
+        load.loads.set(id, { open, cpu: 10 * open });
+        load.isGatewaySilent = random.chance(0.2);
+        if (random.chance(0.2)) {
+          load.changeLeader();
+          ledSinceMs = world.nowMs;
+        }
+        if (random.chance(0.5)) disturb(world, random, version);
+        load.runFor(random.below(30_000));
+      }
+      load.isGatewaySilent = false;
+      load.loads.set(id, { open: 38, cpu: 380 });
+      heal(world, version);
+      load.runFor(180_000);
+      const atRest = world.view.services.get(id)?.scaleDecisions;
+      load.runFor(60_000);
+      expectConverged(world);
+      expect(world.view.services.get(id)?.scaleDecisions, `seed ${seed}`).to.equal(atRest);
+      if (world.view.services.get(id)) expect(serving(world.view, id), `seed ${seed}`).to.equal(4);
+    }
+  });
+
+  it('starts services in the order of their dependencies, whatever fails', function () {
+    this.timeout(60_000);
+    for (let seed = firstSeed; seed < firstSeed + seeds / 3; seed++) {
+      const random = new SeededRandom(seed);
+      const world = worldFor(random, 3);
+      world.checkers.push(dependenciesComeFirst);
+      if (seed % 2 === 0)
+        world.loseRest = (changes) => (random.chance(0.3) ? random.below(changes) : changes);
+      const needs = { web: 'api:healthy,db', api: 'db:healthy', db: '' };
+      const createMissing = (): void => {
+        for (const [name, label] of Object.entries(needs))
+          if (!world.view.serviceByName(name))
+            world.createService({ ...drawSpec(random, name), Labels: { 'enxame.depends-on': label } });
+      };
+      try {
+        createMissing();
+        let version = 2;
+        for (; version < 25; version++) {
+          disturb(world, random, version);
+          world.runFor(random.below(8000));
+        }
+        createMissing();
+        for (const { id, spec } of world.view.services.all())
+          if (spec.Mode?.Replicated)
+            world.updateService(id, { ...spec, Mode: { Replicated: { Replicas: 2 } } });
         heal(world, version);
         world.runFor(10 * 60_000);
         expectConverged(world);

@@ -1,7 +1,7 @@
 /** Every feature's service labels, in the order of `docs/labels.md`. */
 import { gatewayLabels } from '#libs/gateway';
 import type { LabelGroup } from '#libs/model';
-import { rolloutLabels, volumeLabels } from '#libs/orchestrator';
+import { dependencyLabels, rolloutLabels, scaleLabels, volumeLabels } from '#libs/orchestrator';
 import { certificateLabels } from '../certificates/own-certificate.js';
 import { routeWarnings } from '../gateway/route-warnings.js';
 
@@ -9,5 +9,7 @@ export const labelGroups: readonly LabelGroup[] = [
   { ...gatewayLabels, warnings: routeWarnings },
   certificateLabels,
   rolloutLabels,
+  scaleLabels,
+  dependencyLabels,
   volumeLabels,
 ];

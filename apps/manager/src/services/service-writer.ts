@@ -24,7 +24,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '#libs/model';
-import { keepsHistory, recordSpecChange, specUpdate } from '#libs/orchestrator';
+import { keepsHistory, recordSpecChange, specUpdate, splitUpdate } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../clock.js';
@@ -119,7 +119,10 @@ export class ServiceWriter {
       service.spec,
       completed(view, { ...sent, Name: sent.Name ?? service.spec.Name }),
     );
-    const spec = access.policy?.admitUpdate(view, asked, service.spec) ?? asked;
+    const admitted = access.policy?.admitUpdate(view, asked, service.spec) ?? asked;
+    const count = splitUpdate(service, admitted, { version, nowMs: this.clock.nowMs() });
+    if (count.countOnly !== undefined && registry.auth === undefined) return count.countOnly;
+    const { spec } = count;
     if (spec.Name !== service.spec.Name) {
       throw new EnxameError('not-implemented', 'invalid Name: renaming services is not supported');
     }
@@ -148,7 +151,7 @@ export class ServiceWriter {
       });
     }
     changes.push(...routeClaimChanges(view, service, spec, this.clock.nowMs()));
-    return [...changes, ...payloadGuards(spec.TaskTemplate.ContainerSpec)];
+    return [...changes, ...count.countChanges, ...payloadGuards(spec.TaskTemplate.ContainerSpec)];
   }
 
   /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */

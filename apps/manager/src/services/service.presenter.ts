@@ -8,12 +8,14 @@ import {
   stopGracePeriodDefault,
   taskStateOrder,
   updateDefaults,
+  wantedReplicas,
   type ClusterView,
   type Service,
   type ServiceSpec,
   type Task,
 } from '#libs/model';
 import { partWith, subnetsOf, twinAddress } from '#libs/network';
+import { withReplicas } from '#libs/orchestrator';
 import { presentMeta } from '../api/edge/present.js';
 
 // Docker leaves out the durations that are 0.
@@ -28,7 +30,7 @@ export function presentService(
   const { insertDefaults } = options;
   return {
     ...presentMeta(service),
-    Spec: presentSpec(service.spec, insertDefaults),
+    Spec: presentSpec(withReplicas(service.spec, wantedReplicas(service)), insertDefaults),
     ...(service.previousSpec === undefined
       ? {}
       : { PreviousSpec: presentSpec(service.previousSpec, insertDefaults) }),
@@ -139,10 +141,7 @@ export function serviceStatus(view: ClusterView, service: Readonly<Service>): Se
   );
   return {
     RunningTasks: running.length,
-    DesiredTasks:
-      service.spec.Mode?.Replicated?.Replicas ??
-      service.spec.Mode?.ReplicatedJob?.MaxConcurrent ??
-      wanted.length,
+    DesiredTasks: wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.MaxConcurrent ?? wanted.length,
     CompletedTasks: tasks.filter((task) => task.status.state === 'complete').length,
   };
 }

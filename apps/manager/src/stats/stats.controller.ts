@@ -1,13 +1,6 @@
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { LeaderClient } from '../api/engine/leader-client.js';
-import {
-  Caller,
-  describeStacks,
-  forbidden,
-  Operation,
-  Permission,
-  type Access,
-} from '../api/routing/index.js';
+import { Caller, stacksWithin, Operation, Permission, type Access } from '../api/routing/index.js';
 import { StatsPageDto, StatsQueryDto } from './stats.dto.js';
 import { StatsService } from './stats.service.js';
 
@@ -25,11 +18,7 @@ export class StatsController {
     response: StatsPageDto,
   })
   getStats(@Query() query: StatsQueryDto, @Caller() access: Access): Promise<StatsPageDto> {
-    const foreign = query.stack?.find((stack) => access.stacks?.includes(stack) === false);
-    if (foreign !== undefined)
-      throw forbidden(access, `is limited to ${describeStacks(access)}, and ${foreign} is outside it`);
-    // The leader does not see the token, so its limit travels as a filter.
-    const scoped = { ...query, stack: query.stack ?? access.stacks?.slice() };
+    const scoped = { ...query, stack: stacksWithin(access, query.stack) };
     return this.leader.get('/enxame/v1/stats', scoped, () => this.stats.page(scoped));
   }
 }

@@ -35,6 +35,26 @@ export interface AuditPage {
   items: Array<AuditEntry>;
 }
 
+export interface Autoscaling {
+  id: string;
+  name: string;
+  min: number;
+  max: number;
+  replicas: number;
+  runningTasks: number;
+  /** Why the count stays as it is, or why it is changing */
+  status: string;
+  targets: Array<ScaleTarget>;
+  /** The last ten changes, newest first */
+  decisions: Array<ScaleDecision>;
+}
+
+export interface AutoscalingPage {
+  /** Pass as `after` for the next page. Absent on the last page */
+  next?: string;
+  items: Array<Autoscaling>;
+}
+
 export interface Cause {
   kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule';
   message: string;
@@ -360,6 +380,22 @@ export interface RouteList {
   ignoredTraefikServices: number;
 }
 
+export interface ScaleDecision {
+  /** ISO 8601 */
+  time: string;
+  from: number;
+  to: number;
+  reason: string;
+}
+
+export interface ScaleTarget {
+  metric: 'cpu' | 'memory' | 'requests' | 'url';
+  /** Per task. In percent for cpu and memory */
+  target: number;
+  /** In the unit of the target. Absent without samples */
+  current?: number;
+}
+
 export interface SecretComparison {
   /** The stored content is different */
   changed: boolean;
@@ -610,6 +646,22 @@ export interface Operations {
       };
     };
     response: AuditPage;
+  };
+  /** List autoscaled services with their load and their last changes */
+  listAutoscaling: {
+    request: {
+      query?: {
+        /** Page size. Default: 100 */
+        limit?: number;
+        /** `next` of the previous page */
+        after?: string;
+        /** Only the service with this name or id */
+        service?: string;
+        /** Only services of these stacks */
+        stack?: Array<string>;
+      };
+    };
+    response: AutoscalingPage;
   };
   /** Stream the changes of services, tasks, nodes and rollouts */
   watchChanges: {
@@ -906,6 +958,7 @@ export interface Operations {
 
 export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
+  listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
   watchChanges: ['GET', '/enxame/v1/changes'],
   listFeatures: ['GET', '/enxame/v1/features'],
   removeAcme: ['DELETE', '/enxame/v1/gateway/acme'],

@@ -106,3 +106,11 @@ export function accessOf(request: IncomingMessage): Access {
 export const Caller = createParamDecorator((_data: unknown, context: ExecutionContext) =>
   accessOf(context.switchToHttp().getRequest<FastifyRequest>().raw),
 );
+
+/** The stacks that a query covers: those it asks for, else the caller's. Undefined: all. For queries that the leader answers without the token. */
+export function stacksWithin(access: Access, asked: string[] | undefined): string[] | undefined {
+  const foreign = asked?.find((stack) => access.stacks?.includes(stack) === false);
+  if (foreign !== undefined)
+    throw forbidden(access, `is limited to ${describeStacks(access)}, and ${foreign} is outside it`);
+  return asked ?? access.stacks?.slice();
+}

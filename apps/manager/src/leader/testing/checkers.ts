@@ -8,7 +8,7 @@ import {
   type ClusterView,
   type Task,
 } from '#libs/model';
-import { isOnTrial, localVolumesOf } from '#libs/orchestrator';
+import { dependenciesOf, isOnTrial, localVolumesOf } from '#libs/orchestrator';
 
 export type Checker = (before: ClusterView, after: ClusterView, changes: readonly Change[]) => void;
 
@@ -182,6 +182,21 @@ function hasNewEnd(before: ClusterView, after: ClusterView, id: Task['serviceId'
       ({ id, status }) => isTerminal(status.state) && before.tasks.get(id)?.status.state !== status.state,
     );
 }
+
+/** A service without a running task starts one only while each service that it needs healthy has one. */
+export const dependenciesComeFirst: Checker = (before, after) => {
+  for (const task of after.tasks.all()) {
+    const service = after.services.get(task.serviceId);
+    const isReleased =
+      task.desiredState === 'running' && before.tasks.get(task.id)?.desiredState !== 'running';
+    if (service === undefined || !isReleased || serving(before, service.id) > 0) continue;
+    for (const { name, condition } of dependenciesOf(service.spec)) {
+      const needed = before.serviceByName(name);
+      if (condition === 'healthy' && (needed === undefined || serving(before, needed.id) === 0))
+        broken(`a task started before ${name}`, task);
+    }
+  }
+};
 
 export const allCheckers: readonly Checker[] = [
   tasksGoForward,

@@ -7,6 +7,7 @@ import {
   type NetworkSpec,
   type ServiceSpec,
 } from '#libs/model';
+import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import {
   forbidden,
@@ -85,6 +86,7 @@ class TokenPolicy implements WritePolicy {
       ...(container?.Configs ?? []).map(
         ({ ConfigID = '' }) => ['config', view.configs.get(ConfigID)] as const,
       ),
+      ...dependenciesOf(spec).map(({ name }) => ['service', findDependency(view, spec, name)] as const),
     ];
     // The service's own validation refuses references to what does not exist.
     for (const [noun, object] of used) if (object !== undefined) requireInScope(access, noun, object.spec);

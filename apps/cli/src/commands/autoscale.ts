@@ -1,0 +1,14 @@
+/** The command that shows what the autoscaler sees and does. */
+import { showAutoscaling } from '../autoscaling/autoscale.js';
+import type { CliCommand } from './command.js';
+
+export function addAutoscaleCommand(program: CliCommand): void {
+  program
+    .command('autoscale')
+    .description('Show autoscaled services and their load. For one service, also its last changes')
+    .argument('[service]', 'Service name or ID')
+    .option('--json', 'Print JSON', false)
+    .example('enxame autoscale')
+    .example('enxame autoscale shop_web')
+    .action(showAutoscaling);
+}

@@ -1,0 +1,22 @@
+/** Tells the nodes which services' tasks to measure. */
+import { scaleLabel, type LoadRequestItem } from '#libs/model';
+import { validSettingsOf } from '#libs/orchestrator';
+import type { ItemKind } from '../sessions/index.js';
+
+export const loadRequests: ItemKind = {
+  kind: 'autoscaling/request',
+  ids: (view) => Array.from(view.services.all(), ({ id }) => id),
+  build(view, id): LoadRequestItem | undefined {
+    const service = view.services.get(id);
+    const settings =
+      service?.spec.Labels?.[scaleLabel] === undefined ? undefined : validSettingsOf(service.spec);
+    if (service === undefined || settings === undefined) return undefined;
+    const { targets, url } = settings;
+    if ((targets.cpu ?? targets.memory ?? url) === undefined) return undefined;
+    return { kind: 'autoscaling/request', id: service.id, ...(url && { url }) };
+  },
+  onChange({ table, id, before, after }, _view, rebuild) {
+    if (table === 'services' && before?.spec !== after?.spec) rebuild(id);
+  },
+  audience: ({ description }) => description.features?.includes('autoscaling') === true,
+};

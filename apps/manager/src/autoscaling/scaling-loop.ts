@@ -1,0 +1,95 @@
+/** Runs the autoscaler on the leader: feeds it the nodes' reports, and writes its decisions. */
+import { Reconciler } from '#libs/concurrency';
+import {
+  isEnxameError,
+  loadReportKind,
+  type Change,
+  type NodeId,
+  type ServiceId,
+  type TaskLoad,
+} from '#libs/model';
+import { Autoscaler, scalePeriodMs, type Verdict } from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { LeaderLoop } from '../api/routing/index.js';
+import type { Duty } from '../leader-duties.js';
+
+const problemLengthMax = 300;
+
+@Injectable()
+@LeaderLoop()
+export class ScalingLoop implements Duty {
+  readonly reconciler: Reconciler;
+  #autoscaler = new Autoscaler();
+  #stops: (() => void)[] = [];
+
+  constructor(@Inject(dependenciesToken) private readonly deps: ApiDependencies) {
+    const { leaderStore, traffic, clock, log } = deps;
+    this.reconciler = new Reconciler({
+      name: 'autoscaling',
+      run: () => this.#write(this.#autoscaler.plan(leaderStore.view(), traffic, clock.nowMs())),
+      retryMs: { first: scalePeriodMs, max: 5 * scalePeriodMs },
+      failed: (error) => log('warn', 'cannot scale services', { error }),
+      nowMs: () => clock.nowMs(),
+    });
+  }
+
+  start(): void {
+    const { leaderStore, traffic, reports, clock, log } = this.deps;
+    this.#autoscaler = new Autoscaler();
+    const timer = setInterval(() => this.reconciler.kick('a timer expired'), scalePeriodMs);
+    this.#stops = [
+      () => clearInterval(timer),
+      reports.subscribe(loadReportKind, (nodeId, body) => this.#noteLoads(nodeId, body)),
+      // A write that fails is made again with the gateway's next report.
+      traffic.subscribe((_nodeId, report) => {
+        this.#write(this.#autoscaler.noteTraffic(leaderStore.view(), report, clock.nowMs())).catch(
+          (error: unknown) => log('warn', 'cannot start a service that was scaled to zero', { error }),
+        );
+      }),
+    ];
+    this.reconciler.start();
+  }
+
+  stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop();
+    return this.reconciler.stop();
+  }
+
+  verdictOf(id: ServiceId): Verdict | undefined {
+    return this.#autoscaler.verdictOf(id);
+  }
+
+  #noteLoads(nodeId: NodeId, body: unknown): void {
+    const { leaderStore, clock } = this.deps;
+    const { tasks } = leaderStore.view();
+    for (const [id, load] of Object.entries(body ?? {})) {
+      const task = tasks.get(id);
+      if (task?.nodeId === nodeId) this.#autoscaler.noteLoad(task.id, decodeLoad(load), clock.nowMs());
+    }
+  }
+
+  /** A service that has changed meanwhile is decided again. */
+  async #write(changes: readonly Change[]): Promise<void> {
+    await Promise.all(
+      changes.map((change) =>
+        this.deps.leaderStore.propose([change]).catch((error: unknown) => {
+          if (!isEnxameError(error) || !['version-mismatch', 'not-found'].includes(error.code)) throw error;
+        }),
+      ),
+    );
+  }
+}
+
+/** Anything malformed is a missing sample. */
+function decodeLoad(sent: unknown): TaskLoad {
+  const { cpuMillicores, memoryBytes, value, problem } = (sent ?? {}) as Record<keyof TaskLoad, unknown>;
+  const amount = (each: unknown) =>
+    Number.isFinite(each) && (each as number) >= 0 ? (each as number) : undefined;
+  return {
+    cpuMillicores: amount(cpuMillicores),
+    memoryBytes: amount(memoryBytes),
+    value: amount(value),
+    problem: typeof problem === 'string' ? problem.slice(0, problemLengthMax) : undefined,
+  };
+}

@@ -1,0 +1,118 @@
+/** Holds the tasks of a service that starts from zero until its dependencies are met. It never stops a task. */
+import { canScaleToZero, isJob, isWanted, wantedReplicas, type Service, type Task } from '#libs/model';
+import { ServiceBoard, type Slot } from '../service-board.js';
+import { isAssigned, isLive } from '../task-predicates.js';
+import { dependenciesOf, findDependency, type Condition } from './label.js';
+
+/** A node that has just reconnected may have rebooted. Within this time it reports the tasks that did not survive. */
+export const reconnectSettleMs = 5_000;
+/** The state `starting` does not wake the leader's loops, so a dependent of a task on its way there looks again. */
+const startingPollMs = 250;
+const waitPrefix = 'waiting for service ';
+
+const verbs = { started: 'start', healthy: 'be healthy', completed: 'complete' } as const satisfies Record<
+  Condition,
+  string
+>;
+
+/** For one planner in one pass. */
+export class DependencyGate {
+  readonly #board: ServiceBoard;
+  #unmet: { text: string | undefined } | undefined;
+  #running: Readonly<Task>[] | undefined;
+
+  constructor(board: ServiceBoard) {
+    this.#board = board;
+  }
+
+  /** True if the task must stay at `ready`. Writes what it waits for into the task. */
+  holds(slot: Slot, task: Readonly<Task>): boolean {
+    const board = this.#board;
+    const waitsFor = this.waitOf(slot, task);
+    if (waitsFor !== task.waitsFor && (waitsFor ?? task.waitsFor)?.startsWith(waitPrefix))
+      board.patchTask(task, { waitsFor });
+    // The decision is made as late as possible: a task may wait for a node through a whole reboot.
+    return waitsFor !== undefined || (board.hasDependencies && task.status.state !== 'ready');
+  }
+
+  /** What the task must wait for; undefined if it may start. */
+  waitOf(slot: Slot, task: Readonly<Task>): string | undefined {
+    const board = this.#board;
+    if (!board.hasDependencies) return undefined;
+    board.waitsForOtherService = true;
+    const { text } = (this.#unmet ??= { text: this.#firstUnmet() });
+    if (text === undefined) return undefined;
+    this.#running ??= board
+      .sortedSlots()
+      .flatMap(({ tasks }) => tasks.filter((each) => isWanted(each) && this.#isKnownTo(each, ['running'])));
+    // A task that has to stop before this one starts does not keep the service above zero.
+    const stopsFirst = task.startGate?.afterTask !== undefined || board.isSingleWriter(task);
+    const keepsRunning = (other: Readonly<Task>): boolean => {
+      const home = board.slotFor(other);
+      return !(stopsFirst && home === slot) && isWanted(board.task(other.id, home) ?? other);
+    };
+    return this.#running.some(keepsRunning) ? undefined : text;
+  }
+
+  #firstUnmet(): string | undefined {
+    const { service, input } = this.#board;
+    for (const { name, condition } of dependenciesOf(service.spec)) {
+      const other = findDependency(input.view, service.spec, name);
+      const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);
+      if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;
+    }
+    return undefined;
+  }
+
+  #whyUnmet(service: Readonly<Service>, condition: Condition): string | undefined {
+    const { input } = this.#board;
+    if (condition === 'completed') return whyIncomplete(new ServiceBoard(input, service));
+    // A request starts a service that was scaled to zero, so it is as available as a running one.
+    if (wantedReplicas(service) === 0) return canScaleToZero(service.spec) ? undefined : 'it has 0 replicas';
+    const live = input.view.tasksOfService(service.id).filter(isLive);
+    const states = condition === 'started' ? ['starting', 'running'] : ['running'];
+    if (live.some((task) => this.#isKnownTo(task, states))) return undefined;
+    // A program that has done its work and exited has started, too.
+    if (live.length === 0 && whyIncomplete(new ServiceBoard(input, service)) === undefined)
+      return condition === 'started' ? undefined : 'it has exited';
+    if (condition === 'started' && live.some((task) => isAssigned(task) && task.desiredState !== 'ready'))
+      this.#board.wakeAt(input.nowMs + startingPollMs);
+    return condition === 'started'
+      ? 'none of its tasks has started'
+      : 'none of its tasks is running and healthy';
+  }
+
+  /** After a reboot the store shows a node's tasks as running until the node has said otherwise. */
+  #isKnownTo(task: Readonly<Task>, states: readonly string[]): boolean {
+    const { view, nowMs } = this.#board.input;
+    const node = view.nodes.get(task.nodeId ?? '');
+    if (!states.includes(task.status.state) || node?.status.state !== 'ready') return false;
+    const settledAtMs = node.updatedAtMs + reconnectSettleMs;
+    if (task.version > node.version || settledAtMs <= nowMs) return true;
+    this.#board.wakeAt(settledAtMs);
+    return false;
+  }
+}
+
+/** Undefined when every slot's task of the current spec has exited with code 0. */
+function whyIncomplete(board: ServiceBoard): string | undefined {
+  const { spec, revisionId } = board.service;
+  const isCurrent = (task: Readonly<Task>) =>
+    isJob(spec) ? task.revisionId === revisionId : board.isCurrent(task);
+  const newest = board
+    .sortedSlots()
+    .flatMap(({ tasks }) => tasks.findLast((task) => task.desiredState !== 'remove') ?? []);
+  const ofRun = newest.filter(isCurrent);
+  const failed = ofRun.find((task) => !isWanted(task) && ['failed', 'rejected'].includes(task.status.state));
+  if (failed !== undefined) return `it failed (${failed.status.error ?? failed.status.state})`;
+  const job = spec.Mode?.ReplicatedJob;
+  const total = Math.max(
+    1,
+    job?.TotalCompletions ??
+      job?.MaxConcurrent ??
+      wantedReplicas(board.service) ??
+      ofRun.filter(({ status }) => status.state !== 'shutdown').length,
+  );
+  const done = ofRun.filter(({ status }) => status.state === 'complete').length;
+  return done >= total ? undefined : `${done} of ${total} tasks have completed`;
+}

@@ -1,0 +1,156 @@
+/** Turns the nodes' measurements into changes of replica counts, for all autoscaled services. One lives as long as a leader's term. Pure. */
+import {
+  isEnxameError,
+  isWanted,
+  loadPeriodMs,
+  scaleLabel,
+  trafficPeriodsMs,
+  wantedReplicas,
+  type Change,
+  type ClusterView,
+  type NodeId,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+  type TaskId,
+  type TaskLoad,
+  type TrafficReport,
+} from '#libs/model';
+import { isRolloutActive } from '../rollout-status.js';
+import { withDecision } from './replica-count.js';
+import { ServiceScaler, type Verdict } from './service-scaler.js';
+import { scaleSettingsOf, type ScaleSettings } from './settings.js';
+
+export interface Gateways {
+  /** The newest report of each gateway that still reports. */
+  latestReports(): readonly TrafficReport[];
+  silentGateways(): readonly NodeId[];
+}
+
+interface Scaled {
+  spec: ServiceSpec;
+  settings: ScaleSettings;
+  scaler: ServiceScaler;
+  verdict?: Verdict;
+}
+
+export const scalePeriodMs = 1_000;
+const loadAgeMsMax = 3 * loadPeriodMs;
+
+export class Autoscaler {
+  readonly #loads = new Map<TaskId, { load: TaskLoad; atMs: number }>();
+  #scaled = new Map<ServiceId, Scaled>();
+  /** The table that `#scaled` was made from. */
+  #services: ClusterView['services'] | undefined;
+
+  noteLoad(taskId: TaskId, load: TaskLoad, nowMs: number): void {
+    this.#loads.set(taskId, { load, atMs: nowMs });
+  }
+
+  /** Returns the changes that start services for held requests. They must not wait for the next `plan`. */
+  noteTraffic(view: ClusterView, report: TrafficReport, nowMs: number): Change[] {
+    return Object.entries(report.services).flatMap(([id, { held }]) => {
+      const service = view.services.get(id);
+      if (service?.spec.Labels?.[scaleLabel] === undefined) return [];
+      this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
+      if (held === 0 || wantedReplicas(service) !== 0) return [];
+      const reason = held === 1 ? 'a request is waiting' : `${held} requests are waiting`;
+      return [scaleTo(service, 1, reason, nowMs)];
+    });
+  }
+
+  /** Call every `scalePeriodMs`. Each change is for one service and stands alone. */
+  plan(view: ClusterView, gateways: Gateways, nowMs: number): Change[] {
+    this.#follow(view, nowMs);
+    for (const [id, { atMs }] of this.#loads) if (nowMs - atMs > loadAgeMsMax) this.#loads.delete(id);
+    if (this.#scaled.size === 0) return [];
+    const reports = gateways.latestReports();
+    const open = openRequestsOf(reports);
+    const trafficGap = trafficGapOf(view, gateways.silentGateways(), reports);
+    const changes: Change[] = [];
+    for (const [id, scaled] of this.#scaled) {
+      const service = view.services.get(id)!;
+      const replicas = wantedReplicas(service)!;
+      const last = service.scaleDecisions?.at(-1);
+      const running = view
+        .tasksOfService(id)
+        .filter((task) => isWanted(task) && task.status.state === 'running');
+      const verdict = scaled.scaler.decide({
+        nowMs,
+        settings: scaled.settings,
+        replicas,
+        loads: running.map((task) => this.#loads.get(task.id)?.load ?? {}),
+        scaledAtMs: last?.atMs ?? 0,
+        isRollingOut: isRolloutActive(service),
+        openRequests: open.get(id) ?? 0,
+        trafficGap,
+      });
+      scaled.verdict = verdict;
+      if (verdict.replicas !== replicas)
+        changes.push(scaleTo(service, verdict.replicas, verdict.reason, nowMs));
+      // Otherwise the old count would come back when the range grows again.
+      else if (last !== undefined && last.to !== replicas)
+        changes.push(
+          scaleTo(service, replicas, `the range changed to ${service.spec.Labels?.[scaleLabel]}`, nowMs),
+        );
+    }
+    return changes;
+  }
+
+  /** The latest decision about a service, including one to change nothing. */
+  verdictOf(id: ServiceId): Verdict | undefined {
+    return this.#scaled.get(id)?.verdict;
+  }
+
+  #follow({ services }: ClusterView, nowMs: number): void {
+    if (services === this.#services) return;
+    this.#services = services;
+    const before = this.#scaled;
+    this.#scaled = new Map();
+    for (const { id, spec } of services.all()) {
+      if (spec.Labels?.[scaleLabel] === undefined) continue;
+      const known = before.get(id);
+      const settings = known?.spec === spec ? known.settings : validSettingsOf(spec);
+      if (settings === undefined) continue;
+      this.#scaled.set(id, { scaler: new ServiceScaler(nowMs), ...known, spec, settings });
+    }
+  }
+}
+
+/** Earlier versions stored any label unchecked. A service with a wrong one keeps its count. */
+export function validSettingsOf(spec: ServiceSpec): ScaleSettings | undefined {
+  try {
+    return scaleSettingsOf(spec);
+  } catch (error) {
+    if (isEnxameError(error)) return undefined;
+    throw error;
+  }
+}
+
+function scaleTo(service: Readonly<Service>, to: number, reason: string, atMs: number): Change {
+  const fields = { scaleDecisions: withDecision(service, { to, reason, atMs }) };
+  return { op: 'patch', table: 'services', id: service.id, fields, ifVersion: service.version };
+}
+
+/** A count taken once a second misses short requests, so the time that finished requests took counts too (Little's law). */
+function openRequestsOf(reports: readonly TrafficReport[]): Map<string, number> {
+  const sums = new Map<string, number>();
+  for (const { periodMs, services } of reports)
+    for (const [id, { open, busyMs = 0 }] of Object.entries(services))
+      sums.set(id, (sums.get(id) ?? 0) + Math.max(open, busyMs / Math.max(periodMs, trafficPeriodsMs.busy)));
+  return sums;
+}
+
+function trafficGapOf(
+  view: ClusterView,
+  silent: readonly NodeId[],
+  reports: readonly TrafficReport[],
+): string | undefined {
+  const [first] = silent;
+  if (first !== undefined)
+    return `the gateway on ${view.nodes.get(first)?.description.hostname ?? first} is not reporting`;
+  if (reports.length === 0) return 'no gateway is reporting';
+  for (const { status, description } of view.nodes.all())
+    if (status.state === 'unknown') return `node ${description.hostname} has not connected to the leader yet`;
+  return undefined;
+}

@@ -1,0 +1,71 @@
+/** How an autoscaled service's count, which is stored outside its spec, meets the `Replicas` of the Docker API. Pure. */
+import {
+  scaleRangeOf,
+  shownServiceSpec,
+  wantedReplicas,
+  withinRange,
+  type Change,
+  type ScaleDecision,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+
+const decisionsMax = 10;
+
+export function withDecision(
+  service: Readonly<Service>,
+  decision: Omit<ScaleDecision, 'from'>,
+): ScaleDecision[] {
+  const earlier = service.scaleDecisions ?? [];
+  const from = earlier.at(-1)?.to ?? wantedReplicas(service) ?? 0;
+  return [...earlier, { ...decision, from }].slice(-decisionsMax);
+}
+
+export function withReplicas(spec: ServiceSpec, replicas: number | undefined): ServiceSpec {
+  if (replicas === undefined || replicas === spec.Mode?.Replicated?.Replicas) return spec;
+  return { ...spec, Mode: { Replicated: { Replicas: replicas } } };
+}
+
+export interface SplitUpdate {
+  /** The spec to store. */
+  spec: ServiceSpec;
+  /** Sets the count. Not guarded by a version: it goes after the change of the spec, which is. */
+  countChanges: Change[];
+  /** If nothing but the count was sent, the whole transaction. The spec, its history and the rollback target stay as they are. */
+  countOnly?: Change[];
+}
+
+/**
+ * Separates an update into spec and count. Clients send a count with every update: the docker CLI the one it was shown, a stack the
+ * one in its file. Only a count that is neither of these is a request to scale. `version` is the one that the client read.
+ */
+export function splitUpdate(
+  service: Readonly<Service>,
+  sent: ServiceSpec,
+  { version, nowMs }: { version: number; nowMs: number },
+): SplitUpdate {
+  const patch = (scaleDecisions: ScaleDecision[] | undefined) =>
+    ({ op: 'patch', table: 'services', id: service.id, fields: { scaleDecisions } }) as const;
+  const count = sent.Mode?.Replicated?.Replicas;
+  const range = scaleRangeOf(sent);
+  if (count === undefined || range === undefined || scaleRangeOf(service.spec) === undefined)
+    return { spec: sent, countChanges: service.scaleDecisions === undefined ? [] : [patch(undefined)] };
+  const declared = service.spec.Mode?.Replicated?.Replicas;
+  const shownEarlier = version < service.version ? service.scaleDecisions?.at(-1)?.from : undefined;
+  const isRequest = ![declared, wantedReplicas(service), shownEarlier].includes(count);
+  const to = withinRange(range, count);
+  const reason = to === count ? 'set by hand' : `set by hand to ${count}, outside ${range.min}..${range.max}`;
+  const change = patch(
+    isRequest ? withDecision(service, { to, reason, atMs: nowMs }) : service.scaleDecisions,
+  );
+  const rest = withReplicas(sent, declared);
+  const isSame = isDeepStrictEqual(shownServiceSpec(rest), shownServiceSpec(service.spec));
+  // Sending the same spec again is how a paused rollout is resumed.
+  const resumes = !isRequest && service.updateStatus?.state.endsWith('paused') === true;
+  return {
+    spec: isRequest ? sent : rest,
+    countChanges: isRequest ? [change] : [],
+    ...(isSame && !resumes && { countOnly: [{ ...change, ifVersion: service.version }] }),
+  };
+}
