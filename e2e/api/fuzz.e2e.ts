@@ -185,6 +185,10 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
     ],
     (template) => service({ Env: [`A=${template}`] }),
   ],
+  'cron expressions': [
+    ['CRON_TZ=Europe/Lisbon */10 0,30 9-17/2 ? jan-jul mon', '@every 1h30m'],
+    (expression) => ({ ...list('/enxame/v1/cron/next', { expression }), node: 1 }),
+  ],
   constraints: [
     ['node.labels.a == b', 'node.ip!=10.0.0.0/8'],
     (rule) => service({}, { Placement: { Constraints: [rule] } }),

@@ -4,12 +4,14 @@ import { fileURLToPath } from 'node:url';
 import { benchBalance } from './balance.js';
 import { benchBuild } from './build.js';
 import { benchContainers } from './containers.js';
+import { benchCron } from './cron.js';
 import { benchFailover } from './failover.js';
 import { benchPlace } from './place.js';
 import { benchPlan } from './plan.js';
 import { benchPull } from './pull.js';
 import { benchRaft } from './raft/bench.js';
 import { benchRaftRestart } from './raft/restart.js';
+import { benchRebalance } from './rebalance.js';
 import { benchRestart } from './restart.js';
 import { benchRollout } from './rollout.js';
 import { benchScale } from './scale/scale.js';
@@ -29,6 +31,8 @@ const benches: Record<string, () => Promise<void>> = {
   rollout: benchRollout,
   plan: async () => benchPlan(),
   place: benchPlace,
+  cron: () => benchCron(isQuick),
+  rebalance: () => benchRebalance(isQuick),
   scale: benchScale,
   restart: benchRestart,
   soak: benchSoak,

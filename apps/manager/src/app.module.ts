@@ -4,6 +4,7 @@ import { AutoscalingModule } from './autoscaling/autoscaling.module.js';
 import { BackupModule } from './backup/backup.module.js';
 import { CertificatesModule } from './certificates/certificates.module.js';
 import { ChangesModule } from './changes/changes.module.js';
+import { CronModule } from './cron/cron.module.js';
 import { EventsModule } from './events/events.module.js';
 import { FeaturesModule } from './features/features.module.js';
 import { GatewayModule } from './gateway/gateway.module.js';
@@ -29,6 +30,7 @@ import { WhyModule } from './why/why.module.js';
     BackupModule,
     CertificatesModule,
     ChangesModule,
+    CronModule,
     EventsModule,
     FeaturesModule,
     GatewayModule,

@@ -196,7 +196,14 @@ export class Manager {
       log,
     });
     this.#traffic = new TrafficFeed({ store, reports: this.#reports, clock: steadyClock });
-    this.#stats = new StatsCollector({ store, telemetry: this.#telemetry, traffic: this.#traffic, clock });
+    const leaderLoops = new LeaderLoops({ store: leaderStore, clock, newId, log });
+    this.#stats = new StatsCollector({
+      store,
+      telemetry: this.#telemetry,
+      traffic: this.#traffic,
+      clock,
+      onReport: (nodeId, report) => leaderLoops.noteUsage(nodeId, report),
+    });
     this.#sessions = new SessionServer({
       store: leaderStore,
       membership: this.#membership,
@@ -209,7 +216,7 @@ export class Manager {
       log,
     });
     const loops = [
-      new LeaderLoops({ store: leaderStore, clock, newId, log }),
+      leaderLoops,
       new GroupReconciler({ raft: this.#raft, store: leaderStore, clock, log }),
       new RotationReconciler({ store: leaderStore, random, clock, log }),
     ];

@@ -26,8 +26,11 @@ export interface TableDeclaration<T extends Row, Unique extends string, Index ex
   unique?: Record<Unique, KeyOf<T>>;
   /** Keys to find rows by. Keys are stored with the row, so a key added later exists only in rows written since. */
   indexes?: Record<Index, KeyOf<T>>;
-  /** Makes the rows' creation, update and removal show in `docker events`, with this type and these attributes. */
-  events?: { type: string; attributes(row: Readonly<Draft<T>>): Record<string, string> };
+  /**
+   * Makes the rows' creation, update and removal show in `docker events`, with this type and these attributes. `isHistory` leaves out
+   * removals, which only make room for newer rows.
+   */
+  events?: { type: string; isHistory?: true; attributes(row: Readonly<Draft<T>>): Record<string, string> };
 }
 
 export class FeatureTable<T extends Row, Unique extends string = never, Index extends string = never> {
@@ -81,7 +84,7 @@ export class FeatureTable<T extends Row, Unique extends string = never, Index ex
   #derive(row: Readonly<Draft<T>>): DerivedFields {
     const { unique, indexes, events } = this.#declaration;
     return {
-      ...(events === undefined ? {} : { shownAs: { type: events.type, attributes: events.attributes(row) } }),
+      ...(events === undefined ? {} : { shownAs: { ...events, attributes: events.attributes(row) } }),
       ...(unique === undefined ? {} : { uniqueKeys: computeKeys(unique, row) }),
       ...(indexes === undefined ? {} : { indexKeys: computeKeys(indexes, row) }),
     };

@@ -15,6 +15,8 @@ export const features = {
   gateway: '0.4.0',
   'volume-locations': '0.3.0',
   stats: '0.3.0',
+  cron: '0.4.0',
+  placement: '0.4.0',
   rollouts: '0.4.0',
   autoscaling: '0.4.0',
   'depends-on': '0.4.0',

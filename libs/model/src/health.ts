@@ -92,6 +92,8 @@ export interface GatheredHealth {
 /** What a service's tasks show beyond the number that are running. */
 export interface ServiceHealth {
   name: string;
+  /** It runs on a schedule, and the other fields describe its last run. */
+  isScheduled?: true;
   /** Replicas that exited with code 0 and will not be restarted. */
   completed: number;
   /** Replicas that failed and will not be restarted. */

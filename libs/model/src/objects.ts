@@ -316,7 +316,11 @@ export interface Task extends ObjectMeta {
    * Writer: orchestrator, at creation. Why the task exists: rollout failures count only tasks of the rollout, restart
    * attempts only restarts. `drain` is any move off a node that cannot keep its task: drained, lost or no longer fit.
    */
-  cause: 'create' | 'scale' | 'restart' | 'update' | 'drain';
+  cause: 'create' | 'scale' | 'restart' | 'update' | 'drain' | 'rebalance';
+  /** With the cause `rebalance`: the task of its slot that stops once this one runs. */
+  replaces?: TaskId;
+  /** Writer: orchestrator, at creation. The number of the scheduled service's run that it belongs to. */
+  run?: number;
   /**
    * Writer: orchestrator. When the leader first saw this task of a rollout running, by the leader's clock: the
    * rollout's delay and monitor times count from here, also after a change of leader.
@@ -380,7 +384,7 @@ export interface DerivedFields {
   uniqueKeys?: Record<string, string>;
   indexKeys?: Record<string, string>;
   /** Absent: changes of the row are no events. */
-  shownAs?: { type: string; attributes: Record<string, string> };
+  shownAs?: { type: string; attributes: Record<string, string>; isHistory?: true };
 }
 
 /** A row of a feature's table, as far as the store understands it. It keeps all other fields as they are. */

@@ -6,6 +6,7 @@
  */
 import type { Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
+import { rebalancingIn } from './moves.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isWriter } from './task-data.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
@@ -17,7 +18,7 @@ export function planHandovers(board: ServiceBoard): void {
   const dependencies = new DependencyGate(board);
   for (const slot of board.sortedSlots()) {
     const live = slot.tasks.filter(isLive);
-    if (live.length < 2) continue;
+    if (live.length < 2 || rebalancingIn(slot) !== undefined) continue;
     const staying = live.filter((task) => board.mayStay(slot, task));
     // A running task wins over a newer one: after a rollback, or when a drained node is taken back.
     const incoming = staying.find((task) => board.isRunning(task)) ?? staying.at(-1);

@@ -1,4 +1,6 @@
 /** Decides which tasks should exist: replicated and global services, restarts, rollouts, moves, history. Pure. */
+export * from './cron/index.js';
+export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput } from './planning.js';
 export { isOnTrial, isRolloutActive } from './rollout-status.js';

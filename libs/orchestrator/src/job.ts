@@ -1,6 +1,7 @@
 /**
  * Jobs: tasks that run until they are done, once per run of the job. Every update of the service is another run, with a
- * revision of its own, so a task's revision says which run it belongs to. Source: SwarmKit `orchestrator/jobs`.
+ * revision of its own, so a task's revision says which run it belongs to. The runs of a scheduled service have a board
+ * each (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
  */
 import { isWanted, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
@@ -29,7 +30,9 @@ function planCompletions(board: ServiceBoard): void {
     taken.add(slot.order);
     if (slot.tasks.some((task) => isWanted(task) && !isDone(task))) active += 1;
   }
-  for (let slot = 0; slot < TotalCompletions && active < MaxConcurrent; slot++) {
+  // A replicated service that runs on a schedule keeps its slots' numbers, and with them its volumes.
+  const first = board.service.spec.Mode?.ReplicatedJob === undefined ? 1 : 0;
+  for (let slot = first; slot < first + TotalCompletions && active < MaxConcurrent; slot++) {
     if (taken.has(slot)) continue;
     active += 1;
     board.create({ slot, cause: 'create', revisionId: board.service.revisionId });
@@ -38,14 +41,14 @@ function planCompletions(board: ServiceBoard): void {
 
 function sizeOf(board: ServiceBoard): { MaxConcurrent: number; TotalCompletions: number } {
   const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } =
-    board.service.spec.Mode?.ReplicatedJob ?? {};
+    board.run?.size ?? board.service.spec.Mode?.ReplicatedJob ?? {};
   return { MaxConcurrent, TotalCompletions };
 }
 
 /** Runs a task on every node that was there when the run began; later nodes are no part of it. */
 function planNodes(board: ServiceBoard): void {
   const { view } = board.input;
-  const begunAtMs = view.revisions.get(board.service.revisionId)?.createdAtMs ?? 0;
+  const begunAtMs = (board.run ?? view.revisions.get(board.service.revisionId))?.createdAtMs ?? 0;
   for (const node of view.nodes.all()) {
     if (node.createdAtMs > begunAtMs || !board.acceptsGlobalTask(node.id)) continue;
     const slot = board.slots.get(node.id);

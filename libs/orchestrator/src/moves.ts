@@ -3,14 +3,18 @@
  * The successor runs before the old task is asked to stop, so that clients notice nothing. (Docker stops first.) Tasks with a
  * writable mount are the exception: see `single-writer.ts`.
  */
-import { isWanted } from '#libs/model';
-import type { ServiceBoard } from './service-board.js';
-import { hasEnded, isLive } from './task-predicates.js';
+import { isWanted, type Task } from '#libs/model';
+import type { ServiceBoard, Slot } from './service-board.js';
+import { hasEnded, isLive, isUnplaceable } from './task-predicates.js';
+
+/** Time to pull an image and pass a health check. */
+export const rebalancePatienceMs = 5 * 60_000;
 
 export function planMoves(board: ServiceBoard): void {
   // A global service's task has nowhere to go.
   if (board.isGlobal) return;
   for (const slot of board.sortedSlots()) {
+    planRebalancing(board, slot);
     const live = slot.tasks.filter(isLive);
     const leaving = live.filter((task) => board.mustLeave(task));
     const last = leaving.at(-1);
@@ -24,4 +28,25 @@ export function planMoves(board: ServiceBoard): void {
       if (!board.isRunning(task)) board.desire(task, 'shutdown');
     }
   }
+}
+
+/** The two tasks of a slot that rebalancing moves. */
+export function rebalancingIn({
+  tasks,
+}: Slot): { old: Readonly<Task>; successor: Readonly<Task> } | undefined {
+  const successor = tasks.findLast((task) => task.replaces !== undefined && isLive(task));
+  const old = successor && tasks.find((task) => task.id === successor.replaces && isLive(task));
+  return old && { old, successor };
+}
+
+/** Nothing forces this move, so the old task stops only for a successor that runs. Any other successor is withdrawn. */
+function planRebalancing(board: ServiceBoard, slot: Slot): void {
+  const pair = rebalancingIn(slot);
+  if (pair === undefined) return;
+  const { old, successor } = pair;
+  const untilMs = successor.createdAtMs + rebalancePatienceMs;
+  const isWelcome = board.mayStay(slot, successor) && !isUnplaceable(successor);
+  if (isWelcome && board.isRunning(successor)) board.desire(old, 'shutdown');
+  else if (isWelcome && untilMs > board.input.nowMs) board.wakeAt(untilMs);
+  else board.desire(successor, 'shutdown');
 }

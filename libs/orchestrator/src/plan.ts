@@ -4,6 +4,7 @@
  * its old version.
  */
 import type { ClusterView, Service, ServiceId } from '#libs/model';
+import { forgetRuns, planCron } from './cron/plan-cron.js';
 import { planGlobal } from './global.js';
 import { planHandovers } from './handover.js';
 import { planJob } from './job.js';
@@ -48,11 +49,12 @@ export function planOrchestration(
     (found ??= findDepartures(
       view,
       (input.stoppingWriters ?? StoppingWriters.of(view)).tasks(view),
-      planned.flatMap(({ board }) => board ?? []),
+      planned.flatMap(({ board }) => (board === undefined ? [] : [board, ...board.runs])),
     ));
   const plan: OrchestrationPlan = { changes: [], wakes: new Map(), waiting: [] };
   for (const { id, board } of planned) {
     const part = board === undefined ? planOrphans(view, id, nowMs) : finishPlan(board, departures);
+    if (board === undefined) plan.changes.push(...forgetRuns(view, id));
     for (const change of part.changes) plan.changes.push(change);
     if (board?.waitsForOtherService) plan.waiting.push(id);
     if (part.wakeAtMs === undefined) continue;
@@ -66,8 +68,9 @@ export function planOrchestration(
 function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefined {
   const service = input.view.services.get(id);
   if (service === undefined) return undefined;
-  const board = new ServiceBoard(input, service);
-  if (planTrial(board)) return board;
+  const own = input.view.tasksOfService(id).filter(({ run }) => run === undefined);
+  const board = new ServiceBoard(input, service, own);
+  if (planCron(board) || planTrial(board)) return board;
   for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);
   return board;
 }
@@ -75,8 +78,15 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
 function finishPlan(board: ServiceBoard, departures: () => readonly Departure[]): Plan {
   const { view } = board.input;
   const { id } = board.service;
-  planStartGates(board, departures);
-  planReaping(board);
+  for (const each of [board, ...board.runs]) {
+    planStartGates(each, departures);
+    planReaping(each);
+  }
+  for (const run of board.runs) {
+    board.write(run.changes());
+    if (run.wakeAtMs !== undefined) board.wakeAt(run.wakeAtMs);
+    board.waitsForOtherService ||= run.waitsForOtherService;
+  }
   const restored = restoredRevision(view, view.services.get(id)!);
   const changes = [
     ...(restored === undefined ? [] : [restored]),

@@ -19,6 +19,9 @@ export function restartVerdict(
 ): RestartVerdict {
   const rules = restartRules(board.templateOf(ended.revisionId) ?? board.template);
   if (rules.condition === 'none') return { kind: 'leave' };
+  // With Docker's default policy, a scheduled run that fails would be retried for ever.
+  if (board.run !== undefined && rules.condition === 'any' && rules.maxAttempts === 0)
+    return { kind: 'leave' };
   // A job that was to restart always would never be done.
   const onFailureOnly = rules.condition === 'on-failure' || board.isJob;
   if (onFailureOnly && ended.status.state === 'complete') return { kind: 'leave' };

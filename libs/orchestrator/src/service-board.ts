@@ -48,6 +48,13 @@ export interface NewTask {
   startGate?: Task['startGate'];
 }
 
+/** A run of a scheduled service. Only the number is left of one whose record is gone. */
+export interface RunOfBoard {
+  number: number;
+  createdAtMs?: number;
+  size?: { MaxConcurrent: number; TotalCompletions: number };
+}
+
 export class ServiceBoard {
   readonly input: PlanningInput;
   /** One slot per node. */
@@ -55,6 +62,10 @@ export class ServiceBoard {
   readonly isJob: boolean;
   readonly hasDependencies: boolean;
   readonly slots = new Map<SlotKey, Slot>();
+  /** Set if the board has the tasks of one run, which is planned as a job whatever the service's mode. */
+  readonly run: RunOfBoard | undefined;
+  /** On a service's own board: the boards of its runs. */
+  readonly runs: ServiceBoard[] = [];
   waitsForOtherService = false;
   readonly #taskChanges: Change[] = [];
   readonly #templates: TemplateComparison;
@@ -67,12 +78,14 @@ export class ServiceBoard {
     input: PlanningInput,
     service: Readonly<Service>,
     tasks = input.view.tasksOfService(service.id),
+    run?: RunOfBoard,
   ) {
+    this.run = run;
     this.input = input;
     this.#service = service;
     const mode = service.spec.Mode;
     this.isGlobal = mode?.Global !== undefined || mode?.GlobalJob !== undefined;
-    this.isJob = isJob(service.spec);
+    this.isJob = isJob(service.spec) || run !== undefined;
     this.hasDependencies = dependenciesOf(service.spec).length > 0;
     this.#templates = new TemplateComparison(input.view);
     for (const task of tasks) this.slotFor(task).tasks.push(task);
@@ -266,6 +279,7 @@ export class ServiceBoard {
       status: { state: 'new', atMs: nowMs, message: 'created' },
     };
     if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
+    if (this.run !== undefined) draft.run = this.run.number;
     if (made.startGate !== undefined) draft.startGate = made.startGate;
     if (this.isSingleWriter(draft) || this.hasDependencies) draft.desiredState = 'ready';
     this.#taskChanges.push({ op: 'put', table: 'tasks', object: draft });

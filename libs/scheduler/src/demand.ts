@@ -8,8 +8,9 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
+import { placementRules, type PlacementRules } from './labels.js';
 
-export interface Demand {
+export interface Demand extends PlacementRules {
   service: Readonly<Service>;
   revision: Readonly<Revision>;
   nanoCpus: number;
@@ -53,6 +54,7 @@ export function demandOf(
     isEncrypted: isOnEncrypted(view, service, revision),
     maxReplicasPerNode: service.spec.Mode?.Global === undefined ? (placement?.MaxReplicas ?? 0) : 0,
     spreadOver: (placement?.Preferences ?? []).flatMap(({ Spread }) => Spread?.SpreadDescriptor ?? []),
+    ...placementRules(view, service.spec),
   };
 }
 

@@ -12,7 +12,7 @@ export function emptiestNodes(
   { demand, nowMs, accepts }: Pick<RankingInput, 'demand' | 'nowMs' | 'accepts'>,
   count: number,
 ): NodeLoad[] | undefined {
-  if (demand.spreadOver.length > 0 || count > order.size) return undefined;
+  if (demand.packs || demand.spreadOver.length > 0 || count > order.size) return undefined;
   const found: NodeLoad[] = [];
   for (const load of order.ascending()) {
     const isFree =

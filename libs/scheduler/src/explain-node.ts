@@ -3,7 +3,7 @@ import { satisfiesConstraints, type ClusterView, type Node, type Task } from '#l
 import { hasFree } from './claims.js';
 import { demandOf, type Demand } from './demand.js';
 import { refusingFilter } from './filters.js';
-import type { NodeLoad } from './node-load.js';
+import { add, hasTaskOf, type NodeLoad } from './node-load.js';
 import { NodeLoads } from './node-loads.js';
 
 /** By filter name. A filter without an entry is explained by its own text. */
@@ -23,7 +23,41 @@ const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => strin
   'host port': ({ hostPorts }, { hostPortsInUse }) =>
     `another task uses host port ${hostPorts.filter((port) => hostPortsInUse.has(port)).join(', ')}`,
   'max replicas': ({ maxReplicasPerNode }) => `it has reached the limit of ${maxReplicasPerNode} per node`,
+  near: ({ near }, load) =>
+    near
+      .filter((neighbour) => !hasTaskOf(load, neighbour))
+      .map(
+        ({ name, service }) =>
+          `it has no task of ${name}${service ? '' : ', which does not exist'} (enxame.near)`,
+      )
+      .join('; '),
+  apart: ({ apart }, load) =>
+    apart
+      .filter((neighbour) => hasTaskOf(load, neighbour))
+      .map(({ name }) => `it has a task of ${name} (enxame.apart)`)
+      .join('; '),
 };
+
+/** Why a task that runs on this node breaks `enxame.near` or `enxame.apart`. They are checked only when a task is placed. */
+export function whyMisplaced(demand: Demand, load: NodeLoad): string | undefined {
+  if (demand.near.length + demand.apart.length === 0) return undefined;
+  // The task itself is no reason for a service that keeps apart from itself.
+  add(load.presentByService, demand.service.id, -1);
+  const reason = reasons['near']!(demand, load) || reasons['apart']!(demand, load);
+  add(load.presentByService, demand.service.id, 1);
+  return reason || undefined;
+}
+
+/** The same for a task in the store. Costs one pass over its node's tasks. */
+export function whyTaskIsMisplaced(view: ClusterView, task: Readonly<Task>): string | undefined {
+  const [demand, node] = [demandOf(view, task), view.nodes.get(task.nodeId ?? '')];
+  if (demand === undefined || node === undefined || demand.near.length + demand.apart.length === 0)
+    return undefined;
+  return whyMisplaced(
+    demand,
+    NodeLoads.measureWithout(view, node, () => false),
+  );
+}
 
 export interface NodeRefusal {
   /** The name of the filter. */

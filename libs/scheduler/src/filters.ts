@@ -1,11 +1,12 @@
 /**
  * The filters of the scheduler, in the order they are asked. Each accepts a node or stands as the reason why not; the
- * first that refuses speaks. The words are SwarmKit's (`manager/scheduler/filter.go`): people search for them.
+ * first that refuses speaks. Where SwarmKit has the filter, the words are its own (`manager/scheduler/filter.go`): people
+ * search for them.
  */
 import { normalArchitecture, satisfiesConstraints } from '#libs/model';
 import type { Demand } from './demand.js';
 import { hasFree } from './claims.js';
-import type { NodeLoad } from './node-load.js';
+import { hasTaskOf, type NodeLoad } from './node-load.js';
 
 export interface Filter {
   name: string;
@@ -92,6 +93,18 @@ const demandFilters: readonly Required<Filter>[] = [
     accepts: (demand, load) =>
       (load.presentByService.get(demand.service.id) ?? 0) < demand.maxReplicasPerNode,
     explain: () => 'max replicas per node limit exceed',
+  },
+  {
+    name: 'near',
+    concerns: ({ near }) => near.length > 0,
+    accepts: ({ near }, load) => near.every((neighbour) => hasTaskOf(load, neighbour)),
+    explain: (nodes) => `no task of a service in enxame.near on ${nodesText(nodes)}`,
+  },
+  {
+    name: 'apart',
+    concerns: ({ apart }) => apart.length > 0,
+    accepts: ({ apart }, load) => !apart.some((neighbour) => hasTaskOf(load, neighbour)),
+    explain: (nodes) => `a task of a service in enxame.apart on ${nodesText(nodes)}`,
   },
 ];
 

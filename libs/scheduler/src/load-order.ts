@@ -1,26 +1,27 @@
 /**
- * Nodes by their number of tasks, kept in order while those change: a tournament tree, in which each place above two others has the
+ * Nodes by how full they are, kept in order while that changes: a tournament tree, in which each place above two others has the
  * emptier of their nodes. A change plays the matches above one node again.
  */
+import { fullness } from './fullness.js';
 import type { NodeLoad } from './node-load.js';
 
-/** Stands for the tasks of a node that is out of the tournament. */
-const out = 2 ** 31 - 1;
+/** Stands for the fullness of a node that is out of the tournament. */
+const out = Number.MAX_VALUE;
 
 export class LoadOrder {
   readonly #loads: readonly NodeLoad[];
   readonly #numbers: ReadonlyMap<NodeLoad, number>;
-  /** By the node's number: its tasks when its matches were played. */
-  readonly #totals: Int32Array;
+  /** By the node's number: its fullness when its matches were played. */
+  readonly #totals: Float64Array;
   /** Numbers of nodes. The final is at 1, the matches below `n` at `2n` and `2n + 1`; the second half has the nodes themselves. */
   readonly #winners: Int32Array;
   readonly #stale = new Set<NodeLoad>();
 
-  /** Of nodes with as many tasks the earlier one in `loads` goes first. */
+  /** Of equally full nodes, the earlier one in `loads` goes first. */
   constructor(loads: readonly NodeLoad[]) {
     this.#loads = loads;
     this.#numbers = new Map(loads.map((load, number) => [load, number]));
-    this.#totals = Int32Array.from(loads, ({ stayingTotal }) => stayingTotal);
+    this.#totals = Float64Array.from(loads, fullness);
     this.#winners = new Int32Array(2 * loads.length);
     for (const number of loads.keys()) this.#winners[loads.length + number] = number;
     for (let match = loads.length - 1; match > 0; match--) this.#play(match);
@@ -30,7 +31,7 @@ export class LoadOrder {
     return this.#loads.length;
   }
 
-  /** Call when a node's number of tasks may be another one. */
+  /** Call when a node's fullness may have changed. */
   changed(load: NodeLoad): void {
     this.#stale.add(load);
   }
@@ -39,7 +40,7 @@ export class LoadOrder {
   *ascending(): Generator<NodeLoad, void> {
     for (const load of this.#stale) {
       const number = this.#numbers.get(load);
-      if (number !== undefined) this.#set(number, load.stayingTotal);
+      if (number !== undefined) this.#set(number, fullness(load));
     }
     this.#stale.clear();
     for (let left = this.size; left > 0; left--) {

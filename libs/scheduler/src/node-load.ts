@@ -1,6 +1,7 @@
 /** Load of a node, as the filters and the ranking see it. */
 import { isTerminal, type Node, type NodeId, type RevisionId, type ServiceId, type Task } from '#libs/model';
 import type { Demand } from './demand.js';
+import type { Neighbour } from './labels.js';
 
 /** A service version that failed this often on a node within the window goes there last. SwarmKit's numbers. */
 export const recentFailuresMax = 5;
@@ -10,6 +11,8 @@ export interface NodeLoad {
   node: Readonly<Node>;
   freeNanoCpus: number;
   freeMemoryBytes: number;
+  /** Memory in use by tasks that reserve none, as the node last reported it. */
+  measuredBytes: number;
   /** Wanted tasks. */
   presentByService: Map<ServiceId, number>;
   /** Wanted tasks whose replacements are being placed: they do not count for spreading. */
@@ -37,6 +40,7 @@ export function emptyLoad(node: Readonly<Node>): NodeLoad {
     node,
     freeNanoCpus: node.description.resources.nanoCpus,
     freeMemoryBytes: node.description.resources.memoryBytes,
+    measuredBytes: 0,
     presentByService: new Map(),
     outgoingByService: new Map(),
     stayingTotal: 0,
@@ -49,6 +53,10 @@ export function emptyLoad(node: Readonly<Node>): NodeLoad {
 export function stayingOfService(load: NodeLoad, id: ServiceId): number {
   const present = load.presentByService.get(id) ?? 0;
   return load.outgoingByService.size === 0 ? present : present - (load.outgoingByService.get(id) ?? 0);
+}
+
+export function hasTaskOf(load: NodeLoad, { service }: Neighbour): boolean {
+  return service !== undefined && load.presentByService.has(service.id);
 }
 
 export function keepsFailing(load: NodeLoad, revision: RevisionId, nowMs: number): boolean {

@@ -10,12 +10,14 @@ import {
   type Node,
   type NodeId,
   type RevisionId,
+  type StatsReport,
   type Task,
   type TaskId,
 } from '#libs/model';
 import { countClaim } from './claims.js';
 import { hostPortsOf, reservationOf } from './demand.js';
 import { takesTasks } from './filters.js';
+import { measuredStepBytes } from './fullness.js';
 import { LoadOrder } from './load-order.js';
 import { add, emptyLoad, holdsPlace, type Loads, type NodeLoad } from './node-load.js';
 import type { Refusals } from './refusals.js';
@@ -80,7 +82,7 @@ export class NodeLoads {
     return this.#takers;
   }
 
-  /** The same by their number of tasks. */
+  /** The same by how full they are. */
   order(): LoadOrder {
     this.#order ??= new LoadOrder(this.takers());
     return this.#order;
@@ -90,6 +92,18 @@ export class NodeLoads {
   changed(load: NodeLoad): void {
     this.#order?.changed(load);
     for (const refusals of this.refusals.values()) refusals.changed(load);
+  }
+
+  /** Takes a node's report of what its services use. Until the first one, a new leader ranks by reservations alone. */
+  noteUsage(view: ClusterView, nodeId: NodeId, { services }: Pick<StatsReport, 'services'>): void {
+    const load = this.#loads.get(nodeId);
+    if (load === undefined) return;
+    let bytes = 0;
+    for (const [id, [, memoryBytes]] of Object.entries(services))
+      if (!view.services.get(id)?.spec.TaskTemplate.Resources?.Reservations?.MemoryBytes)
+        bytes += memoryBytes;
+    load.measuredBytes = bytes - (bytes % measuredStepBytes);
+    this.#order?.changed(load);
   }
 
   /** `view` shows the store after the changes. */

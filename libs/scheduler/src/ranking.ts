@@ -1,11 +1,13 @@
 /**
  * Chooses among the nodes that passed the filters. Nodes where this version keeps failing go last, then the node with
- * fewest tasks of the service, then with fewest tasks of all. Spread preferences come before that: the nodes form a
- * tree by label values and each step goes to the branch with fewest tasks of the service.
+ * fewest tasks of the service, then the one with most free CPU and memory. A service that packs takes the fullest
+ * node instead. Spread preferences come before that: the nodes form a tree by label values and each step goes to the
+ * branch with fewest tasks of the service.
  * Source: SwarmKit `manager/scheduler/nodeset.go`, `decision_tree.go`.
  */
 import type { Node } from '#libs/model';
 import type { Demand } from './demand.js';
+import { fullness, isPacked } from './fullness.js';
 import { Heap } from './heap.js';
 import { keepsFailing, stayingOfService, type NodeLoad } from './node-load.js';
 
@@ -13,6 +15,7 @@ interface Candidate {
   load: NodeLoad;
   penalised: boolean;
   ofService: number;
+  fullness: number;
   /** Place among the nodes: decides between equals. */
   order: number;
 }
@@ -74,6 +77,7 @@ export function rankNodes(input: RankingInput): Ranking {
       if (chosen === undefined || leaf === undefined) throw new Error('placed() before best() gave a node');
       for (const branch of path) branch.tasks++;
       chosen.ofService++;
+      chosen.fullness = fullness(chosen.load);
       if (stays) leaf.candidates.firstChanged();
       else leaf.candidates.removeFirst();
       chosen = undefined;
@@ -94,8 +98,13 @@ function grow(input: RankingInput, loads: readonly NodeLoad[], depth: number): B
       order,
       penalised: keepsFailing(load, demand.revision.id, nowMs),
       ofService: ofService(load),
+      fullness: fullness(load),
     }));
-    return { tasks, children: [], candidates: new Heap(candidates, goesBefore) };
+    return {
+      tasks,
+      children: [],
+      candidates: new Heap(candidates, demand.packs ? packsBefore(demand) : goesBefore),
+    };
   }
   const byValue = new Map<string, NodeLoad[]>();
   for (const load of loads) {
@@ -109,7 +118,7 @@ function grow(input: RankingInput, loads: readonly NodeLoad[], depth: number): B
 }
 
 // A node without the label is a branch of its own, as in SwarmKit.
-function labelValue(node: Readonly<Node>, descriptor: string): string {
+export function labelValue(node: Readonly<Node>, descriptor: string): string {
   if (descriptor.startsWith('node.labels.')) {
     return node.spec.Labels?.[descriptor.slice('node.labels.'.length)] ?? '';
   }
@@ -122,6 +131,17 @@ function labelValue(node: Readonly<Node>, descriptor: string): string {
 function goesBefore(a: Candidate, b: Candidate): boolean {
   if (a.penalised !== b.penalised) return b.penalised;
   if (a.ofService !== b.ofService) return a.ofService < b.ofService;
-  if (a.load.stayingTotal !== b.load.stayingTotal) return a.load.stayingTotal < b.load.stayingTotal;
+  if (a.fullness !== b.fullness) return a.fullness < b.fullness;
   return a.order < b.order;
+}
+
+/** The fullest node that is not packed yet. When all are, the emptiest. */
+function packsBefore(demand: Demand): (a: Candidate, b: Candidate) => boolean {
+  return (a, b) => {
+    if (a.penalised !== b.penalised) return b.penalised;
+    const isFull = isPacked(a.load, demand);
+    if (isFull !== isPacked(b.load, demand)) return !isFull;
+    if (a.fullness !== b.fullness) return a.fullness < b.fullness === isFull;
+    return a.order < b.order;
+  };
 }

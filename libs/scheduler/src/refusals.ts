@@ -20,10 +20,17 @@ export class Refusals {
     this.#stale = new Set(loads);
   }
 
-  /** All else of a demand follows from these three. */
-  isOf({ service, revision, isEncrypted }: Demand): boolean {
+  /** All else of a demand follows from these. */
+  isOf(demand: Demand): boolean {
     const own = this.#demand;
-    return own.service.spec === service.spec && own.revision === revision && own.isEncrypted === isEncrypted;
+    const neighbours = ({ near, apart }: Demand): string =>
+      [...near, ...apart].map(({ service }) => service?.id).join();
+    return (
+      own.service.spec === demand.service.spec &&
+      own.revision === demand.revision &&
+      own.isEncrypted === demand.isEncrypted &&
+      neighbours(own) === neighbours(demand)
+    );
   }
 
   /** Call for a new node, too. */

@@ -13,9 +13,11 @@ import {
   type Task,
   type TaskId,
   type TaskState,
+  type Usage,
 } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
+import { NodeLoads } from './node-loads.js';
 import { fitsInPlaceOf, schedule } from './schedule.js';
 import { parseCommand, playStory } from './testing/story-file.js';
 
@@ -32,6 +34,8 @@ class Scene {
   readonly services = new Map<string, Plain<Service>>();
   readonly revisions: Plain<Revision>[] = [];
   readonly tasks = new Map<string, Plain<Task>>();
+  /** Bytes by node and service. */
+  readonly usage = new Map<string, Record<string, Usage>>();
   nowMs = 1_000_000;
 
   view() {
@@ -77,6 +81,11 @@ class Scene {
           nodeId: option('node', ''),
         });
         return '';
+      case 'uses': {
+        const node = option('node', '');
+        this.usage.set(node, { ...this.usage.get(node), [first]: [0, bytesOf(option('memory', '0')), 0, 0] });
+        return '';
+      }
       case 'schedule':
         return this.#schedule();
       case 'fits': {
@@ -108,7 +117,7 @@ class Scene {
       Resources: {
         Reservations: {
           NanoCPUs: Number(option('cpu', '0')) * 1e9,
-          MemoryBytes: Number(option('memory', '0')),
+          MemoryBytes: bytesOf(option('memory', '0')),
           GenericResources: (options.get('wants') ?? []).map((text) => {
             const [Kind = '', value = ''] = text.split(':');
             return Number.isNaN(Number(value))
@@ -135,6 +144,7 @@ class Scene {
       revisionId,
       spec: {
         Name: name,
+        Labels: Object.fromEntries((options.get('label') ?? []).map((label) => label.split('='))),
         TaskTemplate: taskTemplate,
         ...(hostPort === ''
           ? {}
@@ -177,7 +187,10 @@ class Scene {
   }
 
   #schedule(): string {
-    const { placements, unplaced } = schedule(this.view(), { nowMs: this.nowMs });
+    const view = this.view();
+    const loads = NodeLoads.measure(view);
+    for (const [node, services] of this.usage) loads.noteUsage(view, node as NodeId, { services });
+    const { placements, unplaced } = schedule(view, { nowMs: this.nowMs, loads });
     for (const { task, nodeId, genericResources } of placements) {
       const status = { ...task.status, state: 'running' as const };
       this.tasks.set(task.id, { ...task, nodeId, status, ...(genericResources ? { genericResources } : {}) });
@@ -191,6 +204,11 @@ class Scene {
       ...unplaced.map(({ task, explanation }) => `${task.id}: ${explanation}`),
     ].join('\n');
   }
+}
+
+/** `500`, `100M` or `2G`. */
+function bytesOf(text: string): number {
+  return Number.parseInt(text) * ({ M: 2 ** 20, G: 2 ** 30 }[text.at(-1)!] ?? 1);
 }
 
 function makeNode(
@@ -213,7 +231,7 @@ function makeNode(
       platform: { os: 'linux', architecture: option('arch', 'x86_64') },
       resources: {
         nanoCpus: Number(option('cpu', '4')) * 1e9,
-        memoryBytes: Number(option('memory', '1000')),
+        memoryBytes: bytesOf(option('memory', '1000')),
         generic,
       },
       engine: {

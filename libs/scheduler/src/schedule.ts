@@ -87,7 +87,7 @@ export function schedule(view: ClusterView, { nowMs, loads, dataOf }: ScheduleOp
   try {
     countTasksOnTheirWayOut(run, groups.values());
     for (const task of preassigned) placePreassigned(run, task);
-    const ordered = [...groups.values()].sort(oldestFirst);
+    const ordered = neighboursFirst([...groups.values()].sort(oldestFirst));
     // Tasks with data go first: the others can run elsewhere.
     for (const group of ordered)
       group.tasks = group.tasks.filter((task) => !placeWithData(run, group.demand, task, dataOf?.(task)));
@@ -113,6 +113,21 @@ function addToGroup(view: ClusterView, groups: Map<string, Group>, task: Readonl
 function oldestFirst(a: Group, b: Group): number {
   const age = (group: Group) => Math.min(...group.tasks.slice(0, 1000).map((task) => task.createdAtMs));
   return age(a) - age(b) || (a.demand.service.id < b.demand.service.id ? -1 : 1);
+}
+
+/** A service that is to be near or apart from another one is placed after it. */
+function neighboursFirst(groups: readonly Group[]): Group[] {
+  const ordered: Group[] = [];
+  const seen = new Set<Group>();
+  const visit = (group: Group): void => {
+    if (seen.has(group)) return;
+    seen.add(group);
+    for (const { service } of [...group.demand.near, ...group.demand.apart])
+      groups.filter(({ demand }) => demand.service.id === service?.id).forEach(visit);
+    ordered.push(group);
+  };
+  groups.forEach(visit);
+  return ordered;
 }
 
 /**

@@ -145,7 +145,7 @@ function serviceFacts(
   const { Mode: mode = {} } = Spec;
   return {
     name: Spec.Name,
-    ...('ReplicatedJob' in mode || 'GlobalJob' in mode ? { isJob: true } : {}),
+    ...('ReplicatedJob' in mode || 'GlobalJob' in mode || health?.isScheduled ? { isJob: true } : {}),
     ...('Global' in mode ? { isGlobal: true } : {}),
     ...(health === undefined ? {} : { health }),
     running: ServiceStatus.RunningTasks,

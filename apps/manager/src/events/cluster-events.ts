@@ -59,6 +59,7 @@ function describe(change: AppliedChange): Described | undefined {
       return undefined;
     default: {
       const shownAs = (change.after ?? change.before)?.shownAs;
+      if (shownAs?.isHistory && change.after === undefined) return undefined;
       return shownAs && { ...shownAs, id: change.id };
     }
   }

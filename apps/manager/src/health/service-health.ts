@@ -11,7 +11,8 @@ import {
   type Task,
   type TaskTrouble,
 } from '#libs/model';
-import { whyNodeRefuses } from '#libs/scheduler';
+import { isScheduled, lastRunOf } from '#libs/orchestrator';
+import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
 const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000 };
@@ -50,6 +51,7 @@ export function assessService(
   const onlyNode = onlyNodeOf(view, service, live);
   return {
     name: service.spec.Name,
+    ...(isScheduled(view, service) ? { isScheduled: true } : {}),
     completed: completed.size,
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
@@ -78,7 +80,9 @@ function isGlobal({ spec }: Readonly<Service>): boolean {
 
 function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
   const slots = new Map<string | number | undefined, Slot>();
+  const run = lastRunOf(view, service.id)?.number;
   for (const task of view.tasksOfService(service.id)) {
+    if (task.run !== run) continue;
     // Each run of a job has its own revision, and only the current run counts.
     if (task.desiredState === 'remove' || (isJob(service.spec) && task.revisionId !== service.revisionId))
       continue;
@@ -119,6 +123,7 @@ function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): 
   const [first] = live;
   if (first?.nodeId === undefined || live.length < 2 || isGlobal(service) || isJob(service.spec))
     return undefined;
+  if (first.run !== undefined || placementRules(view, service.spec).packs) return undefined;
   if (!live.every((task) => isUp(task) && task.nodeId === first.nodeId)) return undefined;
   // Moving a replica would separate it from its data.
   if (service.spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type }) => Type === 'volume'))

@@ -9,11 +9,15 @@ import {
   type ClusterView,
   type Network,
   type Node,
+  type NodeId,
   type Service,
   type ServiceId,
+  type StatsReport,
   type Task,
 } from '#libs/model';
 import {
+  cronRuns,
+  cronSettings,
   isActiveMove,
   requestCounts,
   StoppingWriters,
@@ -60,7 +64,14 @@ export class Agenda {
     this.#stoppingWriters.follow(view, changes);
     for (const change of changes) this.#note(view, change);
     this.#noteVolumes(view, changes);
+    for (const { after } of cronRuns.changesIn({ changes })) if (after) this.#press(after.serviceId);
+    if (cronSettings.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
+  }
+
+  /** What the nodes measure decides between them, but is no reason to plan. */
+  noteUsage(view: ClusterView, nodeId: NodeId, report: StatsReport): void {
+    this.#loads.noteUsage(view, nodeId, report);
   }
 
   /**

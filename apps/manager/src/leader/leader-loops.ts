@@ -10,6 +10,8 @@ import {
   type ClusterStore,
   type ClusterView,
   type IdSource,
+  type NodeId,
+  type StatsReport,
 } from '#libs/model';
 import type { Clock } from '../clock.js';
 import { deriveInParts, type Derivation } from '../derive-in-parts.js';
@@ -88,6 +90,10 @@ export class LeaderLoops {
     this.#agenda = undefined;
     clearTimeout(this.#wakeTimer);
     await this.reconciler.stop();
+  }
+
+  noteUsage(nodeId: NodeId, report: StatsReport): void {
+    this.#agenda?.noteUsage(this.#options.store.view(), nodeId, report);
   }
 
   /** Runs one pass. Returns the shortest wait before the next. */

@@ -9,6 +9,7 @@ import {
 } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
+import { decisionsBetween, rebalance, runNow } from './testing/placement-actions.js';
 import { promote, reportRequests, type Requests } from './testing/rollout-actions.js';
 import { World } from './testing/world.js';
 
@@ -28,6 +29,8 @@ class Stage {
   readonly #startMs = this.world.nowMs;
   readonly #lines: string[] = [];
   readonly #names = new Map<string, string>();
+  /** Leaves out what happens to tasks. */
+  #isQuiet = false;
 
   constructor() {
     this.world.checkers.push((before, after) => {
@@ -42,6 +45,8 @@ class Stage {
             `${service.spec.Name} traffic: ${percent === undefined ? 'not split' : `${percent}% new`}`,
           );
       }
+      for (const decision of decisionsBetween(before, after)) this.#say(decision);
+      if (this.#isQuiet) return;
       for (const task of after.tasks.all()) this.#tell(before.tasks.get(task.id), task);
     });
   }
@@ -93,6 +98,18 @@ class Stage {
               `${number} ${spec.TaskTemplate.ContainerSpec?.Image} ${outcome}${restores ? `, restores ${restores}` : ''}`,
           )
           .join('\n');
+      case 'quiet':
+        this.#isQuiet = first !== 'off';
+        break;
+      case 'leaderless':
+        this.world.changeLeader(Number(first) * 1000);
+        break;
+      case 'cron-run':
+        runNow(this.world, first as ServiceId);
+        break;
+      case 'rebalance':
+        rebalance(this.world, first === 'auto' ? 'auto' : 'now');
+        break;
       case 'volumes':
         return this.#volumes();
       case 'forget':
@@ -252,6 +269,12 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
   if (option('depends-on') !== undefined)
     spec.Labels = { ...spec.Labels, 'enxame.depends-on': option('depends-on')! };
   if (option('job') !== undefined) spec.Mode = { ReplicatedJob: { TotalCompletions: Number(option('job')) } };
+  // Underscores stand for spaces, and an empty value removes the label.
+  for (const label of options.get('label') ?? []) {
+    const [key = '', value = ''] = label.split('=');
+    spec.Labels = { ...spec.Labels, [key]: value.replaceAll('_', ' ') };
+    if (value === '') delete spec.Labels[key];
+  }
   const memory = option('memory');
   if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
   const constraints = options.get('constraint');

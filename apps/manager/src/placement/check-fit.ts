@@ -7,6 +7,7 @@ import {
   isTerminal,
   isWanted,
   satisfiesConstraints,
+  wantedReplicas,
   type Change,
   type ClusterView,
   type Draft,
@@ -115,8 +116,7 @@ function globalNodes(view: ClusterView, { spec }: Readonly<Service>): NodeId[] {
 
 function countOf(view: ClusterView, service: Readonly<Service>): number {
   if (isGlobal(service)) return globalNodes(view, service).length;
-  const { Replicated, ReplicatedJob } = service.spec.Mode ?? {};
-  return Replicated?.Replicas ?? ReplicatedJob?.MaxConcurrent ?? 1;
+  return wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.MaxConcurrent ?? 1;
 }
 
 function seatsOf(view: ClusterView, service: Readonly<Service>): Seat[] {

@@ -1,6 +1,8 @@
-/** Where tasks would go. `libs/scheduler` decides where they do go. */
+/** Checks whether tasks would fit, and rebalances those that run. `libs/scheduler` places new ones. */
 import { Module } from '@nestjs/common';
 import { FitController } from './fit.controller.js';
+import { RebalanceController } from './rebalance.controller.js';
+import { Rebalancer } from './rebalancer.js';
 
-@Module({ controllers: [FitController] })
+@Module({ controllers: [FitController, RebalanceController], providers: [Rebalancer] })
 export class PlacementModule {}

@@ -1,7 +1,8 @@
 /** Every feature's service labels, in the order of `docs/labels.md`. */
 import { gatewayLabels } from '#libs/gateway';
 import type { LabelGroup } from '#libs/model';
-import { dependencyLabels, rolloutLabels, scaleLabels, volumeLabels } from '#libs/orchestrator';
+import { cronLabels, dependencyLabels, rolloutLabels, scaleLabels, volumeLabels } from '#libs/orchestrator';
+import { placementLabels } from '#libs/scheduler';
 import { certificateLabels } from '../certificates/own-certificate.js';
 import { routeWarnings } from '../gateway/route-warnings.js';
 
@@ -11,5 +12,7 @@ export const labelGroups: readonly LabelGroup[] = [
   rolloutLabels,
   scaleLabels,
   dependencyLabels,
+  cronLabels,
+  placementLabels,
   volumeLabels,
 ];

@@ -15,7 +15,7 @@ import {
   type Task,
 } from '#libs/model';
 import { partWith, subnetsOf, twinAddress } from '#libs/network';
-import { withReplicas } from '#libs/orchestrator';
+import { isScheduled, lastRunOf, withReplicas } from '#libs/orchestrator';
 import { presentMeta } from '../api/edge/present.js';
 
 // Docker leaves out the durations that are 0.
@@ -38,6 +38,7 @@ export function presentService(
     ...(service.updateStatus === undefined
       ? {}
       : { UpdateStatus: presentUpdateStatus(service.updateStatus) }),
+    ...(isScheduled(view, service) ? { UpdateStatus: presentScheduled(service) } : {}),
     ...presentJobStatus(view, service),
     ...(options.withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
   };
@@ -118,6 +119,12 @@ function presentUpdateStatus(status: NonNullable<Service['updateStatus']>): Reco
   };
 }
 
+/** Deploying a scheduled service starts no task. Without a completed update, the docker CLI would wait for one. */
+function presentScheduled({ updatedAtMs: atMs }: Readonly<Service>): Record<string, unknown> {
+  const message = 'the service runs on a schedule: see "enxame cron ls"';
+  return presentUpdateStatus({ state: 'completed', startedAtMs: atMs, completedAtMs: atMs, message });
+}
+
 interface ServiceStatus {
   RunningTasks: number;
   DesiredTasks: number;
@@ -126,11 +133,15 @@ interface ServiceStatus {
 
 /**
  * Docker counts running tasks on nodes that are up, and wants as many as the spec says, or as a global one has. Of a
- * job it counts the present run, and wants as many as may run at once.
+ * job it counts the present run, and wants as many as may run at once. A scheduled service wants only the tasks that its runs have.
  */
 export function serviceStatus(view: ClusterView, service: Readonly<Service>): ServiceStatus {
   const all = view.tasksOfService(service.id);
-  const tasks = isJob(service.spec) ? all.filter(({ revisionId }) => revisionId === service.revisionId) : all;
+  const hasSchedule = isScheduled(view, service);
+  const lastRun = hasSchedule ? lastRunOf(view, service.id)?.number : undefined;
+  const isOfRun = (task: Readonly<Task>): boolean =>
+    hasSchedule ? task.run === lastRun || taskIsWanted(task) : task.revisionId === service.revisionId;
+  const tasks = hasSchedule || isJob(service.spec) ? all.filter(isOfRun) : all;
   const wanted = tasks.filter((task) => taskIsWanted(task));
   const running = tasks.filter(
     (task) =>
@@ -141,7 +152,9 @@ export function serviceStatus(view: ClusterView, service: Readonly<Service>): Se
   );
   return {
     RunningTasks: running.length,
-    DesiredTasks: wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.MaxConcurrent ?? wanted.length,
+    DesiredTasks: hasSchedule
+      ? wanted.length
+      : (wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.MaxConcurrent ?? wanted.length),
     CompletedTasks: tasks.filter((task) => task.status.state === 'complete').length,
   };
 }

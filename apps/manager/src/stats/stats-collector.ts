@@ -31,6 +31,8 @@ export interface StatsCollectorOptions {
   telemetry: Pick<Telemetry, 'recordUsage'>;
   traffic: Pick<TrafficFeed, 'subscribe' | 'latestReports'>;
   clock: Clock;
+  /** Called with every valid report. */
+  onReport?(nodeId: NodeId, report: StatsReport): void;
 }
 
 export class StatsCollector {
@@ -102,7 +104,9 @@ export class StatsCollector {
   receive(nodeId: NodeId, bytes: Buffer): void {
     if (bytes.length === 0) return;
     const { store, clock } = this.#options;
-    this.#current.set(nodeId, decodeReport(bytes, nodeId, store.view()), clock.nowMs());
+    const report = decodeReport(bytes, nodeId, store.view());
+    this.#current.set(nodeId, report, clock.nowMs());
+    this.#options.onReport?.(nodeId, report);
   }
 
   current(subject: Subject, id: string): Readonly<Usage> | undefined {

@@ -1,5 +1,7 @@
 /** Why a service is not as declared: its update, its tasks and its ports. Pure. */
-import { isJob, type ClusterView, type PortConflict, type Service, type Task } from '#libs/model';
+import { isJob, isWanted, type ClusterView, type PortConflict, type Service, type Task } from '#libs/model';
+import { lastRunOf, readCron } from '#libs/orchestrator';
+import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../services/service.presenter.js';
 import { cause, otherPort, suggest } from './cause.js';
@@ -44,12 +46,15 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
     ...suspects.map((suspect) => taskCause(view, service, suspect)),
     ...portCauses(name, portConflicts),
     ...rolloutCauses(service, suspects.length > 0),
-    ...(desired === 0 && health.abandoned === 0 ? globalCauses(view, service) : []),
+    ...(desired === 0 && health.abandoned === 0 && !health.isScheduled ? globalCauses(view, service) : []),
+    ...scheduleCauses(view, service, suspects.length > 0),
+    ...placementCauses(view, service),
   ];
-  const count = isJob(service.spec)
+  const runsToCompletion = isJob(service.spec) || health.isScheduled;
+  const count = runsToCompletion
     ? `Job ${name} has ${running} running and ${health.completed} completed tasks`
     : `Service ${name} has ${running}/${desired} replicas running`;
-  if (causes.length === 0 && !isJob(service.spec) && running + health.completed < desired)
+  if (causes.length === 0 && !runsToCompletion && running + health.completed < desired)
     causes.push(cause('starting', 'Its tasks are being created or replaced.'));
   const outlook =
     health.abandoned > 0
@@ -72,8 +77,14 @@ function rolloutCauses(
     case 'rollback_started':
       return [cause('rollout', 'The last update is being rolled back.', { details })];
     case 'rollback_completed':
-      // A rollback that somebody asked for leaves no failed task, and the service is as they declared.
-      return hasSuspects ? [cause('rollout', 'The last update was rolled back.')] : [];
+      // A rollback that somebody asked for leaves no reason and no failed task, and the service is as they declared.
+      return hasSuspects || status.reason
+        ? [
+            cause('rollout', 'The last update was rolled back.', {
+              details: status.reason ? [status.reason] : [],
+            }),
+          ]
+        : [];
     case 'paused':
     case 'rollback_paused':
       return [
@@ -97,6 +108,43 @@ function portCauses(service: string, conflicts: readonly NodePortConflict[]): Ca
       suggestions: [otherPort(service)],
     }),
   );
+}
+
+function scheduleCauses(
+  view: ClusterView,
+  { id, spec }: Readonly<Service>,
+  hasSuspects: boolean,
+): CauseDto[] {
+  const { error } = readCron(view, spec);
+  if (error !== undefined) return [cause('schedule', `The service is not scheduled: ${error}`)];
+  const run = lastRunOf(view, id);
+  if (run?.state !== 'failed') return [];
+  const suggestions = [
+    suggest('See the earlier runs', `enxame cron history ${spec.Name}`),
+    suggest('Run it again now', `enxame cron run --wait ${spec.Name}`),
+  ];
+  return [
+    cause('schedule', `Run ${run.number} failed${hasSuspects ? '.' : `: ${run.reason}`}`, { suggestions }),
+  ];
+}
+
+/** The services that `enxame.near` and `enxame.apart` name may have moved since the task was placed. */
+function placementCauses(view: ClusterView, { id, spec }: Readonly<Service>): CauseDto[] {
+  const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+  for (const task of new Map(running.map((each) => [each.nodeId, each])).values()) {
+    const reason = whyTaskIsMisplaced(view, task);
+    if (reason === undefined) continue;
+    const [name, node] = [`${spec.Name}.${task.slot}`, view.nodes.get(task.nodeId!)?.description.hostname];
+    const suggestions = [suggest('Move it to a node that suits it', 'enxame rebalance')];
+    return [
+      cause('placement', `Task ${name} should not be on ${node}: ${reason}`, {
+        task: name,
+        node,
+        suggestions,
+      }),
+    ];
+  }
+  return [];
 }
 
 /** A global service that no node accepts has no task to ask about. */

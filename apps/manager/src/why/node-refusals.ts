@@ -39,6 +39,15 @@ const fixes: Readonly<Record<string, (service: string) => SuggestionDto[]>> = {
       `docker service update --replicas-max-per-node N ${service}`,
     ),
   ],
+  near: (service) => [
+    suggest(
+      'Start the other service, or remove the rule',
+      `docker service update --label-rm enxame.near ${service}`,
+    ),
+  ],
+  apart: (service) => [
+    suggest('Add a node, or remove the rule', `docker service update --label-rm enxame.apart ${service}`),
+  ],
 };
 
 export function explainRefusals(

@@ -35,6 +35,10 @@ export interface AuditPage {
   items: Array<AuditEntry>;
 }
 
+export interface AutoRebalance {
+  enabled: boolean;
+}
+
 export interface Autoscaling {
   id: string;
   name: string;
@@ -126,6 +130,49 @@ export interface CreatedToken {
   /** This manager's HTTPS API. Absent if it could not be opened */
   url?: string;
   warnings: Array<string>;
+}
+
+export interface CronJob {
+  service: string;
+  serviceId: string;
+  stack?: string;
+  schedule?: string;
+  timezone?: string;
+  overlap?: 'skip' | 'allow' | 'replace';
+  nextAt?: string;
+  /** Runs in progress */
+  running: number;
+  /** The latest that was not skipped */
+  lastRun?: CronRun;
+  /** The labels are invalid, so the service has no schedule */
+  error?: string;
+}
+
+export interface CronJobList {
+  items: Array<CronJob>;
+  /** Whether swarm-cronjob's labels are read */
+  swarmCronjob: boolean;
+}
+
+export interface CronRun {
+  number: number;
+  /** For a manual run, when it was requested */
+  scheduledAt: string;
+  trigger: 'schedule' | 'manual';
+  state: 'running' | 'succeeded' | 'failed' | 'replaced' | 'skipped';
+  reason?: string;
+  startedAt?: string;
+  finishedAt?: string;
+}
+
+export interface CronRunList {
+  /** Newest first */
+  items: Array<CronRun>;
+}
+
+export interface CronTimes {
+  /** In UTC */
+  times: Array<string>;
 }
 
 export interface Explanation {
@@ -297,6 +344,16 @@ export interface NodeTasks {
   tasks: number;
 }
 
+export interface PlannedMove {
+  /** Such as web.2 */
+  task: string;
+  /** Hostname */
+  from: string;
+  /** Hostname */
+  to: string;
+  reason: string;
+}
+
 export interface RatesPoint {
   requestsPerSecond: number;
   /** Requests that got a 5xx status or no response */
@@ -306,6 +363,21 @@ export interface RatesPoint {
   p95Ms: number;
   /** Start of the step, in ISO 8601 */
   time: string;
+}
+
+export interface RebalancePlan {
+  /** The first 1,000 at most */
+  moves: Array<PlannedMove>;
+  /** Replicated services that may not move */
+  skipped: Array<SkippedService>;
+}
+
+export interface RebalanceStatus {
+  auto: boolean;
+  /** Set while a requested run lasts. Its moves have higher numbers */
+  requestedAfter?: number;
+  /** The last 100, oldest first */
+  moves: Array<TaskMove>;
 }
 
 export interface Rollout {
@@ -458,6 +530,11 @@ export interface SetAcme {
   dnsCredentials?: Record<string, string>;
 }
 
+export interface SkippedService {
+  service: string;
+  reason: string;
+}
+
 export interface SpecDifference {
   /** `Image`, `Env.LOG_LEVEL`, `UpdateConfig.Order` */
   field: string;
@@ -490,6 +567,26 @@ export interface Suggestion {
   text: string;
   /** Words in capitals are for the user to fill in */
   command?: string;
+}
+
+export interface SwarmCronjob {
+  enabled: boolean;
+  /** Of schedules that name none. Default: UTC */
+  timezone?: string;
+}
+
+export interface TaskMove {
+  /** Such as web.2 */
+  task: string;
+  /** Hostname */
+  from: string;
+  /** Hostname */
+  to: string;
+  reason: string;
+  number: number;
+  startedAt: string;
+  state: 'moving' | 'done' | 'failed';
+  error?: string;
 }
 
 export interface TaskPage {
@@ -675,6 +772,50 @@ export interface Operations {
     };
     line: ChangeBatch;
   };
+  /** List a scheduled service's runs and skipped times */
+  listCronRuns: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: CronRunList;
+  };
+  /** Run a scheduled service now. 409 if its overlap policy forbids that */
+  runCronJob: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: CronRun;
+  };
+  /** List the next times of a cron expression */
+  listCronTimes: {
+    request: {
+      query: {
+        expression: string;
+        timezone?: string;
+        /** ISO 8601. Default: now */
+        from?: string;
+        /** Default: 5 */
+        count?: number;
+      };
+    };
+    response: CronTimes;
+  };
+  /** Start or stop reading swarm-cronjob's labels */
+  setSwarmCronjob: {
+    request: {
+      body: SwarmCronjob;
+    };
+    response: SwarmCronjob;
+  };
+  /** List scheduled services, ordered by name */
+  listCronJobs: {
+    request: object;
+    response: CronJobList;
+  };
   /** List the features that depend on the version of the managers */
   listFeatures: {
     request: object;
@@ -744,6 +885,28 @@ export interface Operations {
       body: FitRequest;
     };
     response: Fit;
+  };
+  /** Turn automatic rebalancing on or off */
+  setAutoRebalance: {
+    request: {
+      body: AutoRebalance;
+    };
+    response: AutoRebalance;
+  };
+  /** List the moves that rebalancing would make now */
+  planRebalance: {
+    request: object;
+    response: RebalancePlan;
+  };
+  /** Get the setting and the latest moves of rebalancing */
+  getRebalance: {
+    request: object;
+    response: RebalanceStatus;
+  };
+  /** Start moving tasks until they are spread evenly */
+  startRebalance: {
+    request: object;
+    response: RebalanceStatus;
   };
   /** List the gateway's routes with their certificates and errors */
   listRoutes: {
@@ -960,6 +1123,11 @@ export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
   watchChanges: ['GET', '/enxame/v1/changes'],
+  listCronRuns: ['GET', '/enxame/v1/cron/{service}/runs'],
+  runCronJob: ['POST', '/enxame/v1/cron/{service}/runs'],
+  listCronTimes: ['GET', '/enxame/v1/cron/next'],
+  setSwarmCronjob: ['PUT', '/enxame/v1/cron/swarm-cronjob'],
+  listCronJobs: ['GET', '/enxame/v1/cron'],
   listFeatures: ['GET', '/enxame/v1/features'],
   removeAcme: ['DELETE', '/enxame/v1/gateway/acme'],
   getAcme: ['GET', '/enxame/v1/gateway/acme'],
@@ -970,6 +1138,10 @@ export const routes = {
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],
+  setAutoRebalance: ['PUT', '/enxame/v1/rebalance/auto'],
+  planRebalance: ['GET', '/enxame/v1/rebalance/plan'],
+  getRebalance: ['GET', '/enxame/v1/rebalance'],
+  startRebalance: ['POST', '/enxame/v1/rebalance'],
   listRoutes: ['GET', '/enxame/v1/routes'],
   compareSecret: ['POST', '/enxame/v1/secrets/{name}/compare'],
   explainService: ['GET', '/enxame/v1/services/{id}/why'],

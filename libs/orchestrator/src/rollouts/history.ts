@@ -17,6 +17,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
+import { isScheduled } from '../cron/labels.js';
 import { isOnTrial, isRolloutActive } from '../rollout-status.js';
 import { canonical, TemplateComparison } from '../template.js';
 import { rolloutsFeature } from './settings.js';
@@ -71,6 +72,7 @@ function currentEntry(view: ClusterView, service: Readonly<Service>): HistoryEnt
 export function outcomeOf(view: ClusterView, service: Readonly<Service>): Outcome {
   const state = service.updateStatus?.state;
   if (isJob(service.spec) || state === 'completed' || state === 'rollback_completed') return 'succeeded';
+  if (isScheduled(view, service)) return 'succeeded';
   if (state === 'paused' || state === 'rollback_paused') return 'failed';
   const tasks = view.tasksOfService(service.id);
   if (tasks.length === 0 && (wantedReplicas(service) ?? 0) > 0) return 'in-progress';

@@ -70,12 +70,13 @@ function isUnplaceable({ health }: ServiceFacts): boolean {
 
 function commandsFor(service: ServiceFacts): string[] {
   const { name, health } = service;
+  const runAgain = health?.isScheduled ? 'enxame cron run' : 'docker service update --force';
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
   return [
     `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`docker service logs --tail 20 ${name}`] : []),
     ...(isPaused(service) ? [`docker service rollback ${name}`] : []),
-    ...(health?.abandoned ? [`docker service update --force ${name}   # runs it again`] : []),
+    ...(health?.abandoned ? [`${runAgain} ${name}   # runs it again`] : []),
   ];
 }
 

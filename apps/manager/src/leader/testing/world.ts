@@ -19,6 +19,7 @@ import {
 } from '#libs/model';
 import { specUpdate } from '#libs/orchestrator';
 import { applyChanges } from '#libs/store';
+import { planRebalance, type RebalancePlan } from '../../placement/plan-rebalance.js';
 import { Agenda } from '../agenda.js';
 import type { Scope } from '../loops.js';
 import { leaderLoops } from '../loops.js';
@@ -40,6 +41,7 @@ export class World {
   /** A pass leaves the rest to the next one, as the leader of a large cluster does. */
   tasksPerPassMax = Infinity;
   #agenda: Agenda;
+  #rebalancing: RebalancePlan = { changes: [] };
   #ids = 0;
 
   constructor(times: AgentTimes) {
@@ -71,7 +73,7 @@ export class World {
       const scope = this.#agenda.due(this.view, this.nowMs, this.tasksPerPassMax);
       const plan = this.#plan(scope);
       if (plan.changes.length === 0) {
-        if (this.#agenda.isBehind) continue;
+        if (this.#agenda.isBehind || this.#rebalance()) continue;
         if ((this.#agenda.wakeAtMs ?? Infinity) <= this.nowMs) throw new Error('the loops wake for nothing');
         this.agents.observe(this.view, this.nowMs);
         return;
@@ -82,6 +84,22 @@ export class World {
       if (kept < last.length) this.#agenda = Agenda.of(this.view);
     }
     throw new Error(`the loops still want changes after ${passesMax} passes: ${JSON.stringify(last)}`);
+  }
+
+  /** True if it changed something. */
+  #rebalance(): boolean {
+    const { view, nowMs, newId } = this;
+    this.#rebalancing = planRebalance({ view, nowMs, newId, restUntilMs: this.#rebalancing.restUntilMs });
+    this.commit(this.#rebalancing.changes);
+    return this.#rebalancing.changes.length > 0;
+  }
+
+  /** The cluster has no leader for a while. Then a new one starts from the store alone. */
+  changeLeader(afterMs: number): void {
+    this.nowMs += afterMs;
+    this.#agenda = Agenda.of(this.view);
+    this.#rebalancing = { changes: [] };
+    this.settle();
   }
 
   /** Plans what is on the agenda, and everything: both must come to the same, unless the agenda may leave something. */
@@ -116,7 +134,11 @@ export class World {
 
   /** Jumps to the next event within the time. False when there is none: time has passed and nothing happened. */
   advance(untilMs: number): boolean {
-    const next = Math.min(this.agents.nextAtMs() ?? Infinity, this.#agenda.wakeAtMs ?? Infinity);
+    const next = Math.min(
+      this.agents.nextAtMs() ?? Infinity,
+      this.#agenda.wakeAtMs ?? Infinity,
+      this.#rebalancing.wakeAtMs ?? Infinity,
+    );
     if (next > untilMs) {
       this.nowMs = untilMs;
       return false;

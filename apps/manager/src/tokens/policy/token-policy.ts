@@ -8,6 +8,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
+import { placementRules } from '#libs/scheduler';
 import { isDeepStrictEqual } from 'node:util';
 import {
   forbidden,
@@ -90,6 +91,9 @@ class TokenPolicy implements WritePolicy {
     ];
     // The service's own validation refuses references to what does not exist.
     for (const [noun, object] of used) if (object !== undefined) requireInScope(access, noun, object.spec);
+    const { near, apart } = placementRules(view, spec);
+    for (const { service } of [...near, ...apart])
+      if (service) requireInScope(access, 'service', service.spec);
     const ownership = new Ownership(view, access);
     // A certificate's secret may be created later, and then only its name says whose it is.
     for (const name of certificateSecretsOf(spec)) ownership.requireOwnName('secret', name);

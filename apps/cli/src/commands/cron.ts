@@ -1,0 +1,56 @@
+/** Commands for services that run on a schedule. */
+import { Argument } from 'commander';
+import { listJobs, listRuns, printTimes, runJob, setSwarmCronjob } from '../cron/cron.js';
+import { wholeNumber, type CliCommand } from './command.js';
+
+export function addCronCommands(program: CliCommand): void {
+  const cron = program
+    .command('cron')
+    .description('Manage services that run on a schedule (label enxame.cron)');
+
+  cron
+    .command('ls')
+    .description('List scheduled services with their last and next run')
+    .option('--json', 'Print JSON', false)
+    .example('enxame cron ls')
+    .action(listJobs);
+
+  cron
+    .command('run')
+    .description('Run a scheduled service now')
+    .argument('<service>', 'Service name or ID')
+    .option('--wait', 'Wait until the run ends. Exits 1 unless it succeeds', false)
+    .option('--json', 'Print JSON', false)
+    .example('enxame cron run --wait backup')
+    .action(runJob);
+
+  cron
+    .command('history')
+    .description('List the runs and skipped times of a scheduled service, newest first')
+    .argument('<service>', 'Service name or ID')
+    .option('--json', 'Print JSON', false)
+    .example('enxame cron history backup')
+    .action(listRuns);
+
+  cron
+    .command('next')
+    .description('Print the next times of a cron expression in UTC. Needs no cluster')
+    .argument('<expression>', 'Cron expression, in quotes')
+    .option('--from <instant>', 'Print times after this one, in ISO 8601 (default: now)')
+    .option('--count <number>', 'Number of times to print', wholeNumber, 5)
+    .option('--timezone <zone>', 'Time zone of the expression (default: UTC)')
+    .option('--json', 'Print JSON', false)
+    .example("enxame cron next '30 3 * * *' --timezone Europe/Lisbon --count 3")
+    .action(printTimes);
+
+  cron
+    .command('swarm-cronjob')
+    .description(
+      "Read the labels of swarm-cronjob (swarm.cronjob.*). Remove swarm-cronjob's own service first",
+    )
+    .addArgument(new Argument('<setting>', 'on or off').choices(['on', 'off']))
+    .option('--timezone <zone>', "The TZ variable of swarm-cronjob's service, if it had one")
+    .option('--json', 'Print JSON', false)
+    .example('enxame cron swarm-cronjob on --timezone Europe/Paris')
+    .action(setSwarmCronjob);
+}

@@ -1,0 +1,20 @@
+/** The command that evens tasks out over the nodes. */
+import { Option } from 'commander';
+import { rebalance } from '../rebalance/rebalance.js';
+import type { CliCommand } from './command.js';
+
+export function addRebalanceCommand(program: CliCommand): void {
+  program
+    .command('rebalance')
+    .description('Spread replicas evenly over the nodes, one task at a time. Exits 1 if a move fails')
+    .option('--dry-run', 'Print the moves without making them', false)
+    .addOption(
+      new Option('--auto <setting>', 'Rebalance automatically once a node has been steady for five minutes')
+        .choices(['on', 'off'])
+        .conflicts('dryRun'),
+    )
+    .option('--json', 'Print JSON', false)
+    .example('enxame rebalance --dry-run')
+    .example('enxame rebalance --auto on')
+    .action(rebalance);
+}

@@ -1,0 +1,109 @@
+/** `enxame cron`. */
+import type { ApiClient, Operations } from '#libs/api-client';
+import { listTimes } from '#libs/orchestrator';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { apiClient } from '../api.js';
+import { printJson } from '../print-json.js';
+import { aligned } from '../status/screen.js';
+import { throughOutage } from '../through-outage.js';
+import { UserError } from '../user-error.js';
+
+type Run = Operations['runCronJob']['response'];
+
+const pollMs = 250;
+
+export async function listJobs({ json }: { json: boolean }): Promise<void> {
+  const list = await apiClient().call('listCronJobs');
+  if (json) return printJson(list);
+  const rows = list.items.map(
+    ({ service, schedule = '-', timezone = '-', overlap = '-', nextAt = '-', lastRun }) => [
+      service,
+      schedule,
+      timezone,
+      overlap,
+      lastRun === undefined ? '-' : `${toSecond(lastRun.scheduledAt)} ${lastRun.state}`,
+      nextAt,
+    ],
+  );
+  console.log(
+    aligned([['SERVICE', 'SCHEDULE', 'TIME ZONE', 'OVERLAP', 'LAST RUN', 'NEXT RUN'], ...rows]).join('\n'),
+  );
+  for (const { service, error } of list.items)
+    if (error) console.error(`Service ${service} is not scheduled: ${error}`);
+}
+
+export async function listRuns(service: string, { json }: { json: boolean }): Promise<void> {
+  const list = await apiClient().call('listCronRuns', { params: { service } });
+  if (json) return printJson(list);
+  const rows = list.items.map((run) => [
+    String(run.number),
+    toSecond(run.scheduledAt),
+    run.trigger,
+    run.state,
+    durationOf(run),
+    run.reason ?? '',
+  ]);
+  console.log(aligned([['RUN', 'SCHEDULED', 'TRIGGER', 'STATE', 'DURATION', 'REASON'], ...rows]).join('\n'));
+}
+
+export async function runJob(
+  service: string,
+  { wait, json }: { wait: boolean; json: boolean },
+): Promise<void> {
+  const client = apiClient();
+  let run = await client.call('runCronJob', { params: { service } });
+  if (!json)
+    console.log(`Started run ${run.number} of ${service}. To see its output: docker service logs ${service}`);
+  if (wait) {
+    run = await untilEnded(client, service, run);
+    if (run.state !== 'succeeded') process.exitCode = 1;
+    const outcome = run.state === 'replaced' ? 'was replaced' : run.state;
+    if (!json)
+      console.log(
+        `Run ${run.number} ${outcome} after ${durationOf(run)}${run.reason ? `: ${run.reason}` : '.'}`,
+      );
+  }
+  if (json) printJson(run);
+}
+
+async function untilEnded(client: ApiClient, service: string, { number }: Run): Promise<Run> {
+  for (;;) {
+    await sleep(pollMs);
+    const { items } = await throughOutage(() => client.call('listCronRuns', { params: { service } }));
+    const run = items.find((each) => each.number === number);
+    if (run === undefined)
+      throw new UserError(`run ${number} of ${service} has ended and is no longer in the history`);
+    if (run.state !== 'running') return run;
+  }
+}
+
+export function printTimes(
+  expression: string,
+  { json, ...options }: { from?: string; count: number; timezone?: string; json: boolean },
+): void {
+  const times = listTimes({ expression, ...options }, Date.now());
+  if (json) printJson({ times });
+  else console.log(times.join('\n'));
+}
+
+export async function setSwarmCronjob(
+  setting: string,
+  { timezone, json }: { timezone?: string; json: boolean },
+): Promise<void> {
+  const answer = await apiClient().call('setSwarmCronjob', { body: { enabled: setting === 'on', timezone } });
+  if (json) printJson(answer);
+  else if (!answer.enabled) console.log('The labels of swarm-cronjob are ignored.');
+  else
+    console.log(
+      `The labels of swarm-cronjob are read, in time zone ${answer.timezone}. To see the jobs: enxame cron ls`,
+    );
+}
+
+function toSecond(instant: string): string {
+  return instant.replace(/\.\d+Z$/, 'Z');
+}
+
+function durationOf({ startedAt, finishedAt }: Run): string {
+  if (startedAt === undefined || finishedAt === undefined) return '-';
+  return `${(Math.max(0, Date.parse(finishedAt) - Date.parse(startedAt)) / 1000).toFixed(1)}s`;
+}

@@ -1,0 +1,53 @@
+import { overlapPolicies, runStates, runTriggers, timesListedMax } from '#libs/orchestrator';
+import { Field } from '../api/routing/index.js';
+
+export class CronRunDto {
+  @Field('integer') number!: number;
+  @Field('string', { description: 'For a manual run, when it was requested' }) scheduledAt!: string;
+  @Field('string', { values: runTriggers }) trigger!: (typeof runTriggers)[number];
+  @Field('string', { values: runStates }) state!: (typeof runStates)[number];
+  @Field('string', { optional: true }) reason?: string;
+  @Field('string', { optional: true }) startedAt?: string;
+  @Field('string', { optional: true }) finishedAt?: string;
+}
+
+export class CronRunListDto {
+  @Field([CronRunDto], { description: 'Newest first' }) items!: CronRunDto[];
+}
+
+export class CronJobDto {
+  @Field('string') service!: string;
+  @Field('string') serviceId!: string;
+  @Field('string', { optional: true }) stack?: string;
+  @Field('string', { optional: true }) schedule?: string;
+  @Field('string', { optional: true }) timezone?: string;
+  @Field('string', { optional: true, values: overlapPolicies }) overlap?: (typeof overlapPolicies)[number];
+  @Field('string', { optional: true }) nextAt?: string;
+  @Field('integer', { description: 'Runs in progress' }) running!: number;
+  @Field(CronRunDto, { optional: true, description: 'The latest that was not skipped' }) lastRun?: CronRunDto;
+  @Field('string', { optional: true, description: 'The labels are invalid, so the service has no schedule' })
+  error?: string;
+}
+
+export class CronJobListDto {
+  @Field([CronJobDto]) items!: CronJobDto[];
+  @Field('boolean', { description: "Whether swarm-cronjob's labels are read" }) swarmCronjob!: boolean;
+}
+
+export class SwarmCronjobDto {
+  @Field('boolean') enabled!: boolean;
+  @Field('string', { optional: true, description: 'Of schedules that name none. Default: UTC' })
+  timezone?: string;
+}
+
+export class CronTimesQueryDto {
+  @Field('string') expression!: string;
+  @Field('string', { optional: true }) timezone?: string;
+  @Field('string', { optional: true, description: 'ISO 8601. Default: now' }) from?: string;
+  @Field('integer', { optional: true, min: 1, max: timesListedMax, description: 'Default: 5' })
+  count?: number;
+}
+
+export class CronTimesDto {
+  @Field(['string'], { description: 'In UTC' }) times!: string[];
+}

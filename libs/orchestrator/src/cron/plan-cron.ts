@@ -1,0 +1,197 @@
+/**
+ * Starts and ends the runs of a scheduled service. Each run is planned as a job on a board of its own, so runs can overlap and keep the
+ * spec that they began with. A record reaches the store no later than its tasks, and a run without tasks gets them in the next pass.
+ */
+import {
+  isWanted,
+  managersWithout,
+  taskHistoryRetentionDefault,
+  type Change,
+  type ClusterView,
+  type Service,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
+import { planJob } from '../job.js';
+import { planRestarts } from '../restart.js';
+import { ServiceBoard, type RunOfBoard } from '../service-board.js';
+import { hasEnded, isDone, isLive, isUnplaceable } from '../task-predicates.js';
+import { RunHistory, runsKeptMax } from './history.js';
+import { readCron, type CronJob } from './labels.js';
+import {
+  cronFeature,
+  cronRuns,
+  cronStarts,
+  runId,
+  runsOf,
+  swarmCronjobSetting,
+  type CronRun,
+} from './tables.js';
+import { formatInstant, latestTime, nextTime } from './times.js';
+
+const reasonLengthMax = 300;
+
+/** False for a service without a schedule: its own tasks are for the other planners. */
+export function planCron(board: ServiceBoard): boolean {
+  const { input, service } = board;
+  const { job } = readCron(input.view, service.spec);
+  const boards = new RunBoards(board);
+  if (job === undefined) {
+    board.write(forgetRuns(input.view, service.id));
+    for (const run of boards.all()) for (const task of run.tasks()) run.desire(task, 'remove');
+    return false;
+  }
+  // Tasks and an update from before the service had a schedule.
+  for (const task of board.tasks()) board.desire(task, 'remove');
+  if (service.updateStatus ?? service.rollout ?? service.traffic)
+    board.patchService({ updateStatus: undefined, rollout: undefined, traffic: undefined });
+  if (managersWithout(input.view, cronFeature).length > 0) return true;
+
+  const history = new RunHistory(input, service, job);
+  for (const run of history.running) continueRun(history, run, boards.of(run));
+  const start = startOf(input.view, service, job);
+  if (start.change !== undefined) board.write([start.change]);
+  startDueRun(board, { job, history, boards }, handledUntilMs(start.sinceMs, history.runs));
+  board.wakeAt(nextTime(job.schedule, handledUntilMs(start.sinceMs, history.runs)));
+  retireTasks(input.view, history, boards);
+  history.trim();
+  board.write(history.changes);
+  return true;
+}
+
+/** For a service that was removed or has lost its schedule. */
+export function forgetRuns(view: ClusterView, id: ServiceId): Change[] {
+  if (cronRuns.rows(view).size + cronStarts.rows(view).size === 0) return [];
+  const changes = runsOf(view, id).map((run) => cronRuns.delete(run.id));
+  return cronStarts.rows(view).get(id) === undefined ? changes : [...changes, cronStarts.delete(id)];
+}
+
+export function nextRunAtMs(view: ClusterView, service: Readonly<Service>, job: CronJob): number {
+  return nextTime(
+    job.schedule,
+    handledUntilMs(startOf(view, service, job).sinceMs, runsOf(view, service.id)),
+  );
+}
+
+/** A new schedule counts from when it was written, even if no leader saw it then. */
+function startOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  job: CronJob,
+): { sinceMs: number; change?: Change } {
+  const schedule = `${job.schedule.zone.name.toLowerCase()} ${job.expression}`;
+  const stored = cronStarts.rows(view).get(service.id);
+  if (stored?.schedule === schedule) return { sinceMs: stored.sinceMs };
+  const sinceMs = Math.max(service.updatedAtMs, swarmCronjobSetting(view)?.updatedAtMs ?? 0);
+  const fields = { schedule, sinceMs };
+  return {
+    sinceMs,
+    change: stored ? cronStarts.patch(stored, fields) : cronStarts.put({ id: service.id, ...fields }),
+  };
+}
+
+function handledUntilMs(sinceMs: number, runs: readonly Readonly<CronRun>[]): number {
+  return Math.max(sinceMs, runs.findLast(({ trigger }) => trigger === 'schedule')?.scheduledAtMs ?? 0);
+}
+
+/** Of the times that passed while the cluster had no leader, only the latest runs. The others are recorded as skipped. */
+function startDueRun(
+  { input: { nowMs } }: ServiceBoard,
+  { job: { schedule }, history, boards }: { job: CronJob; history: RunHistory; boards: RunBoards },
+  afterMs: number,
+): void {
+  const due: number[] = [];
+  for (
+    let atMs = nextTime(schedule, afterMs);
+    atMs <= nowMs && due.length < runsKeptMax;
+    atMs = nextTime(schedule, atMs)
+  )
+    due.push(atMs);
+  if (due.length === 0) return;
+  const latestMs = due.length < runsKeptMax ? due.at(-1)! : latestTime(schedule, afterMs, nowMs);
+  const at = (scheduledAtMs: number) => ({ trigger: 'schedule', scheduledAtMs }) as const;
+  const missed = 'missed while the cluster had no working leader';
+  if (due.length < runsKeptMax) for (const atMs of due.slice(0, -1)) history.skip(at(atMs), missed);
+  else history.skip(at(due[0]!), `${missed}, like all later times before ${formatInstant(latestMs)}`);
+  for (const run of history.running) {
+    const reason = whyStalled(boards.of(run));
+    if (reason !== undefined) history.end(run, 'failed', reason);
+  }
+  const run = history.start(at(latestMs));
+  if (run.state === 'running') continueRun(history, run, boards.of(run));
+}
+
+function continueRun(history: RunHistory, run: Readonly<CronRun>, board: ServiceBoard): void {
+  // A task that has failed for good makes room for the job's next one.
+  planRestarts(board);
+  planJob(board);
+  if (board.tasks().some((task) => isWanted(task) && !isDone(task))) return;
+  const lasts = board.sortedSlots().flatMap(({ tasks }) => tasks.at(-1) ?? []);
+  const failed = lasts.find(({ status }) => status.state !== 'complete');
+  if (lasts.length === 0) history.end(run, 'failed', 'no suitable node');
+  else if (failed === undefined) history.end(run, 'succeeded');
+  else history.end(run, 'failed', errorOf(failed));
+}
+
+/** A run that only waits for a node or for a retry gives way to the next one, which may have a corrected spec. */
+function whyStalled(board: ServiceBoard): string | undefined {
+  const tasks = board.tasks();
+  const awaitsRetry = (task: Readonly<Task>): boolean =>
+    task.desiredState === 'ready' && task.cause === 'restart';
+  if (!tasks.filter(isLive).every((task) => isUnplaceable(task) || awaitsRetry(task))) return undefined;
+  const culprit = tasks.findLast((task) => isUnplaceable(task) || hasEnded(task));
+  return culprit && errorOf(culprit);
+}
+
+function errorOf({ status }: Readonly<Task>): string {
+  const otherwise = status.state === 'failed' ? 'a task failed' : 'the node of a task became unavailable';
+  return status.error?.slice(0, reasonLengthMax) ?? otherwise;
+}
+
+/** Stops what is left of runs that have ended. The tasks of the last few stay, for `docker service ps` and `logs`. */
+function retireTasks({ cluster }: ClusterView, history: RunHistory, boards: RunBoards): void {
+  const limit = cluster?.spec.Orchestration?.TaskHistoryRetentionLimit ?? taskHistoryRetentionDefault;
+  const running = new Set(history.running.map(({ number }) => number));
+  const ended = boards.all().filter(({ run }) => !running.has(run!.number));
+  const kept = limit < 0 ? runsKeptMax : Math.max(1, limit);
+  for (const [index, board] of ended.entries())
+    for (const task of board.tasks()) board.desire(task, index < ended.length - kept ? 'remove' : 'shutdown');
+}
+
+/** A board for every run that has tasks or is about to. They are planned to the end with the service's own. */
+class RunBoards {
+  readonly #parent: ServiceBoard;
+  readonly #byNumber = new Map<number, ServiceBoard>();
+
+  constructor(parent: ServiceBoard) {
+    this.#parent = parent;
+    const { input, service } = parent;
+    const tasksByRun = new Map<number, Readonly<Task>[]>();
+    for (const task of input.view.tasksOfService(service.id)) {
+      if (task.run === undefined) continue;
+      const tasks = tasksByRun.get(task.run) ?? [];
+      tasksByRun.set(task.run, tasks);
+      tasks.push(task);
+    }
+    for (const [number, tasks] of tasksByRun)
+      this.#add(cronRuns.rows(input.view).get(runId(service.id, number)) ?? { number }, tasks);
+  }
+
+  of(run: Readonly<CronRun>): ServiceBoard {
+    return this.#byNumber.get(run.number) ?? this.#add(run, []);
+  }
+
+  /** Oldest first. */
+  all(): ServiceBoard[] {
+    return [...this.#byNumber].sort(([a], [b]) => a - b).map(([, board]) => board);
+  }
+
+  #add(run: RunOfBoard, tasks: readonly Readonly<Task>[]): ServiceBoard {
+    const { input, service, runs } = this.#parent;
+    const revisionId = tasks[0]?.revisionId ?? service.revisionId;
+    const board = new ServiceBoard(input, { ...service, revisionId }, tasks, run);
+    this.#byNumber.set(run.number, board);
+    runs.push(board);
+    return board;
+  }
+}

@@ -1,0 +1,80 @@
+/** What the cluster stores about scheduled services. */
+import { FeatureTable, type ClusterView, type ObjectMeta, type ServiceId } from '#libs/model';
+import { formatInstant } from './times.js';
+
+export const cronFeature = 'cron';
+
+export const runStates = ['running', 'succeeded', 'failed', 'replaced', 'skipped'] as const;
+export const runTriggers = ['schedule', 'manual'] as const;
+
+/**
+ * One scheduled time, or one `enxame cron run`. The record is also what marks its time as handled, and its id is the next number,
+ * so neither a new leader nor a concurrent request can start a run twice.
+ */
+export interface CronRun extends ObjectMeta {
+  /** `SERVICE ID/NUMBER` */
+  id: string;
+  serviceId: ServiceId;
+  service: string;
+  number: number;
+  trigger: (typeof runTriggers)[number];
+  scheduledAtMs: number;
+  /** Writer: the leader, and the API when a manual run replaces this one. Only `running` changes. */
+  state: (typeof runStates)[number];
+  reason?: string;
+  /** Of a replicated service, as it was when the run began. */
+  size: { MaxConcurrent: number; TotalCompletions: number };
+}
+
+export const cronRuns = new FeatureTable<CronRun>({
+  name: 'cron/run',
+  events: {
+    type: 'cron',
+    isHistory: true,
+    attributes: ({ service, number, trigger, scheduledAtMs, state, reason }) => ({
+      name: service,
+      run: String(number),
+      trigger,
+      scheduled: formatInstant(scheduledAtMs),
+      state,
+      ...(reason === undefined ? {} : { reason }),
+    }),
+  },
+});
+
+export function runId(serviceId: ServiceId, number: number): string {
+  return `${serviceId}/${String(number).padStart(12, '0')}`;
+}
+
+/** Oldest first. */
+export function runsOf(view: ClusterView, id: ServiceId): readonly Readonly<CronRun>[] {
+  return cronRuns.rows(view).startingWith(`${id}/`);
+}
+
+/** The latest that was not skipped. */
+export function lastRunOf(view: ClusterView, id: ServiceId): Readonly<CronRun> | undefined {
+  return runsOf(view, id).findLast(({ state }) => state !== 'skipped');
+}
+
+/** Since when a service has had its schedule: earlier times were not missed. Writer: the leader. */
+export interface CronStart extends ObjectMeta {
+  id: ServiceId;
+  /** The expression with its time zone. */
+  schedule: string;
+  sinceMs: number;
+}
+
+export const cronStarts = new FeatureTable<CronStart>({ name: 'cron/start' });
+
+/** Exists while the cluster reads swarm-cronjob's labels. Writer: user. */
+export interface SwarmCronjobSetting extends ObjectMeta {
+  id: 'swarm-cronjob';
+  /** Stands for the `TZ` variable of swarm-cronjob's container. */
+  timezone: string;
+}
+
+export const cronSettings = new FeatureTable<SwarmCronjobSetting>({ name: 'cron/setting' });
+
+export function swarmCronjobSetting(view: ClusterView): Readonly<SwarmCronjobSetting> | undefined {
+  return cronSettings.rows(view).get('swarm-cronjob');
+}

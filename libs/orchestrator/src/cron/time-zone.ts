@@ -1,0 +1,50 @@
+/** A time zone's offsets from UTC, from the database that Node.js has built in. */
+import { invalidArgument, suggestion } from '#libs/model';
+
+/** Clocks change only at whole quarters of an hour. */
+const quarterMs = 15 * 60_000;
+const offsetsKeptMax = 1000;
+/** By lower-case name. Creating a formatter takes a millisecond, and there are only a few hundred zones. */
+const zones = new Map<string, TimeZone>();
+
+export class TimeZone {
+  readonly name: string;
+  /** Absent for UTC, so that the database is loaded only when somebody needs it. */
+  readonly #format: Intl.DateTimeFormat | undefined;
+  readonly #offsetsMs = new Map<number, number>();
+
+  /** Throws `invalid-argument` for a name that is not in the IANA database. */
+  static named(name: string): TimeZone {
+    const zone = zones.get(name.toLowerCase()) ?? new TimeZone(name);
+    zones.set(name.toLowerCase(), zone);
+    return zone;
+  }
+
+  private constructor(name: string) {
+    this.name = name;
+    if (name === 'UTC') return;
+    try {
+      this.#format = new Intl.DateTimeFormat('en-US', { timeZone: name, timeZoneName: 'longOffset' });
+    } catch {
+      const nearest = suggestion(name, Intl.supportedValuesOf('timeZone'), { isCaseSensitive: false });
+      throw invalidArgument(
+        `unknown time zone "${name.slice(0, 64)}"${nearest || ': use a name such as Europe/Lisbon'}`,
+      );
+    }
+  }
+
+  /** What to add to an instant to get the zone's wall time. */
+  offsetMs(atMs: number): number {
+    if (this.#format === undefined) return 0;
+    const quarter = Math.floor(atMs / quarterMs);
+    let offsetMs = this.#offsetsMs.get(quarter);
+    if (offsetMs === undefined) {
+      const [, sign, hours = 0, minutes = 0] =
+        /GMT([+-])(\d+):(\d+)/.exec(this.#format.format(quarter * quarterMs)) ?? [];
+      offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+      if (this.#offsetsMs.size >= offsetsKeptMax) this.#offsetsMs.clear();
+      this.#offsetsMs.set(quarter, offsetMs);
+    }
+    return offsetMs;
+  }
+}
