@@ -113,8 +113,8 @@ function Limit:http_headers(txn, message)
 end
 
 function Limit:http_payload(txn, message)
-  self.room = self.room - message:input()
-  if self.room < 0 then txn:done(txn:reply({ status = 413, body = "Request Entity Too Large" })) end
+  self.room = self.room - #(message:body() or "")
+  if self.room < 0 then txn:done(txn:reply({ status = 413 })) end
 end
 
 core.register_filter("limit", Limit, function(class) return class end)

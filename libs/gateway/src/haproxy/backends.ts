@@ -16,8 +16,9 @@ export const versionHeader = 'enxame-version';
 
 export interface RenderedRoute {
   backends: [name: string, backend: Backend][];
-  /** Entries of the map of splits. */
-  splits: [string, string][];
+  /** Entries of the maps of these names. */
+  splits?: [string, string][];
+  picks?: [string, string][];
 }
 
 const sectionsOf = remembered((route: Route): { main: string; forNewSide?: string } => {
@@ -66,7 +67,7 @@ function newSideLines({ sticky }: Target): string[] {
     `http-request disable-l7-retry if { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.count) be_name,map_str_int(${mapFiles.splits},1)`,
     `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
-    `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.splits})`,
+    `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.picks})`,
     'use-server %[var(txn.picked)] if TRUE',
   ];
 }
@@ -90,7 +91,7 @@ export function renderRoute(route: Route, item: EndpointsItem | undefined, sourc
     section: text,
     servers,
   });
-  if (target === undefined) return { backends: [[name, backend(main, [])]], splits: [] };
+  if (target === undefined) return { backends: [[name, backend(main, [])]] };
   const serverOf = (endpoint: GatewayEndpoint, more: string | undefined, suffix = ''): Server => ({
     name: serverName(endpoint) + suffix,
     taskId: endpoint.taskId,
@@ -108,16 +109,16 @@ export function renderRoute(route: Route, item: EndpointsItem | undefined, sourc
   const cookieOf = ({ taskId }: GatewayEndpoint) => target.sticky && `cookie ${digest(taskId)}`;
   const servers = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, cookieOf(endpoint)));
   const backends: RenderedRoute['backends'] = [[name, backend(main, servers)]];
-  if (forNewSide === undefined) return { backends, splits: [] };
+  if (forNewSide === undefined) return { backends };
   const picked = isSplit ? fresh.map((endpoint) => serverOf(endpoint, 'weight 0', newSide)) : [];
   // Also without a split: a request may have chosen this backend just before the split ended.
   const fallbacks = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, undefined));
   backends.push([name + newSide, backend(forNewSide, [...picked, ...fallbacks])]);
-  if (!isSplit) return { backends, splits: [] };
+  if (!isSplit) return { backends };
   return {
     backends,
+    picks: picked.map((server, index) => [`${name}${newSide}.${index}`, server.name]),
     splits: [
-      ...picked.map((server, index): [string, string] => [`${name}${newSide}.${index}`, server.name]),
       [name + newSide, String(picked.length)],
       [name, String(Math.round((percent * bucketCount) / 100))],
     ],

@@ -19,7 +19,9 @@ export const mapFiles = {
   /** Backends that redirect to HTTPS, and that hold requests. */
   redirects: 'redirects.map',
   holds: 'holds.map',
+  /** While traffic is split: the new side's share of the buckets and its number of tasks, and those tasks by number. */
   splits: 'splits.map',
+  picks: 'picks.map',
   certified: 'certified.map',
   challenged: 'challenged.map',
 } as const;

@@ -30,7 +30,7 @@ export function renderGateway(input: GatewayInput, previous?: DesiredState): Des
   const reusable = before?.layout.host.source === input.host.source ? before?.rendered : undefined;
   const rendered: Memory['rendered'] = new Map();
   const backends = new Map<string, Backend>();
-  const splits = new Map<string, string>();
+  const [splits, picks] = [new Map<string, string>(), new Map<string, string>()];
   for (const route of layout.open) {
     const from = route.target && input.endpoints.get(route.target.serviceId);
     const known = reusable?.get(route);
@@ -38,10 +38,12 @@ export function renderGateway(input: GatewayInput, previous?: DesiredState): Des
       known && known.from === from ? known : { ...renderRoute(route, from, input.host.source), from };
     rendered.set(route, each);
     for (const [name, backend] of each.backends) backends.set(name, backend);
-    for (const [key, value] of each.splits) splits.set(key, value);
+    for (const [key, value] of each.splits ?? []) splits.set(key, value);
+    for (const [key, value] of each.picks ?? []) picks.set(key, value);
   }
   const maps: [string, MapEntries][] = [
     ...layout.maps,
+    [mapFiles.picks, picks],
     [mapFiles.splits, splits],
     [mapFiles.certified, hostMap(input.certifiedNames, previous?.maps.get(mapFiles.certified))],
     [mapFiles.challenged, hostMap(input.challengedNames, previous?.maps.get(mapFiles.challenged))],

@@ -97,17 +97,30 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
   const isVersion2 = options.get('ruleSyntax', oneOf('v2', 'v3', 'default')) === 'v2';
   const parse = (text: string) => ({ text, match: parseRule(text, { isVersion2 }) });
   const { text, match } = options.get('rule', parse) ?? parse(`Host(\`${context.defaultName}\`)`);
-  const priority = options.get('priority', integer(-(2 ** 63), 2 ** 63)) || Buffer.byteLength(text);
+  // From here on, a mistake leaves the rule in place, so that a route with a password can be closed instead of dropped.
+  const mistakes: string[] = [];
+  const lenient = <T>(read: () => T): T | undefined => {
+    const { value, error } = attempt(read);
+    if (error !== undefined) mistakes.push(error);
+    return value;
+  };
+  const priority =
+    lenient(() => options.get('priority', integer(-(2 ** 63), 2 ** 63))) || Buffer.byteLength(text);
   const tls = options.below('tls');
-  const schemes = schemesOf(options.get('entryPoints', listOf(String)), tls.isPresent(), context.warnings);
+  const schemes = schemesOf(
+    options.get('entryPoints', listOf(String)),
+    lenient(() => tls.isPresent()) ?? true,
+    context.warnings,
+  );
   const domains = tls.groups().filter(([group]) => /^domains\[\d+\]$/i.test(group));
   const more = domains.flatMap(([, domain]) =>
-    ['main', 'sans'].flatMap((key) => domain.get(key, listOf(hostName)) ?? []),
+    ['main', 'sans'].flatMap((key) => lenient(() => domain.get(key, listOf(hostName))) ?? []),
   );
   tls.ignore('certResolver');
   options.ignore('observability');
   const service = options.get('service', reference);
-  const isAmbiguous = service === undefined && context.services.length > 1;
+  if (service === undefined && context.services.length > 1)
+    mistakes.push(`the labels define several services; name one in traefik.http.routers.${name}.service`);
   return {
     name: `${name}@swarm`,
     rules: [{ text: text.replace(/\s+/g, ' '), match, priority }],
@@ -115,9 +128,7 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
     certificateNames: schemes.includes('https') ? [...new Set([...hostsOf(match), ...more])] : [],
     middlewares: options.get('middlewares', listOf(reference)) ?? [],
     ...(service !== 'noop@internal' && { target: service ?? context.services[0] ?? defaultTarget }),
-    ...(isAmbiguous && {
-      error: `the labels define several services; name one in traefik.http.routers.${name}.service`,
-    }),
+    ...(mistakes.length > 0 && { error: mistakes[0] }),
   };
 }
 

@@ -80,7 +80,11 @@ export function tableOf(services: Setup['services']): RouteTable {
   const table = new RouteTable({ readsTraefikLabels: true });
   for (const [index, [Name, Labels]] of Object.entries(services).entries()) {
     const id = Name as ServiceId;
-    table.set(id, { id, createdAtMs: index, spec: { Name, Labels, TaskTemplate: {} } });
+    table.set(id, {
+      id,
+      createdAtMs: index,
+      spec: { Name, Labels, TaskTemplate: {}, Mode: { Replicated: {} } },
+    });
   }
   table.settle();
   return table;

@@ -1,0 +1,278 @@
+import { expect } from 'chai';
+import { once } from 'node:events';
+import { createServer as createHttpServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2';
+import { connect, createServer } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
+import { WebSocket, WebSocketServer } from 'ws';
+import { renderGateway } from './index.js';
+import { TestGateway, type Answer, type Sent } from './testing/test-gateway.js';
+
+const web = { 'enxame.http': 'a.test' };
+const canary = { web: { ...web, 'enxame.rollout': 'canary' } };
+const cookiesOf = ({ headers }: Answer): string =>
+  (headers['set-cookie'] ?? []).map((each) => each.split(';')[0]).join('; ');
+
+describe('traffic through a real HAProxy', () => {
+  const gateway = new TestGateway();
+  before(() => gateway.open());
+  after(() => gateway.close());
+  afterEach(() => (gateway.intercept = () => false));
+
+  const send = (sent?: Sent, path = '/') => gateway.send(`https://a.test${path}`, sent);
+  const firstServer = () => [...(gateway.state?.backends.values() ?? [])][0]?.servers[0]?.address as string;
+
+  it('carries gRPC: HTTP/2 on both sides, streams in both directions, and trailers', async () => {
+    await gateway.serve({
+      services: { web: { ...web, 'enxame.http.protocol': 'h2c', 'enxame.http.port': '9000' } },
+    });
+    const server = createHttp2Server().on('stream', (stream) => {
+      stream.respond({ ':status': 200 }, { waitForTrailers: true });
+      stream
+        .on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
+        .on('error', () => {})
+        .pipe(stream);
+    });
+    await gateway.listen(firstServer(), server);
+    const session = connectHttp2(`https://${gateway.address}:${gateway.ports.https}`, {
+      rejectUnauthorized: false,
+      servername: 'a.test',
+    });
+    const stream = session.request({
+      ':method': 'POST',
+      ':authority': 'a.test',
+      ':path': '/x.Y/Z',
+      te: 'trailers',
+    });
+    stream.write('ping');
+    expect(String(await once(stream, 'data'))).to.equal('ping');
+    const [trailers] = await once(stream.end(), 'trailers');
+    session.destroy();
+    expect(trailers).to.include({ 'grpc-status': '0' });
+  });
+
+  it('carries WebSockets and server-sent events without buffering', async () => {
+    await gateway.serve({ services: { web: { ...web, 'enxame.http.port': '9001' } } });
+    const server = createHttpServer((_, response) =>
+      response.setHeader('content-type', 'text/event-stream').write('data: 1\n\n'),
+    );
+    new WebSocketServer({ server }).on('connection', (socket) =>
+      socket.on('error', () => {}).on('message', (data) => socket.send(data)),
+    );
+    await gateway.listen(firstServer(), server);
+    const where = `${gateway.address}:${gateway.ports.http}`;
+    const socket = new WebSocket(`ws://${where}/`, { headers: { host: 'a.test' } });
+    await once(socket, 'open');
+    socket.send('ping');
+    expect(String((await once(socket, 'message'))[0])).to.equal('ping');
+    socket.terminate();
+    const [events] = (await once(get(`http://${where}/`, { headers: { host: 'a.test' } }), 'response')) as [
+      IncomingMessage,
+    ];
+    expect(String(await once(events, 'data'))).to.equal('data: 1\n\n');
+    events.destroy();
+  });
+
+  it('prefers the task with the fewest open requests', async () => {
+    await gateway.serve({ services: { web }, tasks: { web: ['old', 'old'] } });
+    let slow: Promise<Answer> | undefined;
+    const [busy, response] = await new Promise<[string, ServerResponse]>((resolve) => {
+      gateway.intercept = ({ url, address }, _, answer) =>
+        url === '/slow' && (resolve([address, answer]), true);
+      slow = send({}, '/slow');
+    });
+    for (let count = 0; count < 4; count++) expect((await send()).seen?.address).not.to.equal(busy);
+    response.end();
+    await slow;
+  });
+
+  it('repeats a request after a dropped connection only if it is idempotent', async () => {
+    await gateway.serve({ services: { web }, tasks: { web: ['old', 'old'] } });
+    let tries = 0;
+    gateway.intercept = (_, request) => ++tries === 1 && request.socket.destroy().destroyed;
+    expect([(await send()).status, tries]).to.deep.equal([200, 2]);
+    tries = 0;
+    expect([(await send({ method: 'POST' })).status, tries]).to.deep.equal([502, 1]);
+    const records = await gateway.logged(2);
+    expect(records[0]).to.include({ status: 200, retries: 1, isTaskFailure: false });
+    expect(records[1]).to.include({ status: 502, retries: 0, isTaskFailure: true });
+  });
+
+  it('keeps a client on its task with a cookie', async () => {
+    await gateway.serve({
+      services: { web: { ...web, 'enxame.http.sticky': 'true' } },
+      tasks: { web: ['old', 'old', 'old'] },
+    });
+    const first = await send();
+    for (let count = 0; count < 3; count++)
+      expect((await send({ headers: { cookie: cookiesOf(first) } })).seen?.address).to.equal(
+        first.seen?.address,
+      );
+    expect((await send()).seen?.address).not.to.equal(first.seen?.address);
+  });
+
+  it('believes X-Forwarded-* headers only from trusted peers', async () => {
+    const headers = {
+      'x-forwarded-for': '192.0.2.1',
+      'x-forwarded-proto': 'https',
+      'x-forwarded-user': 'root',
+      'x-real-ip': '192.0.2.1',
+    };
+    await gateway.serve({
+      services: { web },
+      certified: ['a.test'],
+      settings: { trustedPeers: ['127.0.0.1'] },
+    });
+    expect((await gateway.send('http://a.test/', { headers })).seen?.headers).to.include({
+      ...headers,
+      'x-forwarded-for': '192.0.2.1, 127.0.0.1',
+    });
+    await gateway.serve({
+      services: { web },
+      certified: ['a.test'],
+      settings: { trustedPeers: ['10.0.0.0/8'] },
+    });
+    expect((await gateway.send('http://a.test/', { headers })).status).to.equal(301);
+    const { seen } = await send({ headers });
+    expect(seen?.headers)
+      .to.include({ 'x-forwarded-for': '127.0.0.1', 'x-real-ip': '127.0.0.1' })
+      .and.not.to.have.property('x-forwarded-user');
+  });
+
+  it('reads the PROXY protocol only from trusted peers', async () => {
+    await gateway.serve({
+      services: { web },
+      settings: { trustedPeers: ['127.0.0.2'], expectsProxyProtocol: true },
+    });
+    const clients: unknown[] = [];
+    gateway.intercept = ({ headers }) => (clients.push(headers['x-forwarded-for']), false);
+    for (const localAddress of ['127.0.0.2', '127.0.0.1']) {
+      const socket = connect({ host: gateway.address, port: gateway.ports.http, localAddress });
+      socket.write(
+        'PROXY TCP4 192.0.2.1 192.0.2.2 1000 80\r\nGET / HTTP/1.1\r\nhost: a.test\r\nconnection: close\r\n\r\n',
+      );
+      await text(socket);
+    }
+    await send();
+    expect(clients).to.deep.equal(['192.0.2.1', '127.0.0.1']);
+  });
+
+  it('holds a request until the service has a task, or the agent gives up', async () => {
+    const services = { web: { ...web, 'enxame.scale': '0..2' } };
+    await gateway.serve({ services });
+    const [[backend = ''] = [], address] = [[...(gateway.state?.backends.keys() ?? [])], firstServer()];
+    await gateway.command(`set server ${backend}/web0.old state maint`);
+    gateway.judge = () => ({ isAllowed: false, status: 503, headers: [['retry-after', '5']] });
+    expect((await send()).headers).to.include({ 'retry-after': '5' });
+    gateway.judge = async () => {
+      await gateway.command(`add server ${backend}/web1.old ${address}; enable server ${backend}/web1.old`);
+      return { isAllowed: true };
+    };
+    expect((await send({ method: 'POST', body: 'x'.repeat(200_000) })).status).to.equal(200);
+    await send();
+    expect(gateway.questions).to.deep.equal([1, 2].map(() => ({ kind: 'hold', serviceId: 'web' })));
+  });
+
+  describe('between revisions', () => {
+    const tasks = { web: ['old', 'old', 'new', 'new'] };
+    const sideOf = async (headers: Sent['headers']) => (await send({ headers })).seen?.revision;
+
+    it('keeps each client on its side, whatever the number of tasks', async () => {
+      await gateway.serve({ services: canary, tasks, percent: 10 });
+      expect(await sideOf({ cookie: 'enxame_bucket=999' })).to.equal('new');
+      expect(await sideOf({ cookie: 'enxame_bucket=1000' })).to.equal('old');
+      const first = await send({ headers: { cookie: 'enxame_bucket=-1' } });
+      const bucket = Number(/^enxame_bucket=(\d+)$/.exec(cookiesOf(first))?.[1]);
+      expect(first.seen?.revision).to.equal(bucket < 1_000 ? 'new' : 'old');
+      const second = await send({ headers: { cookie: cookiesOf(first) } });
+      expect([second.seen?.revision, cookiesOf(second)]).to.deep.equal([first.seen?.revision, '']);
+    });
+
+    it('lets a header reach a version without traffic, and see its errors', async () => {
+      await gateway.serve({ services: canary, tasks, percent: 0 });
+      expect(await sideOf({ cookie: 'enxame_bucket=0' })).to.equal('old');
+      expect((await send({ headers: { 'enxame-version': 'new' } }, '/sick')).seen?.revision).to.equal('new');
+    });
+
+    it('repeats a GET that fails on the new version on the old one, and counts it against the new one', async () => {
+      await gateway.serve({ services: canary, tasks, percent: 100 });
+      gateway.intercept = ({ revision }, _, response) =>
+        revision === 'new' && Boolean(response.writeHead(500).end());
+      for (let count = 0; count < 5; count++) expect((await send()).status).to.equal(200);
+      expect((await send({ method: 'POST' })).status).to.equal(500);
+      const records = (await gateway.logged(6)).map(
+        (each) => `${each.route} ${each.status} ${each.revisionId} ${each.failedRevisionId}`,
+      );
+      expect(records).to.deep.equal([
+        ...Array(5).fill('web@enxame 200 old new'),
+        'web@enxame 500 new undefined',
+      ]);
+    });
+
+    it('uses the other side while one has no task', async () => {
+      await gateway.serve({ services: canary, tasks: { web: ['new'] }, percent: 0 });
+      expect(await sideOf({})).to.equal('new');
+    });
+
+    it('needs no reload for tasks, weights, certificates or more names', () => {
+      const before = renderGateway(gateway.inputOf({ services: canary }));
+      const services = { web: { ...canary.web, 'enxame.http': 'a.test,*.b.test/x' } };
+      const after = renderGateway(
+        gateway.inputOf({ services, tasks, percent: 50, certified: ['a.test'] }),
+        before,
+      );
+      expect(after.structure).to.equal(before.structure);
+      const moved = renderGateway(
+        gateway.inputOf({ services: { web: { ...canary.web, 'enxame.http.port': '1' } } }),
+      );
+      expect(moved.structure).not.to.equal(before.structure);
+    });
+  });
+
+  it("hands the CA's challenges to the agent, before any redirect", async () => {
+    await gateway.listen(
+      'http.sock',
+      createHttpServer((_, response) => response.end('token')),
+    );
+    const challenge = createServer();
+    await gateway.listen('alpn.sock', challenge);
+    const host = { httpChallengeSocket: 'http.sock', tlsChallengeSocket: 'alpn.sock' };
+    await gateway.serve({
+      services: { web: { 'enxame.http': 'a.test,b.test' } },
+      host,
+      certified: ['a.test'],
+      challenged: ['a.test'],
+    });
+    expect((await gateway.send('http://a.test/.well-known/acme-challenge/x')).body).to.equal('token');
+    expect((await gateway.send('http://b.test/.well-known/acme-challenge/x')).body).to.equal('ok');
+    expect((await send()).seen?.headers).to.include({ 'x-forwarded-for': '127.0.0.1' });
+    const client = connectTls({
+      host: gateway.address,
+      port: gateway.ports.https,
+      ALPNProtocols: ['acme-tls/1'],
+    });
+    await once(challenge, 'connection');
+    client.on('error', () => {}).destroy();
+  });
+
+  it('logs each request, with its texts if the access log is on', async () => {
+    await gateway.serve({ services: { web }, settings: { writesAccessLog: true } });
+    await send({ headers: { 'user-agent': 'a "b" c' } }, '/x?y=1');
+    await gateway.send('http://b.test/');
+    const [served, unknown] = await gateway.logged(2);
+    expect(served).to.deep.include({
+      scheme: 'https',
+      route: 'web@enxame',
+      serviceId: 'web',
+      taskId: 'web0',
+      method: 'GET',
+      protocol: 'HTTP/1.1',
+      status: 200,
+      access: { client: '127.0.0.1', host: 'a.test', target: '/x?y=1', userAgent: 'a "b" c' },
+    });
+    expect(unknown)
+      .to.include({ scheme: 'http', status: 404 })
+      .and.not.to.have.any.keys('route', 'taskId', 'responseMs');
+  });
+});
