@@ -18,6 +18,8 @@ interface Rule {
 const rules: Readonly<Record<string, Rule>> = {
   // Also runs in a browser.
   'libs/api-client': { isPure: true },
+  // Only for the parser of image names.
+  'libs/compose': { libraries: ['images'], isPure: true },
   'libs/images': { libraries: ['concurrency', 'files'] },
   'libs/model': { isPure: true },
   'libs/network': { libraries: ['balancer', 'files'] },

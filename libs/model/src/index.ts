@@ -31,6 +31,8 @@ export * from './public-api.js';
 export * from './shown-spec.js';
 export * from './remembered.js';
 export * from './resolver-config.js';
+export * from './spec-fields.js';
+export * from './stack-labels.js';
 export * from './stats.js';
 export * from './suggestion.js';
 export * from './swarm-counts.js';

@@ -1,6 +1,6 @@
 /** Every feature's service labels, in the order of `docs/labels.md`. */
 import { gatewayLabels } from '#libs/gateway';
-import type { LabelGroup } from '#libs/model';
+import { stackLabels, type LabelGroup } from '#libs/model';
 import { cronLabels, dependencyLabels, rolloutLabels, scaleLabels, volumeLabels } from '#libs/orchestrator';
 import { placementLabels } from '#libs/scheduler';
 import { certificateLabels } from '../certificates/own-certificate.js';
@@ -14,5 +14,4 @@ export const labelGroups: readonly LabelGroup[] = [
   dependencyLabels,
   cronLabels,
   placementLabels,
-  volumeLabels,
-];
+  volumeLabels, stackLabels];

@@ -12,6 +12,7 @@ import {
   type DesiredState,
   type EndpointItem,
   isNodeLocal,
+  labelAliasesOf,
   type Network,
   type NetworkId,
   type NetworkItem,
@@ -98,10 +99,11 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
 function aliasesOf(view: ClusterView, service: Readonly<Service>): Record<NetworkId, string[]> {
   const aliases: Record<NetworkId, string[]> = {};
   const attachments = service.spec.TaskTemplate.Networks ?? service.spec.Networks ?? [];
-  for (const { Target, Aliases } of attachments) {
-    if (!Target || !Aliases?.length) continue;
+  for (const { Target, Aliases = [] } of attachments) {
+    const names = new Set([...Aliases, ...labelAliasesOf(service.spec)]);
+    if (!Target || names.size === 0) continue;
     const network = view.networks.get(Target) ?? view.networkByName(Target);
-    if (network) aliases[network.id] = [...Aliases].sort();
+    if (network) aliases[network.id] = [...names].sort();
   }
   return aliases;
 }

@@ -1,0 +1,93 @@
+/** A service's `ContainerSpec`. For the keys that `docker stack deploy` handles, the result equals what it sends. */
+import type { ContainerSpec, HealthConfig } from '#libs/model';
+import { byText, compact, unlessEmpty, type Field } from './field.js';
+import { hostSettingsOf } from './host-config.js';
+import { filesOf } from './mounts.js';
+import type { BindContext } from './project-binds.js';
+
+export function containerOf(service: Field, image: string, context: BindContext): ContainerSpec {
+  const { labels, privileges } = hostSettingsOf(service, context.resources.project);
+  return compact({
+    Image: image,
+    Labels: context.resources.labels(labels),
+    Command: service.get('entrypoint').texts(),
+    Args: service.get('command').texts(),
+    Hostname: service.get('hostname').text(),
+    Env: environmentOf(service.get('environment').children()),
+    Dir: service.get('working_dir').text(),
+    User: service.get('user').text(),
+    Groups: service.get('group_add').texts(),
+    Privileges: privileges,
+    Init: service.get('init').flag(),
+    StopSignal: service.get('stop_signal').text(),
+    StopGracePeriod: service.get('stop_grace_period').nanoseconds(),
+    TTY: service.get('tty').flag() || undefined,
+    OpenStdin: service.get('stdin_open').flag() || undefined,
+    ReadOnly: service.get('read_only').flag() || undefined,
+    Healthcheck: healthcheckOf(service.get('healthcheck')),
+    Hosts: service.get('extra_hosts').children().map(hostsLineOf),
+    DNSConfig: unlessEmpty({
+      Nameservers: service.get('dns').texts(),
+      Search: service.get('dns_search').texts(),
+      Options: service.get('dns_opt').texts(),
+    }),
+    Isolation: service.get('isolation').text(),
+    Sysctls: unlessEmpty(service.get('sysctls').mapping()),
+    OomScoreAdj: service.get('oom_score_adj').integer(-1_000, 1_000) || undefined,
+    Ulimits: service
+      .get('ulimits')
+      .children()
+      .map((limit) => ({
+        Name: limit.key,
+        Soft: limit.get('soft').integer(-1) ?? 0,
+        Hard: limit.get('hard').integer(-1) ?? 0,
+      }))
+      .sort(byText(({ Name }) => Name)),
+    ...capabilitiesOf(service),
+    ...filesOf(service, context),
+  });
+}
+
+/** Of several variables with one name, the last counts. */
+export function environmentOf(variables: readonly Field[]): string[] {
+  return [...new Map(variables.map((variable) => [variable.key, variable.assignment()])).values()].sort();
+}
+
+function healthcheckOf(field: Field): HealthConfig | undefined {
+  if (!field.isSet) return undefined;
+  if (field.get('disable').flag()) {
+    field.skip();
+    return { Test: ['NONE'] };
+  }
+  const Test = field.get('test').texts();
+  if (!['CMD', 'CMD-SHELL', 'NONE', undefined].includes(Test[0]))
+    field.get('test').warn('a list must start with CMD, CMD-SHELL or NONE, so this check will not run');
+  return compact({
+    Test,
+    Interval: field.get('interval').nanoseconds() || undefined,
+    Timeout: field.get('timeout').nanoseconds() || undefined,
+    StartPeriod: field.get('start_period').nanoseconds() || undefined,
+    StartInterval: field.get('start_interval').nanoseconds() || undefined,
+    Retries: field.get('retries').integer() || undefined,
+  });
+}
+
+function hostsLineOf(field: Field): string {
+  const [, host, address] =
+    /^([^=]*)=\[?([^\]]*)\]?$/s.exec(field.required()) ?? field.fail('expected HOST=ADDRESS');
+  return `${address} ${host}`;
+}
+
+function capabilitiesOf(service: Field): Pick<ContainerSpec, 'CapabilityAdd' | 'CapabilityDrop'> {
+  const read = (key: string): string[] => {
+    const names = service
+      .get(key)
+      .texts()
+      .map((name) => name.trim().toUpperCase());
+    return names.includes('ALL')
+      ? ['ALL']
+      : [...new Set(names.map((name) => name.replace(/^(CAP_)?/, 'CAP_')))].sort();
+  };
+  const added = read('cap_add');
+  return { CapabilityAdd: added, CapabilityDrop: read('cap_drop').filter((name) => !added.includes(name)) };
+}

@@ -1,0 +1,218 @@
+import type { ContainerSpec, ServiceSpec } from '#libs/model';
+import { expect } from 'chai';
+import { ComposeError } from '../contract.js';
+import { stackOf, warningsOf, withWeb, type Files, type Options } from '../testing/example-project.js';
+
+const own = { 'com.docker.stack.namespace': 'shop' };
+const specOf = (files: Files, options?: Options): ServiceSpec =>
+  stackOf(files, options).services.find(({ key }) => key === 'web')!.spec;
+const containerOf = (files: Files, options?: Options): ContainerSpec =>
+  specOf(files, options).TaskTemplate.ContainerSpec!;
+
+describe('converting a Compose project', () => {
+  // The expected template is what Docker CLI 29 sends for this file, without the ids and with ForceUpdate left to the plan.
+  it('gives the task template of docker stack deploy', () => {
+    const file = withWeb(
+      `entrypoint: a && b
+command: sh -c "echo 'a b' \\"x\\""
+environment: {B: , A0: 1, A: ""}
+extra_hosts: ["b:1.1.1.1", "a:[::2]"]
+cap_add: [net_admin, CHOWN]
+cap_drop: [CHOWN, MKNOD]
+ulimits: {nproc: 5, nofile: {soft: 1, hard: 2}}
+init: false
+tty: false
+stop_grace_period: 0s
+healthcheck: {test: curl x, interval: 1m30s, retries: 0}
+volumes: [/anon, "data:/d:ro,nocopy", ext:/e, /abs/:/abs/:rshared, {type: tmpfs, target: /t, tmpfs: {size: 1000}}]
+networks: {z: {aliases: [www]}, default: }
+secrets: [{source: s, target: t, uid: "1", mode: 0400}]
+restart: on-failure:3
+logging: {options: {max-file: 3}}
+deploy:
+  resources: {limits: {cpus: "0.33", memory: 1.5G}, reservations: {}}
+  placement: {constraints: [a==b], preferences: [{spread: x}]}`,
+      'volumes: {data: , ext: {external: {name: real}}}\nnetworks: {z: {name: a}}\nsecrets: {s: {external: true}}',
+    );
+    expect(specOf(file).TaskTemplate).to.deep.equal({
+      ContainerSpec: {
+        Image: 'app:latest',
+        Labels: own,
+        Command: ['a', '&&', 'b'],
+        Args: ['sh', '-c', `echo 'a b' "x"`],
+        Env: ['A0=1', 'A=', 'B'],
+        Privileges: { CredentialSpec: null, SELinuxContext: null, NoNewPrivileges: false },
+        Init: false,
+        StopGracePeriod: 0,
+        Healthcheck: { Test: ['CMD-SHELL', 'curl x'], Interval: 90e9 },
+        Hosts: ['1.1.1.1 b', '::2 a'],
+        CapabilityAdd: ['CAP_CHOWN', 'CAP_NET_ADMIN'],
+        CapabilityDrop: ['CAP_MKNOD'],
+        Ulimits: [
+          { Name: 'nofile', Soft: 1, Hard: 2 },
+          { Name: 'nproc', Soft: 5, Hard: 5 },
+        ],
+        Mounts: [
+          { Type: 'volume', Target: '/anon' },
+          {
+            Type: 'volume',
+            Source: 'shop_data',
+            Target: '/d',
+            ReadOnly: true,
+            VolumeOptions: { NoCopy: true, Labels: own },
+          },
+          { Type: 'volume', Source: 'real', Target: '/e', VolumeOptions: {} },
+          { Type: 'bind', Source: '/abs/', Target: '/abs/', BindOptions: { Propagation: 'rshared' } },
+          { Type: 'tmpfs', Target: '/t', TmpfsOptions: { SizeBytes: 1000 } },
+        ],
+        Secrets: [{ SecretName: 's', File: { Name: 't', UID: '1', GID: '0', Mode: 0o400 } }],
+      },
+      Resources: { Limits: { NanoCPUs: 330e6, MemoryBytes: 1.5 * 2 ** 30 }, Reservations: {} },
+      RestartPolicy: { Condition: 'on-failure', MaxAttempts: 3 },
+      Placement: { Constraints: ['a==b'], Preferences: [{ Spread: { SpreadDescriptor: 'x' } }] },
+      Networks: [
+        { Target: 'a', Aliases: ['www', 'web'] },
+        { Target: 'shop_default', Aliases: ['web'] },
+      ],
+      LogDriver: { Options: { 'max-file': '3' } },
+    });
+  });
+
+  it('honours the keys that docker stack deploy ignores or refuses', () => {
+    const keys =
+      'mem_limit: 1g\nmemswap_limit: 3g\ncpus: 1.5\nscale: 2\nprivileged: true\nshm_size: 1k\ndevices: [/dev/fuse:r]';
+    const { TaskTemplate: template, Mode } = specOf(
+      withWeb(`${keys}\nnetwork_mode: host\nsecurity_opt: [no-new-privileges:true]`),
+    );
+    expect(Mode).to.deep.equal({ Replicated: { Replicas: 2 } });
+    expect(template.Resources).to.deep.equal({
+      Limits: { NanoCPUs: 1.5e9, MemoryBytes: 2 ** 30 },
+      SwapBytes: 2 ** 31,
+    });
+    expect(template.Networks).to.deep.equal([{ Target: 'host' }]);
+    expect(template.ContainerSpec?.Privileges?.NoNewPrivileges).to.equal(true);
+    expect(JSON.parse(template.ContainerSpec?.Labels?.['com.enxame.host-config'] ?? '')).to.deep.equal({
+      Privileged: true,
+      ShmSize: 1024,
+      Devices: [{ PathOnHost: '/dev/fuse', PathInContainer: '/dev/fuse', CgroupPermissions: 'r' }],
+    });
+  });
+
+  it('puts dependencies, aliases, routes and pinned volumes into service labels, and makes jobs of migrations', () => {
+    const stack = stackOf(
+      withWeb(
+        `links: [db:database]\nlabels: {enxame.http: a.test}\npre_start: [{command: seed, environment: [A=1]}]
+depends_on: {migrate: {condition: service_completed_successfully}, db: {condition: service_started, required: false}}`,
+        `  migrate: {image: app, restart: "no", depends_on: {db: {condition: service_healthy}}}
+  db: {image: db, container_name: postgres, volumes: [data:/data]}\nvolumes: {data: }\nnetworks: {default: {driver: bridge}}`,
+      ),
+    );
+    const added = ({ Labels = {} }: ServiceSpec): object =>
+      Object.fromEntries(Object.entries(Labels).filter(([name]) => name.startsWith('enxame.')));
+    expect(
+      stack.services.map(({ key, spec, after }) => [
+        key,
+        Object.keys(spec.Mode!)[0],
+        after.map((each) => each.key),
+        added(spec),
+      ]),
+    ).to.deep.equal([
+      ['db', 'Replicated', [], { 'enxame.volumes': 'pinned', 'enxame.aliases': 'database,postgres' }],
+      ['migrate', 'ReplicatedJob', ['db'], { 'enxame.depends-on': 'db:healthy' }],
+      ['web-pre-start', 'ReplicatedJob', ['migrate', 'db'], {}],
+      [
+        'web',
+        'Replicated',
+        ['web-pre-start'],
+        { 'enxame.depends-on': 'migrate:completed', 'enxame.http': 'a.test' },
+      ],
+    ]);
+    const { RestartPolicy, Networks, ContainerSpec: hook } = stack.services[2]!.spec.TaskTemplate;
+    expect([RestartPolicy, Networks, hook?.Args, hook?.Env]).to.deep.equal([
+      { Condition: 'none' },
+      [{ Target: 'shop_default' }],
+      ['seed'],
+      ['A=1'],
+    ]);
+    expect(stack.networks.map(({ spec }) => spec)).to.deep.equal([
+      { Name: 'shop_default', Driver: 'overlay', Labels: own },
+    ]);
+    expect(stack.warnings).to.deep.equal([]);
+  });
+
+  it('ships bound files and small directories as configs', () => {
+    const files = {
+      'compose.yaml': withWeb('volumes: [./conf:/etc/app:ro, ./a.conf:/etc/app/b.conf:ro]'),
+      'conf/a.conf': 'a',
+      'conf/b.conf': 'hidden by the second mount',
+      'conf/bin/run': '#!',
+      'a.conf': 'b',
+    };
+    const { payloads, services } = stackOf(files);
+    const { Configs = [], Mounts } = services[0]!.spec.TaskTemplate.ContainerSpec!;
+    const contentOf = (name?: string): string =>
+      atob(payloads.find(({ spec }) => spec.Name === name)!.spec.Data);
+    expect(Mounts).to.equal(undefined);
+    expect(
+      Configs.map(({ File, ConfigName }) => [File?.Name, File?.Mode, contentOf(ConfigName)]),
+    ).to.have.deep.members([
+      ['/etc/app/a.conf', 0o444, 'a'],
+      ['/etc/app/b.conf', 0o444, 'b'],
+      ['/etc/app/bin/run', 0o555, '#!'],
+    ]);
+  });
+
+  it('refuses a writable data directory, also one that has files, unless it may become a volume', () => {
+    for (const mount of ['./new:/srv', './pg:/var/lib/postgresql/data', './uploads:/srv']) {
+      const files = {
+        'compose.yaml': withWeb(`volumes: [${mount}]`),
+        'pg/PG_VERSION': '17',
+        'uploads/a.png': 'x',
+      };
+      expect(() => stackOf(files)).to.throw(
+        /^compose.yaml:4: .* is a writable data directory.*Use a named volume/,
+      );
+      const [source = '', Target] = mount.slice(2).split(':');
+      expect(containerOf(files, { bindsAsVolumes: true }).Mounts).to.deep.equal([
+        { Type: 'volume', Source: `shop_${source}`, Target, VolumeOptions: { Labels: own } },
+      ]);
+    }
+  });
+
+  it('names every key that it does not honour', () => {
+    const keys =
+      'build: .\nvolumes: [.:/app]\nrestart: "no"\nports: [127.0.0.1:5432:5432, 80:80]\ngpus: all\nx-note: a\nnetworks:\n  default:\n    priority: 1';
+    const stack = stackOf(withWeb(keys, 'models: {a: {model: b}}'));
+    expect(warningsOf(stack).map((line) => line.split(': ', 3).join(': '))).to.deep.equal([
+      'compose.yaml:5: services.web.volumes[0]: ignored',
+      'compose.yaml:6: services.web.restart: ignored',
+      'compose.yaml:7: services.web.ports[0]: ignored',
+      'compose.yaml:8: services.web.gpus: ignored',
+      'compose.yaml:12: services.web.networks.default.priority: ignored',
+      'compose.yaml:13: models: ignored',
+    ]);
+    expect(
+      stack.services[0]?.spec.EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort),
+    ).to.deep.equal([80]);
+  });
+
+  it('refuses with the line what it cannot deploy', () => {
+    const large = Object.fromEntries(Array.from({ length: 101 }, (_each, index) => [`site/${index}`, 'x']));
+    const cases: [string, string][] = [
+      ['mem_limit: lots', 'services.web.mem_limit: expected a size such as 512m, but found "lots"'],
+      ['stop_grace_period: 30', 'expected a duration such as 30s'],
+      ['volumes: [data:/data]', 'volume "data" is not defined'],
+      ['volumes: [./nginx.conf:/etc/nginx.conf]', './nginx.conf does not exist'],
+      ['volumes: [./site:/site:ro]', './site has more than 100 entries'],
+      ['network_mode: service:vpn', "cannot share another container's namespace"],
+      ['depends_on: [web]', 'dependencies form a cycle: web -> web'],
+      ['depends_on: {db: {condition: service_healthy}}', 'service "db" is not defined'],
+      ['build: {ssh: [default]}', 'services.web.build.ssh: not supported'],
+    ];
+    for (const [keys, message] of cases)
+      expect(() => stackOf({ 'compose.yaml': withWeb(keys), ...large }))
+        .to.throw(ComposeError, message)
+        .with.property('message')
+        .match(/^compose.yaml:4: /);
+  });
+});

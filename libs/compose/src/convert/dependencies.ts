@@ -1,0 +1,84 @@
+/** `depends_on` and `links`: which services wait for which, and the order that follows. */
+import { quoted } from '../load/value.js';
+import type { Field } from './field.js';
+
+export interface Dependency {
+  key: string;
+  condition: 'started' | 'healthy' | 'completed';
+  isRequired: boolean;
+  field: Field;
+}
+
+const conditions = {
+  service_started: 'started',
+  service_healthy: 'healthy',
+  service_completed_successfully: 'completed',
+} as const;
+
+/** By service key, with every service after those it depends on. */
+export function dependenciesOf(services: Field, inactive: readonly string[]): Map<string, Dependency[]> {
+  const ordered = new Map<string, Dependency[]>();
+  const visit = (key: string, chain: readonly string[]): void => {
+    if (ordered.has(key)) return;
+    const own = declaredBy(services.get(key)).filter((dependency) =>
+      isDeployed(dependency, services, inactive),
+    );
+    const path = [...chain, key];
+    for (const { key: next, field } of own) {
+      if (path.includes(next))
+        field.fail(`dependencies form a cycle: ${[...path.slice(path.indexOf(next)), next].join(' -> ')}`);
+      visit(next, path);
+    }
+    ordered.set(key, own);
+  };
+  for (const { key } of services.children()) visit(key, []);
+  return ordered;
+}
+
+function declaredBy(service: Field): Dependency[] {
+  return service
+    .get('depends_on')
+    .children()
+    .map((field) => {
+      const restart = field.get('restart');
+      if (restart.flag()) restart.ignore('a service is not restarted when its dependency is updated');
+      const condition = field
+        .get('condition')
+        .oneOf(...(Object.keys(conditions) as (keyof typeof conditions)[]));
+      const isRequired = field.get('required').flag() ?? true;
+      return { key: field.key, condition: conditions[condition ?? 'service_started'], isRequired, field };
+    });
+}
+
+function isDeployed(
+  { key, condition, isRequired, field }: Dependency,
+  services: Field,
+  inactive: readonly string[],
+): boolean {
+  if (services.get(key).isSet) return true;
+  const isInactive = inactive.includes(key);
+  const reason = `service ${quoted(key)} ${isInactive ? 'belongs to a profile that is not active' : 'is not defined'}`;
+  // `docker stack deploy` accepts a list of unknown names, and stack files use that for services of other stacks.
+  if (isRequired && (isInactive || condition !== 'started')) field.fail(reason);
+  field.ignore(reason);
+  return false;
+}
+
+/** Further DNS names by service key, from `container_name` and `links`. */
+export function aliasesOf(services: Field): Map<string, Set<string>> {
+  const aliases = new Map(services.children().map(({ key }) => [key, new Set<string>()]));
+  const add = (key: string, alias: string | undefined, field: Field): void => {
+    if (alias === undefined || alias === key) return;
+    if (!/^[\w.-]{1,253}$/.test(alias)) field.ignore(`${quoted(alias)} is not a host name`);
+    else aliases.get(key)?.add(alias);
+  };
+  for (const service of services.children()) {
+    add(service.key, service.get('container_name').text(), service.get('container_name'));
+    for (const link of service.get('links').children()) {
+      const [key = '', alias] = link.required().split(':');
+      if (aliases.has(key)) add(key, alias, link);
+      else link.ignore(`service ${quoted(key)} is not part of this deployment`);
+    }
+  }
+  return aliases;
+}

@@ -1,0 +1,70 @@
+/** A service's networks and published ports. */
+import { bridgeNetwork, hostNetwork } from '#libs/model';
+import type { EndpointSpec, NetworkAttachmentConfig, PortConfig } from '#libs/model';
+import { portRange, portsMax } from '../load/short-syntax.js';
+import { byText, compact, unlessEmpty, type Field } from './field.js';
+import { namespaceOf } from './host-config.js';
+import type { Resources } from './resources.js';
+
+export function networksOf(service: Field, resources: Resources): NetworkAttachmentConfig[] {
+  const [mode, list] = [service.get('network_mode'), service.get('networks')];
+  if (namespaceOf(mode) === hostNetwork) {
+    list.ignore('network_mode is host');
+    return [{ Target: hostNetwork }];
+  }
+  if (mode.text() === 'none') mode.fail('a task always has a network: use one with "internal: true"');
+  if (mode.text() !== undefined) mode.ignore("the service joins the project's networks");
+  const attachments = list.children().length > 0 ? list.children() : [list.get('default')];
+  return attachments
+    .map((attachment) => {
+      const Target = resources.network(attachment.key, attachment);
+      for (const key of ['ipv4_address', 'ipv6_address'])
+        attachment.get(key).ignore("tasks get their addresses from the cluster: use the service's name");
+      const ownName = Target === hostNetwork || Target === bridgeNetwork ? [] : [service.key];
+      const Aliases = [...attachment.get('aliases').texts(), ...ownName];
+      return compact({ Target, Aliases, DriverOpts: unlessEmpty(attachment.get('driver_opts').mapping()) });
+    })
+    .sort(byText(({ Target }) => Target));
+}
+
+export function endpointOf(service: Field): EndpointSpec {
+  const Mode = service.get('deploy').get('endpoint_mode').oneOf('vip', 'dnsrr');
+  const list = service.get('ports');
+  // Every port of a task is open to the other tasks of its networks.
+  service.get('expose').skip();
+  if (service.get('network_mode').text() === hostNetwork) {
+    list.ignore("with network_mode: host, the container listens on the node's own ports");
+    return compact({ Mode });
+  }
+  const ports = new Map<string, PortConfig>();
+  for (const field of list.children()) {
+    for (const port of portsOf(field)) ports.set(JSON.stringify(port), port);
+    if (ports.size > portsMax) field.fail(`a service can publish at most ${portsMax} ports`);
+  }
+  const Ports = [...ports.values()].sort(
+    (a, b) => (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0) || (a.TargetPort ?? 0) - (b.TargetPort ?? 0),
+  );
+  return compact({ Mode, Ports });
+}
+
+function portsOf(field: Field): PortConfig[] {
+  const address = field.get('host_ip').text() ?? '0.0.0.0';
+  if (/^(127\.|::1$|localhost$)/.test(address)) {
+    field.ignore(
+      `a cluster cannot limit a port to ${address}, so it is not published. Remove the address to publish it to everyone`,
+    );
+    return [];
+  }
+  if (address !== '0.0.0.0' && address !== '::')
+    field.warn(`published on all addresses of the nodes, not only on ${address}`);
+  field.get('app_protocol').skip();
+  const published = field.get('published');
+  const numbers = portRange(published.text() ?? '0') ?? published.fail('expected a port or a range of ports');
+  const port = {
+    Name: field.get('name').text(),
+    Protocol: field.get('protocol').oneOf('tcp', 'udp', 'sctp') ?? 'tcp',
+    TargetPort: field.get('target').integer(1, 65_535) ?? field.fail('target is required'),
+    PublishMode: field.get('mode').oneOf('ingress', 'host') ?? 'ingress',
+  };
+  return numbers.map((number) => compact({ ...port, PublishedPort: number || undefined }));
+}

@@ -1,0 +1,200 @@
+/**
+ * A typed view of one place in a project. It remembers which keys were read, so that `warnOfUnread` can name every key that
+ * the conversion did not handle: nothing is dropped silently, also when the schema grows.
+ */
+import { nanosecondsPerMillisecond, parseDurationMs } from '#libs/model';
+import { ComposeError, type Position } from '../contract.js';
+import { pathOf } from '../load/model-reader.js';
+import type { SourceFiles } from '../load/source-files.js';
+import { entriesOf, itemsOf, pathText, quoted, textOf, type Value } from '../load/value.js';
+
+export class Field {
+  readonly #value: Value | undefined;
+  readonly #path: readonly (string | number)[];
+  readonly #sources: SourceFiles;
+  readonly #children = new Map<string | number, Field>();
+  #isSkipped = false;
+  /** For a missing key, the position of its mapping. */
+  readonly at: Position;
+
+  constructor(
+    value: Value | undefined,
+    path: readonly (string | number)[],
+    at: Position,
+    sources: SourceFiles,
+  ) {
+    this.#value = value;
+    this.#path = path;
+    this.#sources = sources;
+    const { file, line } = value?.at ?? at;
+    this.at = { file, line };
+  }
+
+  get key(): string {
+    return String(this.#path.at(-1));
+  }
+
+  get isSet(): boolean {
+    return this.#value !== undefined && this.#value.data !== null;
+  }
+
+  /** Written in the file, even if without a value. */
+  get isDeclared(): boolean {
+    return this.#value !== undefined;
+  }
+
+  get(key: string | number): Field {
+    let child = this.#children.get(key);
+    if (child === undefined) {
+      const value = typeof key === 'number' ? itemsOf(this.#value)?.[key] : entriesOf(this.#value)?.get(key);
+      child = new Field(value, [...this.#path, key], this.at, this.#sources);
+      this.#children.set(key, child);
+    }
+    return child;
+  }
+
+  /** The items of a list, or the values of a mapping. */
+  children(): Field[] {
+    return this.#keys().map((key) => this.get(key));
+  }
+
+  /** Undefined for an empty text too, which is what an unset variable leaves. */
+  text(): string | undefined {
+    return textOf(this.#value) || undefined;
+  }
+
+  required(): string {
+    return this.text() ?? this.fail('a value is required');
+  }
+
+  /** `"A=b"` or, without a value, `"A"`. */
+  assignment(): string {
+    return this.isSet ? `${this.key}=${this.text() ?? ''}` : this.key;
+  }
+
+  texts(): string[] {
+    return this.children().map((child) => child.text() ?? '');
+  }
+
+  mapping(): Record<string, string> {
+    return Object.fromEntries(this.children().map((child) => [child.key, child.text() ?? '']));
+  }
+
+  /** Absolute, on the user's machine. */
+  path(): string {
+    this.required();
+    return pathOf(this.#value as Value);
+  }
+
+  oneOf<const Word extends string>(...words: Word[]): Word | undefined {
+    return this.#parse(`one of ${words.join(', ')}`, (text) =>
+      words.find((word) => word === text.toLowerCase()),
+    );
+  }
+
+  flag(): boolean | undefined {
+    return this.#parse('true or false', (text) =>
+      /^(true|yes|y|on)$/i.test(text) ? true : /^(false|no|n|off)$/i.test(text) ? false : undefined,
+    );
+  }
+
+  integer(min = 0, max = Number.MAX_SAFE_INTEGER): number | undefined {
+    const range = max === Number.MAX_SAFE_INTEGER ? `from ${min} up` : `from ${min} to ${max}`;
+    return this.#parse(`a whole number ${range}`, (text) => {
+      const value = Number(text);
+      return Number.isInteger(value) && value >= min && value <= max ? value : undefined;
+    });
+  }
+
+  number(): number | undefined {
+    return this.#parse('a number such as 0.5', (text) =>
+      Number(text) >= 0 && Number(text) < 1e6 ? Number(text) : undefined,
+    );
+  }
+
+  bytes(): number | undefined {
+    return this.#parse('a size such as 512m', parseBytes);
+  }
+
+  nanoseconds(): number | undefined {
+    const milliseconds = this.#parse('a duration such as 30s or 1m30s', parseDurationMs);
+    return milliseconds === undefined ? undefined : milliseconds * nanosecondsPerMillisecond;
+  }
+
+  fileMode(): number | undefined {
+    if (this.#value?.isNumber) return this.integer(0, 0o7777);
+    return this.#parse('a file mode such as 0440', (text) =>
+      /^(0o?)?[0-7]{1,4}$/.test(text) ? Number.parseInt(text.replace('o', ''), 8) : undefined,
+    );
+  }
+
+  fail(message: string): never {
+    throw new ComposeError(this.at, `${pathText(this.#path)}: ${message}`);
+  }
+
+  warn(message: string): void {
+    this.#sources.warn(this.at, `${pathText(this.#path)}: ${message}`);
+  }
+
+  /** For a key that needs no handling, or that was dealt with as a whole. */
+  skip(): void {
+    this.#isSkipped = true;
+  }
+
+  /** Warns if the key is set. */
+  ignore(reason: string): void {
+    this.skip();
+    if (this.isSet) this.warn(`ignored: ${reason}`);
+  }
+
+  warnOfUnread(): void {
+    if (this.#isSkipped) return;
+    for (const key of this.#keys()) {
+      const child = this.#children.get(key);
+      if (child !== undefined) child.warnOfUnread();
+      else if (!String(key).startsWith('x-')) this.get(key).ignore('not supported in a cluster');
+    }
+  }
+
+  #keys(): (string | number)[] {
+    return [...(entriesOf(this.#value)?.keys() ?? itemsOf(this.#value)?.keys() ?? [])];
+  }
+
+  #parse<T>(expected: string, parse: (text: string) => T | undefined): T | undefined {
+    const text = this.text()?.trim();
+    if (!text) return undefined;
+    return parse(text) ?? this.fail(`expected ${expected}, but found ${quoted(text)}`);
+  }
+}
+
+/** Docker's sizes: all units are powers of 1024. */
+export function parseBytes(text: string): number | undefined {
+  const [, amount, unit = ''] =
+    /^(\d{1,15}(?:\.\d{1,15})?(?:e\+\d\d)?|\.\d{1,15}) ?(?:([kmgtp])i?)?b?$/i.exec(text) ?? [];
+  const power = unit === '' ? 0 : 'kmgtp'.indexOf(unit.toLowerCase()) + 1;
+  return amount === undefined ? undefined : Math.floor(Number(amount) * 1024 ** power);
+}
+
+/**
+ * Leaves out undefined members and empty lists, as Go's `omitempty` does. Managers compare task templates member by member, so
+ * a spec must have exactly the members that the docker CLI sends.
+ */
+export function compact<T extends object>(members: T): T {
+  const kept = Object.entries(members).filter(
+    ([, member]) => member !== undefined && !(Array.isArray(member) && member.length === 0),
+  );
+  return Object.fromEntries(kept) as T;
+}
+
+/** `compact`, and undefined if nothing is left. */
+export function unlessEmpty<T extends object>(members: T): T | undefined {
+  const kept = compact(members);
+  return Object.keys(kept).length === 0 ? undefined : kept;
+}
+
+export function byText<T>(keyOf: (item: T) => string | undefined): (a: T, b: T) => number {
+  return (a, b) => {
+    const [first = '', second = ''] = [keyOf(a), keyOf(b)];
+    return first < second ? -1 : Number(first > second);
+  };
+}

@@ -1,0 +1,65 @@
+/** `pre_start` hooks, and Uncloud's `x-pre_deploy`: each becomes a job that must succeed before its service is deployed. */
+import type { ContainerSpec, ServiceSpec } from '#libs/model';
+import { environmentOf } from './container.js';
+import { compact, type Field } from './field.js';
+import { imageOf } from './image.js';
+import type { Resources } from './resources.js';
+import { imageLabel, type StackService } from './stack.js';
+
+export const hookKeyPrefix = (key: string): string => `${key}-pre-start`;
+
+/** Returns the jobs in their order, followed by the service. */
+export function withHooks(owner: StackService, service: Field, resources: Resources): StackService[] {
+  const hooks = [...service.get('pre_start').children(), service.get('x-pre_deploy')].filter(
+    ({ isSet }) => isSet,
+  );
+  let { after } = owner;
+  const jobs = hooks.map((hook, index): StackService => {
+    const key = hookKeyPrefix(owner.key) + (index === 0 ? '' : `-${index + 1}`);
+    const job = {
+      key,
+      at: hook.at,
+      spec: jobOf(hook, service, owner.spec, resources.scoped(key), resources),
+      after,
+    };
+    after = [{ key, isRequired: true }];
+    return job;
+  });
+  return [...jobs, { ...owner, after }];
+}
+
+/** The job has the service's mounts, networks, secrets and placement, but not its names, ports and labels. */
+function jobOf(
+  hook: Field,
+  service: Field,
+  owner: ServiceSpec,
+  name: string,
+  resources: Resources,
+): ServiceSpec {
+  const { TaskTemplate: template } = owner;
+  const container = template.ContainerSpec as ContainerSpec;
+  const image = hook.get('image');
+  if (hook.get('per_replica').flag()) hook.get('per_replica').ignore('the hook runs once for the service');
+  const ContainerSpec = compact({
+    ...container,
+    Image: image.isSet ? imageOf(image) : container.Image,
+    Command: undefined,
+    Args: hook.get('command').texts(),
+    Env: environmentOf([...service.get('environment').children(), ...hook.get('environment').children()]),
+    User: hook.get('user').text() ?? container.User,
+    Dir: hook.get('working_dir').text() ?? container.Dir,
+    Healthcheck: { Test: ['NONE'] },
+  });
+  return {
+    Name: name,
+    Labels: resources.labels({ [imageLabel]: image.text() ?? owner.Labels?.[imageLabel] ?? '' }),
+    TaskTemplate: {
+      ...template,
+      ContainerSpec,
+      RestartPolicy: { Condition: 'none' },
+      Networks: template.Networks?.map(({ Aliases: _aliases, ...network }) => network),
+    },
+    Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+    EndpointSpec: {},
+  };
+}

@@ -1,0 +1,157 @@
+/** The networks, volumes, secrets and configs of a project. Services ask for them by key, and only then do they count. */
+import { hostNetwork, type Mount, type NetworkSpec, type PayloadSpec } from '#libs/model';
+import type { Project } from '../load/project.js';
+import { quoted } from '../load/value.js';
+import { compact, unlessEmpty, type Field } from './field.js';
+import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from './stack.js';
+import type { StackNetwork, StackPayload } from './stack.js';
+
+export const payloadBytesMax = { secret: 500 * 1024, config: 1000 * 1024 } as const;
+
+export class Resources {
+  readonly project: Project;
+  readonly networks = new Map<string, StackNetwork>();
+  readonly payloads = new Map<string, StackPayload>();
+  readonly externals = new Map<string, Stack['externals'][number]>();
+  readonly #root: Field;
+  readonly #used = new Set<Field>();
+
+  constructor(project: Project, root: Field) {
+    this.project = project;
+    this.#root = root;
+  }
+
+  scoped(key: string): string {
+    return `${this.project.name}_${key}`;
+  }
+
+  labels(own: Record<string, string> = {}): Record<string, string> {
+    return { ...own, [stackLabel]: this.project.name };
+  }
+
+  /** Returns the network's name in the cluster. `user` is the line that refers to it. */
+  network(key: string, user: Field): string {
+    const { declared, name, isExternal } = this.#lookUp('network', key, user);
+    if (isExternal) return name;
+    if (declared.get('driver').text() === 'host') return hostNetwork;
+    if (!this.networks.has(name))
+      this.networks.set(name, { at: declared.at, spec: this.#networkSpec(declared, name) });
+    return name;
+  }
+
+  volume(key: string, user: Field): Pick<Mount, 'Source' | 'VolumeOptions'> {
+    const { declared, name, isExternal } = this.#lookUp('volume', key, user);
+    if (isExternal) return { Source: name, VolumeOptions: {} };
+    const DriverConfig = unlessEmpty({
+      Name: declared.get('driver').text(),
+      Options: unlessEmpty(declared.get('driver_opts').mapping()),
+    });
+    return {
+      Source: name,
+      VolumeOptions: compact({ Labels: this.labels(declared.get('labels').mapping()), DriverConfig }),
+    };
+  }
+
+  /** Returns the name of the secret or config in the cluster. */
+  payload(kind: PayloadKind, key: string, user: Field): string {
+    const { declared, name, isExternal } = this.#lookUp(kind, key, user);
+    if (isExternal || this.payloads.has(`${kind} ${name}`)) return name;
+    if (declared.get('driver').isSet) declared.get('driver').fail('secrets from plugins are not supported');
+    const templating = declared.get('template_driver').oneOf('golang');
+    const spec = compact({
+      Name: name,
+      Labels: this.labels(declared.get('labels').mapping()),
+      ...dataOf(this.#content(kind, declared)),
+      ...(templating && { Templating: { Name: templating } }),
+    });
+    this.payloads.set(`${kind} ${name}`, { kind, at: declared.at, title: key, spec });
+    return name;
+  }
+
+  /** Like `docker stack deploy`, creates the secrets and configs from files that no service uses, but no such network. */
+  addUnused(): void {
+    for (const kind of ['secret', 'config', 'network', 'volume'] as const) {
+      for (const declared of this.#root.get(`${kind}s`).children()) {
+        if (this.#used.has(declared)) continue;
+        const file = declared.get('file');
+        const hasFile =
+          file.text() !== undefined && this.project.sources.stat(file.path(), file.at) !== undefined;
+        if (hasFile && (kind === 'secret' || kind === 'config')) this.payload(kind, declared.key, declared);
+        else declared.skip();
+      }
+    }
+  }
+
+  #lookUp(
+    kind: ResourceKind | 'volume',
+    key: string,
+    user: Field,
+  ): { declared: Field; name: string; isExternal: boolean } {
+    const declared = this.#root.get(`${kind}s`).get(key);
+    if (!declared.isDeclared && !(kind === 'network' && key === 'default'))
+      user.fail(`${kind} ${quoted(key)} is not defined: add it to the top-level "${kind}s"`);
+    this.#used.add(declared);
+    const isExternal = declared.get('external').flag() ?? false;
+    const name = declared.get('name').text() ?? (isExternal ? key : this.scoped(key));
+    if (isExternal && kind !== 'volume')
+      this.externals.set(`${kind} ${name}`, { kind, name, at: declared.at });
+    return { declared, name, isExternal };
+  }
+
+  #networkSpec(declared: Field, name: string): NetworkSpec {
+    const driver = declared.get('driver').text() ?? 'overlay';
+    const [options, ipam] = [declared.get('driver_opts'), declared.get('ipam')];
+    if (driver === 'bridge') options.ignore('the bridge network becomes an overlay');
+    if (declared.get('enable_ipv4').flag() === false)
+      declared.get('enable_ipv4').ignore('overlays always have IPv4');
+    const subnets = ipam
+      .get('config')
+      .children()
+      .map((subnet) =>
+        compact({
+          Subnet: subnet.get('subnet').text(),
+          IPRange: subnet.get('ip_range').text(),
+          Gateway: subnet.get('gateway').text(),
+          AuxiliaryAddresses: unlessEmpty(subnet.get('aux_addresses').mapping()),
+        }),
+      );
+    return compact({
+      Name: name,
+      Driver: driver === 'bridge' ? 'overlay' : driver,
+      Labels: this.labels(declared.get('labels').mapping()),
+      Internal: declared.get('internal').flag(),
+      Attachable: declared.get('attachable').flag(),
+      EnableIPv6: declared.get('enable_ipv6').flag(),
+      Options: driver === 'bridge' ? undefined : unlessEmpty(options.mapping()),
+      IPAM: unlessEmpty({
+        Driver: ipam.get('driver').text(),
+        Config: subnets,
+        Options: unlessEmpty(ipam.get('options').mapping()),
+      }),
+    });
+  }
+
+  #content(kind: PayloadKind, declared: Field): Uint8Array {
+    const given = ['file', 'content', 'environment']
+      .map((key) => declared.get(key))
+      .filter(({ isSet }) => isSet);
+    const [source] = given;
+    if (source === undefined || given.length > 1)
+      return declared.fail(
+        `set exactly one of file, ${kind === 'config' ? 'content, ' : ''}environment and external`,
+      );
+    if (source.key === 'file')
+      return this.project.sources.bytes(source.path(), source.at, payloadBytesMax[kind]);
+    if (source.key === 'content') return Buffer.from(source.text() ?? '');
+    const variable = source.required();
+    return Buffer.from(
+      this.project.environment.get(variable) ?? source.fail(`variable ${variable} is not set`),
+    );
+  }
+}
+
+/** A cluster refuses empty data, so an empty file becomes a template that yields nothing. */
+export function dataOf(content: Uint8Array): Pick<PayloadSpec, 'Templating'> & { Data: string } {
+  if (content.length > 0) return { Data: Buffer.from(content).toString('base64') };
+  return { Data: Buffer.from('{{""}}').toString('base64'), Templating: { Name: 'golang' } };
+}

@@ -1,0 +1,62 @@
+/** A project in the cluster's terms. Specs refer to networks, secrets and configs by name, and images are not pinned yet. */
+import type { NetworkSpec, PayloadSpec, ServiceSpec } from '#libs/model';
+import type { Position, Warning } from '../contract.js';
+
+export const stackLabel = 'com.docker.stack.namespace';
+export const imageLabel = 'com.docker.stack.image';
+
+export type PayloadKind = 'secret' | 'config';
+export type ResourceKind = PayloadKind | 'network';
+
+export interface Stack {
+  name: string;
+  /** Every service comes after those it waits for. */
+  services: StackService[];
+  networks: StackNetwork[];
+  payloads: StackPayload[];
+  /** What must exist already. */
+  externals: { kind: ResourceKind; name: string; at: Position }[];
+  /** Services of inactive profiles and their hooks: not deployed, and not pruned either. */
+  inactive: string[];
+  warnings: Warning[];
+}
+
+export interface StackService {
+  /** Its name within the stack. */
+  key: string;
+  at: Position;
+  spec: ServiceSpec;
+  /** It is created or updated when these are ready. If a required one fails, it is left alone. */
+  after: { key: string; isRequired: boolean }[];
+  /** Absent: the image comes from a registry or a node. */
+  build?: Build;
+}
+
+export interface StackNetwork {
+  at: Position;
+  spec: NetworkSpec;
+}
+
+export interface StackPayload {
+  kind: PayloadKind;
+  at: Position;
+  /** Its key in the file, or the path of a bound file. */
+  title: string;
+  spec: PayloadSpec & { Data: string };
+}
+
+export interface Build {
+  at: Position;
+  /** The context for messages: `./web` */
+  title: string;
+  /** An absolute path, or a URL that the node fetches. */
+  context: string;
+  isRemote: boolean;
+  /** Relative to the context. */
+  dockerfile: string;
+  dockerfileText?: string;
+  /** Further names for the image. */
+  tags: string[];
+  /** Query parameters of `POST /build`. */
+  options: Record<string, string>;
+}

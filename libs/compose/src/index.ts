@@ -1,0 +1,10 @@
+export * from './contract.js';
+export { convertProject } from './convert/convert.js';
+export { imageNameOf } from './convert/image.js';
+export * from './convert/stack.js';
+export { loadProject, type LoadOptions } from './load/project.js';
+export type * from './plan/cluster.js';
+export type { Difference } from './plan/differences.js';
+export { runsSameImage, type Images, type ResolvedImage } from './plan/images.js';
+export * from './plan/plan.js';
+export * from './plan/progress.js';

@@ -1,0 +1,176 @@
+/** Finds and loads a Compose project as `docker compose` does: files, variables, name and profiles. */
+import { basename, delimiter, dirname, join, resolve } from 'node:path';
+import { ComposeError, type Environment, type ProjectFiles } from '../contract.js';
+import { readEnvFile } from './env-file.js';
+import { interpolateValue } from './interpolation.js';
+import { ModelReader, pathOf, type NamedFile } from './model-reader.js';
+import { SourceFiles } from './source-files.js';
+import { childOf, entriesOf, itemsOf, quoted, textOf, withChild, type Value } from './value.js';
+
+export interface LoadOptions {
+  workingDirectory: string;
+  /** The shell's variables. */
+  environment: Environment;
+  /** `-f` */
+  files?: readonly string[];
+  /** `-p` */
+  name?: string;
+  envFiles?: readonly string[];
+  profiles?: readonly string[];
+  projectDirectory?: string;
+}
+
+export interface Project {
+  name: string;
+  directory: string;
+  /** All files merged, in long form, with `env_file` read and without the services of inactive profiles. */
+  model: Value;
+  /** The services of inactive profiles. */
+  inactive: string[];
+  environment: Environment;
+  sources: SourceFiles;
+}
+
+const fileNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+const overrideNames = ['compose', 'docker-compose'].flatMap((name) => [
+  `${name}.override.yml`,
+  `${name}.override.yaml`,
+]);
+
+/** Throws `ComposeError`. */
+export function loadProject(files: ProjectFiles, options: LoadOptions): Project {
+  const { workingDirectory, projectDirectory } = options;
+  const sources = new SourceFiles(files, workingDirectory);
+  const reader = new ModelReader(sources);
+  const absolute = (path: string): NamedFile => ({ path: resolve(workingDirectory, path) });
+  const envFiles = (options.envFiles ?? []).map(absolute);
+  const start = resolve(workingDirectory, projectDirectory ?? '.');
+
+  let paths = options.files ?? [];
+  if (paths.length === 0) {
+    // The `.env` here may set COMPOSE_FILE.
+    const early = reader.environment(options.environment, envFiles, start);
+    const listed = early.get('COMPOSE_FILE');
+    paths = listed
+      ? listed.split(early.get('COMPOSE_PATH_SEPARATOR') || delimiter)
+      : discover(sources, start);
+  }
+  const named = paths.map(absolute);
+  const first = (named[0] as NamedFile).path;
+  // A pipe such as /dev/stdin has no directory of its own.
+  const directory = projectDirectory || sources.stat(first)?.kind === 'other' ? start : dirname(first);
+  const outer = options.files?.length
+    ? options.environment
+    : reader.environment(options.environment, envFiles, start);
+  const environment = reader.environment(outer, envFiles, directory);
+
+  const documents = reader.parse(named, directory);
+  const name = projectName(options.name || environment.get('COMPOSE_PROJECT_NAME'), directory, () => {
+    const written = documents.map((document) => childOf(document, 'name')).findLast(Boolean);
+    return written && textOf(interpolateValue(written, sources.variables(environment)));
+  });
+  environment.set('COMPOSE_PROJECT_NAME', name);
+  const merged = reader.model(documents, environment);
+  const services = childOf(merged, 'services');
+  const all = [...(entriesOf(services) ?? [])];
+  if (merged === undefined || services === undefined || all.length === 0)
+    throw new ComposeError({ file: sources.shown(first), line: 1 }, 'the project has no services');
+
+  const profiles = options.profiles?.length
+    ? options.profiles
+    : (environment.get('COMPOSE_PROFILES')?.split(',') ?? []);
+  const active = all
+    .filter(([, service]) =>
+      isActive(
+        service,
+        profiles.map((profile) => profile.trim()),
+      ),
+    )
+    .map(([key, service]) => [key, withFiles(service, sources, environment)] as const);
+  const data = new Map(active);
+  const inactive = all.map(([key]) => key).filter((key) => !data.has(key));
+  return {
+    name,
+    directory,
+    model: withChild(merged, 'services', { ...services, data }),
+    inactive,
+    environment,
+    sources,
+  };
+}
+
+/** The first Compose file in the directory or above it, and the override file beside it. */
+function discover(sources: SourceFiles, start: string): string[] {
+  for (let directory = start; ; directory = dirname(directory)) {
+    const present = (names: string[]): string[] =>
+      names.map((name) => join(directory, name)).filter((path) => sources.stat(path) !== undefined);
+    const [file, other] = present(fileNames);
+    if (file !== undefined) {
+      if (other !== undefined)
+        sources.warn(
+          { file: sources.shown(other), line: 1 },
+          `ignored, because ${basename(file)} comes first`,
+        );
+      return [file, ...present(overrideNames).slice(0, 1)];
+    }
+    if (directory === dirname(directory))
+      throw new ComposeError(undefined, `no compose.yaml in ${start} or above it: name a file with -f`);
+  }
+}
+
+function projectName(
+  given: string | undefined,
+  directory: string,
+  written: () => string | undefined,
+): string {
+  const normalized = (text: string): string =>
+    text
+      .toLowerCase()
+      .replace(/[^a-z0-9_-]/g, '')
+      .replace(/^[_-]+/, '');
+  // Capitals are allowed here because the names of existing stacks may have them.
+  const name = given || normalized(written() || basename(directory));
+  if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return name;
+  const rule = 'it may contain only letters, digits, "-" and "_". Set one with -p';
+  throw new ComposeError(undefined, `invalid project name ${quoted(given || basename(directory))}: ${rule}`);
+}
+
+function isActive(service: Value, profiles: readonly string[]): boolean {
+  const own = itemsOf(childOf(service, 'profiles')) ?? [];
+  return (
+    own.length === 0 || profiles.includes('*') || own.some((each) => profiles.includes(textOf(each) ?? ''))
+  );
+}
+
+/** Moves the content of `env_file` into `environment`, and that of `label_file` into `labels`. */
+function withFiles(service: Value, sources: SourceFiles, environment: Environment): Value {
+  let result = service;
+  for (const [fileKey, key] of [
+    ['env_file', 'environment'],
+    ['label_file', 'labels'],
+  ] as const) {
+    const list = childOf(service, fileKey);
+    if (list === undefined) continue;
+    const own = entriesOf(childOf(service, key)) ?? new Map<string, Value>();
+    const read = new Map<string, string>();
+    const variables = {
+      ...sources.variables(environment),
+      get: (name: string) => environment.get(name) ?? textOf(own.get(name)),
+    };
+    for (const entry of itemsOf(list) ?? []) {
+      const written = childOf(entry, 'path');
+      if (written === undefined) throw new ComposeError(entry.at, `${fileKey} needs a path`);
+      const path = pathOf(written);
+      if (textOf(childOf(entry, 'required')) === 'false' && sources.stat(path, entry.at) === undefined)
+        continue;
+      const isRaw = textOf(childOf(entry, 'format')) === 'raw';
+      readEnvFile({ file: sources.shown(path), text: sources.text(path, entry.at), isRaw }, variables, read);
+    }
+    const inherited = [...read].map(([name, data]): [string, Value] => [name, { data, at: list.at }]);
+    result = withChild(withChild(result, fileKey, undefined), key, {
+      data: new Map([...inherited, ...own]),
+      at: list.at,
+    });
+  }
+  return result;
+}

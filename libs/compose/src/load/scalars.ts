@@ -1,0 +1,33 @@
+/**
+ * Unquoted YAML scalars, as the text that Docker's tools make of them: `1.50` is "1.5" and `010` is "8". Keeping the text as
+ * typed would be nicer, but containers would get other values than with `docker compose` and `docker stack deploy`.
+ */
+import type { Value } from './value.js';
+
+const integer = /^([-+]?)(0x[\da-f]+|0o?[0-7]+|0b[01]+|0|[1-9]\d*)$/i;
+const float = /^[-+]?(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?$/i;
+const numberLengthMax = 100;
+
+export function plainScalar(text: string): Pick<Value, 'data' | 'isNumber'> {
+  if (/^(|~|null|Null|NULL)$/.test(text)) return { data: null };
+  if (/^(true|True|TRUE|false|False|FALSE)$/.test(text)) return { data: text.toLowerCase() };
+  if (text.length > numberLengthMax || !/^[-+.\d]/.test(text)) return { data: text };
+  if (/^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])$/.test(text))
+    return { data: `${text} 00:00:00 +0000 UTC` };
+  const digits = text.replaceAll('_', '');
+  const [, sign, magnitude] = integer.exec(digits) ?? [];
+  if (magnitude !== undefined) {
+    const value = BigInt(magnitude.replace(/^0(?=\d)/, '0o'));
+    if (value < 2n ** 64n) return { data: String(sign === '-' ? -value : value), isNumber: true };
+  }
+  const isFloat = float.test(digits) && Number.isFinite(Number(digits));
+  return isFloat ? { data: goFloat(Number(digits)), isNumber: true } : { data: text };
+}
+
+/** As Go's `%v` prints it. */
+function goFloat(value: number): string {
+  const [mantissa, power] = value.toExponential().split('e');
+  const exponent = Number(power);
+  if (exponent >= -4 && exponent < 6) return String(value);
+  return `${mantissa}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
+}

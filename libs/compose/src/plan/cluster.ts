@@ -1,0 +1,84 @@
+/** What a plan needs to know of the cluster, in the shapes of Docker's API. */
+import type { PayloadSpec, ServiceSpec, TaskSpec, TaskState, UpdateState } from '#libs/model';
+import type { PayloadKind } from '../convert/stack.js';
+
+export interface LiveService {
+  ID: string;
+  Version: { Index: number };
+  Spec: ServiceSpec;
+  UpdateStatus?: { State: UpdateState; Message: string };
+  JobStatus?: { JobIteration: { Index: number } };
+  ServiceStatus?: { DesiredTasks: number };
+}
+
+export interface LiveTask {
+  ID: string;
+  ServiceID: string;
+  Slot?: number;
+  NodeID?: string;
+  Spec: TaskSpec;
+  DesiredState: string;
+  Status: { State: TaskState; Err?: string };
+  JobIteration?: { Index: number };
+}
+
+export interface LiveNetwork {
+  Id: string;
+  Name: string;
+  Driver: string;
+  Labels: Record<string, string>;
+  Internal: boolean;
+  Attachable: boolean;
+  EnableIPv6: boolean;
+  Options: Record<string, string>;
+  IPAM: { Config: { Subnet?: string }[] | null };
+}
+
+export interface LivePayload {
+  kind: PayloadKind;
+  ID: string;
+  Version: { Index: number };
+  Spec: PayloadSpec;
+  /** The project has other content under this name. */
+  isOutdated: boolean;
+}
+
+export interface ClusterState {
+  /** Of the stack. */
+  services: readonly LiveService[];
+  tasks: readonly LiveTask[];
+  /** The stack's own, and others that it names. */
+  networks: readonly LiveNetwork[];
+  payloads: readonly LivePayload[];
+}
+
+/** The cluster starts such a service's tasks by its schedule, so a deployment neither runs nor awaits them. */
+export function isScheduled({ Labels: labels = {} }: ServiceSpec): boolean {
+  return labels['enxame.cron'] !== undefined || labels['swarm.cronjob.enable'] === 'true';
+}
+
+/** The tasks of a job's latest run. */
+export function tasksOfRun({ ID, JobStatus }: LiveService, tasks: readonly LiveTask[]): LiveTask[] {
+  return tasks.filter(
+    (task) => task.ServiceID === ID && task.JobIteration?.Index === JobStatus?.JobIteration.Index,
+  );
+}
+
+export function hasFailed({ Status }: LiveTask): boolean {
+  return Status.State === 'failed' || Status.State === 'rejected';
+}
+
+/** It runs or is on its way to running. */
+export function isActive(task: LiveTask): boolean {
+  const hasEnded = hasFailed(task) || ['complete', 'shutdown', 'orphaned'].includes(task.Status.State);
+  return !hasEnded && ['ready', 'running', 'complete'].includes(task.DesiredState);
+}
+
+/** Every task that the job needs has exited with 0. */
+export function isRunComplete({ Spec }: LiveService, run: readonly LiveTask[]): boolean {
+  const completed = run.filter(({ Status }) => Status.State === 'complete');
+  const total = Spec.Mode?.ReplicatedJob?.TotalCompletions;
+  if (total !== undefined) return completed.length >= total;
+  const nodes = new Set(completed.map(({ NodeID }) => NodeID));
+  return run.length > 0 && run.every(({ NodeID }) => nodes.has(NodeID));
+}

@@ -1,0 +1,62 @@
+/** Decides which image each service runs, pinned by digest where that is known. */
+import { buildLabel, type Placement } from '#libs/model';
+import { imageNameOf } from '../convert/image.js';
+import type { Build, StackService } from '../convert/stack.js';
+import type { LiveService } from './cluster.js';
+
+export interface ResolvedImage {
+  digest: string;
+  platforms: Placement['Platforms'];
+}
+
+export interface Images {
+  /** By image name: what a lookup or a finished build found. */
+  resolved: ReadonlyMap<string, ResolvedImage>;
+  /** A hash of everything that goes into each build. */
+  fingerprints: ReadonlyMap<Build, string>;
+  /** Build even if the sources are unchanged. */
+  rebuilds: boolean;
+}
+
+export interface ImageChoice {
+  image: string;
+  platforms: Placement['Platforms'];
+  /** The value of `enxame.build`. */
+  label?: string;
+  needsBuild?: true;
+}
+
+/** Whether the service runs the image that the file names, in whichever version. */
+export function runsSameImage({ spec }: StackService, { Spec: live }: LiveService): boolean {
+  return `${imageNameOf(live)}@`.startsWith(`${imageNameOf(spec)}@`);
+}
+
+export function chooseImage(
+  service: StackService,
+  live: LiveService | undefined,
+  others: readonly LiveService[],
+  images: Images,
+): ImageChoice {
+  const name = imageNameOf(service.spec);
+  const fingerprint = service.build && images.fingerprints.get(service.build);
+  const platformsOf = (each?: LiveService): Placement['Platforms'] =>
+    each?.Spec.TaskTemplate.Placement?.Platforms;
+  const pinned = ({ digest, platforms }: ResolvedImage): ImageChoice => ({
+    image: name.includes('@') ? name : `${name}@${digest}`,
+    platforms,
+    ...(fingerprint && { label: `${fingerprint}@${digest}` }),
+  });
+  const resolved = images.resolved.get(name);
+  if (resolved !== undefined) return pinned(resolved);
+  if (fingerprint === undefined) {
+    // A registry that is down must not unpin a running service, because that would replace its tasks.
+    if (live === undefined || !runsSameImage(service, live)) return { image: name, platforms: undefined };
+    return { image: imageNameOf(live.Spec), platforms: platformsOf(live) };
+  }
+  for (const other of images.rebuilds ? [] : [live ?? [], others].flat()) {
+    const [builtFrom, digest] = other.Spec.Labels?.[buildLabel]?.split('@') ?? [];
+    if (builtFrom === fingerprint && digest !== undefined && runsSameImage(service, other))
+      return pinned({ digest, platforms: platformsOf(other) });
+  }
+  return { image: name, platforms: platformsOf(live), needsBuild: true };
+}

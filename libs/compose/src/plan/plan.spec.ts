@@ -1,0 +1,194 @@
+import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
+import { expect } from 'chai';
+import type { Stack } from '../convert/stack.js';
+import { stackOf, withWeb } from '../testing/example-project.js';
+import type { ClusterState, LiveService, LiveTask } from './cluster.js';
+import type { Images } from './images.js';
+import { changeBetween, planStack } from './plan.js';
+
+const empty: ClusterState = { services: [], tasks: [], networks: [], payloads: [] };
+
+function imagesOf({ services }: Stack, digests: Record<string, string> = {}, sources = 'a'): Images {
+  return {
+    resolved: new Map(
+      Object.entries(digests).map(([name, digest]) => [name, { digest, platforms: [{ OS: 'linux' }] }]),
+    ),
+    fingerprints: new Map(services.flatMap(({ build }) => (build ? [[build, sources] as const] : []))),
+    rebuilds: false,
+  };
+}
+
+/** The cluster after a deployment of the stack. */
+function deployed(stack: Stack, digests?: Record<string, string>): ClusterState {
+  const Version = { Index: 1 };
+  const flags = {
+    Internal: false,
+    Attachable: false,
+    EnableIPv6: false,
+    Options: {},
+    IPAM: { Config: null },
+  };
+  const prepared: ClusterState = {
+    ...empty,
+    networks: stack.networks.map(({ spec }) => ({
+      Id: `id-${spec.Name}`,
+      Name: spec.Name,
+      Driver: 'overlay',
+      Labels: spec.Labels ?? {},
+      ...flags,
+    })),
+    payloads: stack.payloads.map(({ kind, spec }) => ({
+      kind,
+      ID: `id-${spec.Name}`,
+      Version,
+      Spec: spec,
+      isOutdated: false,
+    })),
+  };
+  const services = planStack(stack, prepared, imagesOf(stack, digests)).services.map(
+    ({ spec }): LiveService => {
+      const Spec = structuredClone(shownServiceSpec(spec));
+      for (const network of Spec.TaskTemplate.Networks ?? []) network.Target = `id-${network.Target}`;
+      return { ID: `id-${spec.Name}`, Version, Spec };
+    },
+  );
+  return { ...prepared, services };
+}
+
+function summary(stack: Stack, cluster: ClusterState, images = imagesOf(stack)): string[] {
+  return planStack(stack, cluster, images).services.map(({ action, needsBuild, differences }) =>
+    [needsBuild && 'build', action, ...differences.map(({ field }) => field)].filter(Boolean).join(', '),
+  );
+}
+
+describe('planning a stack', () => {
+  const rest = 'volumes: {data: }\nconfigs: {settings: {content: a}}';
+  const keys =
+    'environment: [A=1]\nvolumes: [data:/data]\nconfigs: [settings]\nports: [80:80]\nmem_limit: 64m';
+  const stack = stackOf(withWeb(keys, rest));
+
+  it('creates everything at first, and then finds nothing to do', () => {
+    const first = planStack(stack, empty, imagesOf(stack));
+    expect([first.services[0]?.action, first.networks.length, first.payloads.length]).to.deep.equal([
+      'create',
+      1,
+      1,
+    ]);
+    const { services, ...others } = planStack(stack, deployed(stack), imagesOf(stack));
+    expect([services[0]?.action, others]).to.deep.equal([
+      'unchanged',
+      { networks: [], payloads: [], leftovers: [], warnings: [] },
+    ]);
+  });
+
+  it('lists differences by field, without the values of variables and configs', () => {
+    const cluster = deployed(stack);
+    cluster.payloads[0]!.isOutdated = true;
+    const next = stackOf(
+      withWeb(
+        `${keys.replace('A=1', 'A=hunter2').replace('64m', '1g').replace('80:', '81:')}\nscale: 1\ncommand: a`,
+        rest,
+      ),
+    );
+    expect(planStack(next, cluster, imagesOf(next)).services[0]?.differences).to.deep.equal([
+      { field: 'command', change: 'added', before: undefined, after: '["a"]' },
+      { field: 'config settings', change: 'changed' },
+      { field: 'env A', change: 'changed' },
+      { field: 'port 80:80/tcp', change: 'removed', before: 'ingress', after: undefined },
+      { field: 'port 81:80/tcp', change: 'added', before: undefined, after: 'ingress' },
+      { field: 'resources.limits.memory', change: 'changed', before: '64M', after: '1024M' },
+    ]);
+  });
+
+  it('leaves to the cluster the restart counter, the label of a token on volumes, and an autoscaled count', () => {
+    const scaled = stackOf(withWeb(`${keys}\ndeploy: {labels: [enxame.scale=1..9]}`, rest));
+    for (const [each, expected] of [
+      [scaled, 'unchanged'],
+      [stack, 'update, replicas'],
+    ] as const) {
+      const cluster = deployed(each);
+      const { Spec } = cluster.services[0]!;
+      Spec.Mode = { Replicated: { Replicas: 7 } };
+      Spec.TaskTemplate.ForceUpdate = 3;
+      Spec.TaskTemplate.ContainerSpec!.DNSConfig = {};
+      Spec.TaskTemplate.ContainerSpec!.Mounts![0]!.VolumeOptions!.Labels![plainVolumeLabel] = 'true';
+      expect(summary(each, cluster)).to.deep.equal([expected]);
+      expect(planStack(each, cluster, imagesOf(each)).services[0]?.spec.TaskTemplate).to.deep.equal(
+        Spec.TaskTemplate,
+      );
+    }
+  });
+
+  it('follows a tag that has moved, and keeps the digest when the lookup fails', () => {
+    const cluster = deployed(stack, { 'app:latest': 'sha256:1' });
+    expect(summary(stack, cluster, imagesOf(stack, { 'app:latest': 'sha256:2' }))).to.deep.equal([
+      'update, image',
+    ]);
+    expect(summary(stack, cluster)).to.deep.equal(['unchanged']);
+  });
+
+  it('builds only when the sources change, also for a service that shares the image', () => {
+    const built = stackOf(withWeb('build: .', '  worker: {image: app}'));
+    const cluster = deployed(built, { 'app:latest': 'sha256:1' });
+    expect(summary(built, cluster)).to.deep.equal(['unchanged', 'unchanged']);
+    expect(summary(built, cluster, imagesOf(built, {}, 'b'))).to.deep.equal([
+      'build, update, image',
+      'build, update, image',
+    ]);
+    const interrupted = { ...cluster, services: cluster.services.slice(0, 1) };
+    expect(summary(built, interrupted)).to.deep.equal(['unchanged', 'create']);
+  });
+
+  it('runs a job again only if its last run failed, and recreates a service that becomes one', () => {
+    const job = stackOf(withWeb('deploy: {mode: replicated-job}'));
+    const after = (State: LiveTask['Status']['State']): ClusterState => ({
+      ...deployed(job),
+      tasks: [{ ID: 't', ServiceID: 'id-shop_web', Spec: {}, DesiredState: 'complete', Status: { State } }],
+    });
+    expect(
+      (['complete', 'running', 'failed'] as const).flatMap((state) => summary(job, after(state))),
+    ).to.deep.equal(['unchanged', 'unchanged', 'retry']);
+    expect(summary(job, deployed(stackOf(withWeb(''))))[0]).to.match(/^recreate/);
+  });
+
+  it('finds what left the project, except the parts of an inactive profile', () => {
+    const file = withWeb(
+      'ports: [80:80]',
+      '  debug: {image: a, profiles: [a], networks: [n]}\nnetworks: {n: }',
+    );
+    const before = stackOf(
+      `${file.replace('web:', 'old:')}\nconfigs: {c: {content: a}}`.replace(
+        'ports:',
+        'configs: [c]\n    ports:',
+      ),
+      { profiles: ['a'] },
+    );
+    const next = stackOf(file);
+    expect(planStack(next, deployed(before), imagesOf(next)).leftovers).to.deep.equal([
+      { kind: 'service', name: 'shop_old', id: 'id-shop_old', isInTheWay: true },
+      { kind: 'config', name: 'shop_c', id: 'id-shop_c' },
+    ]);
+  });
+
+  it('names the line of a missing external network, and of a network that cannot change', () => {
+    const external = stackOf(withWeb('networks: [proxy]', 'networks: {proxy: {external: true}}'));
+    expect(() => summary(external, empty)).to.throw(
+      'compose.yaml:5: the external network proxy does not exist',
+    );
+    const internal = stackOf(withWeb('', 'networks: {default: {internal: true}}'));
+    expect(planStack(internal, deployed(stack), imagesOf(internal)).warnings).to.have.length(1);
+  });
+
+  it('notices a change by somebody else, but not the progress of an update', () => {
+    const [before, after] = [deployed(stack), deployed(stack)];
+    Object.assign(after.services[0]!, {
+      Version: { Index: 2 },
+      UpdateStatus: { State: 'completed', Message: '' },
+    });
+    expect(changeBetween(stack, before, after)).to.equal(undefined);
+    after.payloads[0]!.ID = 'new';
+    expect(changeBetween(stack, before, after)).to.equal('config shop_settings');
+    after.services[0]!.Spec.Labels = {};
+    expect(changeBetween(stack, before, after)).to.equal('service shop_web');
+  });
+});

@@ -1,0 +1,265 @@
+/** Compares a stack with the cluster. The same plan feeds `--dry-run`, the question to the user and the deployment. */
+import { bridgeNetwork, buildLabel, hostNetwork, isJob, plainVolumeLabel } from '#libs/model';
+import type { ContainerSpec, Mount, NetworkSpec, ServiceSpec } from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+import { ComposeError, type Warning } from '../contract.js';
+import { compact } from '../convert/field.js';
+import { hookKeyPrefix } from '../convert/hooks.js';
+import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
+import type { StackPayload, StackService } from '../convert/stack.js';
+import { hasFailed, isActive, isRunComplete, isScheduled, tasksOfRun } from './cluster.js';
+import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
+import { differences, type Difference, type Names } from './differences.js';
+import { chooseImage, type ImageChoice, type Images } from './images.js';
+
+export interface Plan {
+  services: ServicePlan[];
+  /** To create. Existing networks never change. */
+  networks: Stack['networks'];
+  /** To create, or to replace `live`. */
+  payloads: { payload: StackPayload; live: LivePayload | undefined }[];
+  /** Parts of the stack that are no longer in the project, in the order of their removal. */
+  leftovers: Leftover[];
+  warnings: Warning[];
+}
+
+export interface ServicePlan {
+  service: StackService;
+  live: LiveService | undefined;
+  /** `recreate`: the mode changes, which an update cannot do. `retry`: the same spec, but its job failed or its update paused. */
+  action: 'create' | 'update' | 'recreate' | 'retry' | 'unchanged';
+  needsBuild: boolean;
+  /** Complete once the images are built and the secrets and configs exist. */
+  spec: ServiceSpec;
+  differences: Difference[];
+}
+
+export interface Leftover {
+  kind: ResourceKind | 'service';
+  name: string;
+  id: string;
+  /** A service that publishes a port which the project now gives to another one, as after renaming it. */
+  isInTheWay?: boolean;
+}
+
+/** Throws `ComposeError` if the project needs something that the cluster lacks. */
+export function planStack(stack: Stack, cluster: ClusterState, images: Images): Plan {
+  const networks = new Map(cluster.networks.map((network) => [network.Name, network]));
+  const payloads = new Map(
+    cluster.payloads.map((payload) => [`${payload.kind} ${payload.Spec.Name}`, payload]),
+  );
+  const services = new Map(cluster.services.map((service) => [service.Spec.Name, service]));
+  for (const { kind, name, at } of stack.externals) {
+    const exists =
+      kind === 'network'
+        ? networks.has(name) || name === hostNetwork || name === bridgeNetwork
+        : payloads.has(`${kind} ${name}`);
+    const command =
+      kind === 'network' ? `docker network create -d overlay ${name}` : `docker ${kind} create ${name} FILE`;
+    if (!exists)
+      throw new ComposeError(
+        at,
+        `the external ${kind} ${name} does not exist in the cluster. Create it: ${command}`,
+      );
+  }
+  const names: Names = {
+    networks: new Map(cluster.networks.map(({ Id, Name }) => [Id, Name])),
+    payloads: new Map(
+      stack.payloads.map(({ kind, title, spec }) => [`${kind} ${spec.Name}`, `${kind} ${title}`]),
+    ),
+  };
+  const idOf = (kind: PayloadKind, name = ''): string | undefined => {
+    const live = payloads.get(`${kind} ${name}`);
+    return live?.isOutdated ? undefined : live?.ID;
+  };
+  return {
+    services: stack.services.map((service) => {
+      const live = services.get(service.spec.Name);
+      const image = chooseImage(service, live, cluster.services, images);
+      const spec = wantedSpec(service.spec, live?.Spec, image, idOf);
+      return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
+    }),
+    networks: stack.networks.filter(({ spec }) => !networks.has(spec.Name)),
+    payloads: stack.payloads
+      .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
+      .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack)),
+    leftovers: leftoversOf(stack, cluster),
+    warnings: stack.networks.flatMap(({ at, spec }) => {
+      const live = networks.get(spec.Name);
+      const message = `network ${spec.Name} exists with other settings, and a network cannot change. Give it a new name`;
+      return live === undefined || isSameNetwork(spec, live) ? [] : [{ ...at, message }];
+    }),
+  };
+}
+
+/** The file's spec with the image, the ids, and what the cluster owns of a running service. */
+function wantedSpec(
+  spec: ServiceSpec,
+  live: ServiceSpec | undefined,
+  { image, platforms, label }: ImageChoice,
+  idOf: (kind: PayloadKind, name?: string) => string | undefined,
+): ServiceSpec {
+  const { TaskTemplate: template } = spec;
+  const container = template.ContainerSpec as ContainerSpec;
+  const isAutoscaled =
+    spec.Labels?.['enxame.scale'] !== undefined && spec.Mode?.Replicated && live?.Mode?.Replicated;
+  return {
+    ...spec,
+    Labels: { ...spec.Labels, ...(label && { [buildLabel]: label }) },
+    Mode: isAutoscaled ? live.Mode : spec.Mode,
+    TaskTemplate: {
+      ...template,
+      ContainerSpec: compact({
+        ...container,
+        Image: image,
+        Mounts: container.Mounts?.map((mount) => withPlainLabel(mount, live)),
+        Secrets: container.Secrets?.map((each) =>
+          compact({ ...each, SecretID: idOf('secret', each.SecretName) }),
+        ),
+        Configs: container.Configs?.map((each) =>
+          compact({ ...each, ConfigID: idOf('config', each.ConfigName) }),
+        ),
+      }),
+      Placement: compact({ Platforms: platforms, ...template.Placement }),
+      ForceUpdate: live?.TaskTemplate.ForceUpdate ?? 0,
+    },
+  };
+}
+
+/** A manager adds this label to the volumes of a deployer's token. Without it, every plan would show a change. */
+function withPlainLabel(mount: Mount, live: ServiceSpec | undefined): Mount {
+  const { VolumeOptions: options } = mount;
+  const before = live?.TaskTemplate.ContainerSpec?.Mounts?.find(({ Source }) => Source === mount.Source);
+  const value = before?.VolumeOptions?.Labels?.[plainVolumeLabel];
+  if (value === undefined || !isDeepStrictEqual(options?.DriverConfig, before?.VolumeOptions?.DriverConfig))
+    return mount;
+  return {
+    ...mount,
+    VolumeOptions: { ...options, Labels: { ...options?.Labels, [plainVolumeLabel]: value } },
+  };
+}
+
+function compare(
+  spec: ServiceSpec,
+  live: LiveService | undefined,
+  cluster: ClusterState,
+  names: Names,
+): Pick<ServicePlan, 'action' | 'spec' | 'differences'> {
+  if (live === undefined) return { action: 'create', spec, differences: [] };
+  const found = differences(live.Spec, spec, names);
+  if (found.some(({ field }) => field === 'mode')) return { action: 'recreate', spec, differences: found };
+  // Other clients write the same template in other ways, and managers would take that for a change.
+  const kept = { ...spec, TaskTemplate: live.Spec.TaskTemplate };
+  const sent = differences(kept, spec, names).length === 0 ? kept : spec;
+  const action = found.length > 0 ? 'update' : needsRetry(live, cluster) ? 'retry' : 'unchanged';
+  return { action, spec: sent, differences: found };
+}
+
+function needsRetry(live: LiveService, cluster: ClusterState): boolean {
+  if (isScheduled(live.Spec)) return false;
+  if (!isJob(live.Spec))
+    return live.UpdateStatus?.State === 'paused' || live.UpdateStatus?.State === 'rollback_paused';
+  const run = tasksOfRun(live, cluster.tasks);
+  return run.some(hasFailed) && !run.some(isActive) && !isRunComplete(live, run);
+}
+
+function needsUpdate({ kind, at, spec }: StackPayload, live: LivePayload, stack: Stack): boolean {
+  if (live.Spec.Labels?.[stackLabel] === stack.name)
+    return live.isOutdated || !isDeepStrictEqual(live.Spec.Labels, spec.Labels);
+  if (!live.isOutdated) return false;
+  throw new ComposeError(
+    at,
+    `${kind} ${spec.Name} exists with other content and is not part of this stack. Give it another name, or mark it as external`,
+  );
+}
+
+function isSameNetwork(spec: NetworkSpec, live: LiveNetwork): boolean {
+  const flags = ['Internal', 'Attachable', 'EnableIPv6'] as const;
+  return (
+    spec.Driver === live.Driver &&
+    flags.every((flag) => (spec[flag] ?? false) === live[flag]) &&
+    Object.entries(spec.Options ?? {}).every(([name, value]) => live.Options[name] === value) &&
+    (spec.IPAM?.Config ?? []).every(
+      ({ Subnet }) => !Subnet || live.IPAM.Config?.some((each) => each.Subnet === Subnet),
+    )
+  );
+}
+
+function leftoversOf(stack: Stack, cluster: ClusterState): Leftover[] {
+  const wanted = new Set(stack.services.map(({ spec }) => spec.Name));
+  const isInactive = ({ Spec: { Name: name } }: LiveService): boolean =>
+    stack.inactive.some((each) => name === each || name.startsWith(hookKeyPrefix(each)));
+  const portsOf = ({ EndpointSpec }: ServiceSpec): number[] =>
+    (EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort }) => PublishedPort || []);
+  const ports = new Set(stack.services.flatMap(({ spec }) => portsOf(spec)));
+  const inUse = new Set(resourcesOf(stack));
+  for (const { Spec } of cluster.services.filter(isInactive)) {
+    const { Networks = [], ContainerSpec: container } = Spec.TaskTemplate;
+    for (const { Target } of Networks)
+      inUse.add(`network ${cluster.networks.find(({ Id }) => Id === Target)?.Name}`);
+    for (const { SecretName } of container?.Secrets ?? []) inUse.add(`secret ${SecretName}`);
+    for (const { ConfigName } of container?.Configs ?? []) inUse.add(`config ${ConfigName}`);
+  }
+  const resources = [
+    ...cluster.payloads.map(({ kind, ID, Spec }) => ({ kind, id: ID, name: Spec.Name, labels: Spec.Labels })),
+    ...cluster.networks.map(({ Id, Name, Labels }) => ({
+      kind: 'network' as const,
+      id: Id,
+      name: Name,
+      labels: Labels,
+    })),
+  ];
+  return [
+    ...cluster.services
+      .filter((live) => !wanted.has(live.Spec.Name) && !isInactive(live))
+      .map(
+        ({ ID, Spec }): Leftover => ({
+          kind: 'service',
+          name: Spec.Name,
+          id: ID,
+          isInTheWay: portsOf(Spec).some((port) => ports.has(port)),
+        }),
+      ),
+    ...resources
+      .filter(
+        ({ kind, name, labels }) => labels?.[stackLabel] === stack.name && !inUse.has(`${kind} ${name}`),
+      )
+      .map(({ kind, name, id }) => ({ kind, name, id })),
+  ];
+}
+
+/** Whether nobody has changed a service. Its status does not count, and neither does what the autoscaler does. */
+export function isSameService(before: LiveService | undefined, after: LiveService | undefined): boolean {
+  const essence = (live: LiveService | undefined): unknown =>
+    live && [
+      live.ID,
+      live.Spec.Labels?.['enxame.scale'] === undefined ? live.Spec : { ...live.Spec, Mode: undefined },
+    ];
+  return isDeepStrictEqual(essence(before), essence(after));
+}
+
+/** Names the first part of the stack that somebody has changed between two readings: `service shop_web`. */
+export function changeBetween(stack: Stack, before: ClusterState, after: ClusterState): string | undefined {
+  const servicesIn = ({ services }: ClusterState) => new Map(services.map((each) => [each.Spec.Name, each]));
+  const [old, next] = [servicesIn(before), servicesIn(after)];
+  const service = [...old.keys(), ...next.keys()].find(
+    (name) => !isSameService(old.get(name), next.get(name)),
+  );
+  if (service !== undefined) return `service ${service}`;
+  const idsIn = ({ networks, payloads }: ClusterState) =>
+    new Map<string, string>([
+      ...networks.map(({ Name, Id }) => [`network ${Name}`, Id] as const),
+      ...payloads.map(({ kind, Spec, ID }) => [`${kind} ${Spec.Name}`, ID] as const),
+    ]);
+  const [oldIds, nextIds] = [idsIn(before), idsIn(after)];
+  return resourcesOf(stack).find((name) => oldIds.get(name) !== nextIds.get(name));
+}
+
+/** Each as its kind and name. */
+function resourcesOf({ networks, payloads, externals }: Stack): string[] {
+  return [
+    ...networks.map(({ spec }) => `network ${spec.Name}`),
+    ...payloads.map(({ kind, spec }) => `${kind} ${spec.Name}`),
+    ...externals.map(({ kind, name }) => `${kind} ${name}`),
+  ];
+}

@@ -1,0 +1,54 @@
+/** A project in memory, in the directory `/home/shop`. */
+import { posix } from 'node:path';
+import type { ProjectFiles } from '../contract.js';
+import { convertProject, type ConvertOptions } from '../convert/convert.js';
+import type { Stack } from '../convert/stack.js';
+import { loadProject, type LoadOptions, type Project } from '../load/project.js';
+
+const directory = '/home/shop';
+
+export type Files = string | Record<string, string>;
+export type Options = Partial<Omit<LoadOptions, 'environment'>> &
+  ConvertOptions & { shell?: Record<string, string> };
+
+/** A single text is `compose.yaml`. */
+export function projectOf(files: Files, { shell = {}, ...options }: Options = {}): Project {
+  const named = Object.entries(typeof files === 'string' ? { 'compose.yaml': files } : files);
+  const texts = new Map(named.map(([name, text]) => [posix.resolve(directory, name), text]));
+  const list = (path: string): string[] => [
+    ...new Set(
+      [...texts.keys()].flatMap((each) =>
+        each.startsWith(`${path}/`) ? each.slice(path.length + 1).split('/', 1) : [],
+      ),
+    ),
+  ];
+  const memory: ProjectFiles = {
+    stat(path) {
+      const text = texts.get(path);
+      if (text !== undefined)
+        return { kind: 'file', sizeBytes: text.length, isExecutable: text.startsWith('#!') };
+      return list(path).length === 0 ? undefined : { kind: 'directory', sizeBytes: 0, isExecutable: true };
+    },
+    list,
+    bytes: (path) => Buffer.from(texts.get(path) ?? ''),
+    text: (path) => texts.get(path) ?? '',
+  };
+  return loadProject(memory, {
+    workingDirectory: directory,
+    environment: new Map(Object.entries(shell)),
+    ...options,
+  });
+}
+
+export function stackOf(files: Files, options: Options = {}): Stack {
+  return convertProject(projectOf(files, options), options);
+}
+
+/** A file with the one service `web`. Its own keys start in line 4. */
+export function withWeb(keys: string, rest = ''): string {
+  return `services:\n  web:\n    image: app\n${keys.replace(/^/gm, '    ')}\n${rest}`;
+}
+
+export function warningsOf({ warnings }: Pick<Stack, 'warnings'>): string[] {
+  return warnings.map(({ file, line, message }) => `${file}:${line}: ${message}`);
+}

@@ -1,0 +1,35 @@
+/** Service labels that `enxame deploy` writes. They are labels so that changing them replaces no task. */
+import type { ServiceSpec } from './docker-spec.js';
+import { invalidLabel, type LabelGroup } from './labels.js';
+
+export const aliasesLabel = 'enxame.aliases';
+export const buildLabel = 'enxame.build';
+
+export function labelAliasesOf({ Labels: labels }: Pick<ServiceSpec, 'Labels'>): string[] {
+  return labels?.[aliasesLabel]?.split(',').map((alias) => alias.trim()) ?? [];
+}
+
+export const stackLabels: LabelGroup = {
+  title: 'Compose projects',
+  page: 'deploy.md',
+  labels: [
+    {
+      name: aliasesLabel,
+      summary: 'Further DNS names of the service on all its networks. Set from `container_name` and `links`.',
+      example: 'postgres,database',
+    },
+    {
+      name: buildLabel,
+      summary: 'Set by `enxame deploy`: a hash of the sources, and the digest of the image built from them.',
+      example: 'HASH@sha256:DIGEST',
+    },
+  ],
+  check(spec) {
+    if (labelAliasesOf(spec).some((alias) => !/^[\w.-]{1,253}$/.test(alias)))
+      throw invalidLabel(
+        aliasesLabel,
+        spec.Labels?.[aliasesLabel] ?? '',
+        'expected host names separated by commas',
+      );
+  },
+};
