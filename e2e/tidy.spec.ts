@@ -132,7 +132,9 @@ describe('tidiness', () => {
   it('has no TypeScript file that nothing reaches', () => {
     const typescript = sources.filter((file) => file.endsWith('.ts'));
     const roots = typescript.filter((file) =>
-      /(\.spec|\.e2e)\.ts$|\/main\.ts$|\/src\/(index|testing)\.ts$|^e2e\/run\.ts$|-worker\.ts$/.test(file),
+      /(\.spec|\.e2e)\.ts$|\/main\.ts$|\/src\/(index|testing)\.ts$|\/build\/build-context\.ts$|^e2e\/run\.ts$|-worker\.ts$/.test(
+        file,
+      ),
     );
     const reached = new Set<string>();
     const visit = (file: string): void => {
@@ -176,7 +178,7 @@ describe('tidiness', () => {
   it('lets pure libraries read no clock and no global randomness', () => {
     const pure = sources.filter(
       (file) =>
-        /^libs\/(model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
+        /^libs\/(compose|model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
           file,
         ) &&
         !file.endsWith('.spec.ts') &&

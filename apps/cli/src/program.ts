@@ -5,6 +5,7 @@ import { addBackupCommands } from './commands/backup.js';
 import { CliCommand } from './commands/command.js';
 import { addCronCommands } from './commands/cron.js';
 import { addDebugCommands } from './commands/debug.js';
+import { addDeployCommand } from './commands/deploy.js';
 import { addDevCommands } from './commands/dev.js';
 import { addGatewayCommands } from './commands/gateway.js';
 import { addMachineCommands } from './commands/machines.js';
@@ -26,6 +27,7 @@ export const program = new CliCommand('enxame')
 
 // The help lists commands in this order.
 addMachineCommands(program);
+addDeployCommand(program);
 addStatusCommands(program);
 addGatewayCommands(program);
 addRolloutCommands(program);

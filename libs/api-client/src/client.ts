@@ -61,13 +61,7 @@ export class ApiClient {
     ...[input]: Arguments<Name>
   ): AsyncGenerator<Result<Name, 'line'>, void> {
     const { body } = await this.#operation(name, input ?? {});
-    const decoder = new TextDecoder();
-    let rest = '';
-    for await (const chunk of body) {
-      const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
-      rest = lines.pop() ?? '';
-      for (const line of lines) yield JSON.parse(line) as Result<Name, 'line'>;
-    }
+    yield* jsonLines<Result<Name, 'line'>>(body);
   }
 
   /** Calls any route that returns JSON or nothing, such as Docker's. */
@@ -109,6 +103,17 @@ export class ApiClient {
       encodeURIComponent(params[key] ?? ''),
     );
     return this.open(method, path, options);
+  }
+}
+
+/** Parses a body of one JSON document per line as it arrives. */
+export async function* jsonLines<T>(body: TransportResponse['body']): AsyncGenerator<T, void> {
+  const decoder = new TextDecoder();
+  let rest = '';
+  for await (const chunk of body) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) yield JSON.parse(line) as T;
   }
 }
 

@@ -3,11 +3,11 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { UserError } from '../user-error.js';
 
-export async function askWhetherToGoOn({ yes }: { yes: boolean }): Promise<void> {
+export async function askWhetherToGoOn({ yes }: { yes: boolean }, question = 'Continue?'): Promise<void> {
   if (yes) return;
   if (!process.stdin.isTTY)
     throw new UserError('cannot ask for confirmation because stdin is not a terminal: add --yes');
-  const answer = await ask('Continue? [y/N] ', process.stdout);
+  const answer = await ask(`${question} [y/N] `, process.stdout);
   if (!/^y(es)?$/i.test(answer.trim())) throw new UserError('cancelled; nothing was changed');
 }
 

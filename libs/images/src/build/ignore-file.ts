@@ -50,6 +50,15 @@ export function isIgnored(rules: IgnoreRules, path: string): boolean {
   return ignored;
 }
 
+/** Whether an exception may bring back something inside an ignored folder. If not, a client need not look into it. */
+export function mayKeepBelow(rules: IgnoreRules, folder: string): boolean {
+  return rules.some(({ text, negated }) => {
+    const [fixed = ''] = text.slice(1).split(/[*?[\\]/);
+    const hasWildcard = fixed.length < text.length - 1;
+    return negated && (fixed.startsWith(`${folder}/`) || (hasWildcard && `${folder}/`.startsWith(fixed)));
+  });
+}
+
 function cleaned(path: string): string {
   const parts: string[] = [];
   for (const part of path.split('/')) {

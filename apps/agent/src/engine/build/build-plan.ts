@@ -1,6 +1,7 @@
 /** Plan of a build: its Dockerfile, read whole before anything is said or done. */
 import {
   isIgnored,
+  neededStages,
   parseDockerfile,
   readBuildText,
   readIgnoreFile,
@@ -30,7 +31,7 @@ export async function planOfContext(context: SourceTree, request: BuildRequest):
   const { path, text } = await findDockerfile(context, request.dockerfile);
   const plan = planOf(text, { ...request, dockerfile: path });
   await leaveOut(context, [ignoreFile, path]);
-  return plan;
+  return request.rules.skipsUnusedStages ? { ...plan, needed: neededStages(plan.stages) } : plan;
 }
 
 export async function findDockerfile(

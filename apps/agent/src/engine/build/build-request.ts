@@ -11,7 +11,7 @@ import {
 } from '#libs/images';
 import { confinedBuildParameter, EnxameError, invalidArgument, type BuildConfinement } from '#libs/model';
 import type { IncomingHttpHeaders } from 'node:http';
-import { classicRules, type BuildRules } from './build-rules.js';
+import { buildkitRules, classicRules, type BuildRules } from './build-rules.js';
 
 export interface BuildRequest {
   rules: BuildRules;
@@ -47,7 +47,8 @@ export interface BuildRequest {
 export function buildRequestOf(query: URLSearchParams): BuildRequest {
   refuseMissing(query);
   return {
-    rules: classicRules,
+    // For `enxame deploy`, which uploads its context but must build what `docker compose build` builds.
+    rules: query.get('rules') === 'buildkit' ? buildkitRules : classicRules,
     dockerfile: query.get('dockerfile') || 'Dockerfile',
     tags: tagsOf(query.getAll('t')),
     remote: query.get('remote') ?? '',

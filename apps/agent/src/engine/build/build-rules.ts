@@ -22,6 +22,8 @@ export interface BuildRules {
   knowsEpoch: boolean;
   /** RUN: a here-document that begins with `#!` is a program of its own. */
   scriptsRunThemselves: boolean;
+  /** Stages that the target does not need are not built. */
+  skipsUnusedStages: boolean;
   /** `--chown` with a user or group that the image does not know gives to root instead of failing. */
   strangersAreRoot: boolean;
   /** RUN finds volumes mounted where VOLUME says: what it writes there is lost, and none can be a file. */
@@ -42,6 +44,7 @@ export const classicRules: BuildRules = {
   basesFitTheNode: false,
   knowsEpoch: false,
   scriptsRunThemselves: false,
+  skipsUnusedStages: false,
   strangersAreRoot: false,
   mountsVolumes: true,
   workdirOfUser: false,
@@ -59,6 +62,7 @@ export const buildkitRules: BuildRules = {
   basesFitTheNode: true,
   knowsEpoch: true,
   scriptsRunThemselves: true,
+  skipsUnusedStages: true,
   strangersAreRoot: true,
   mountsVolumes: false,
   workdirOfUser: true,

@@ -9,6 +9,7 @@ const harmless = (
 ).split(' ');
 const allowedValues: Readonly<Record<string, readonly string[]>> = {
   version: ['1'],
+  rules: ['buildkit'],
   networkmode: ['default', 'none'],
 };
 /** What clients send for an option that is not set. */

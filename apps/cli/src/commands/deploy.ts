@@ -1,0 +1,56 @@
+/** The command that deploys a Compose project. */
+import { Option } from 'commander';
+import type { DeployOptions } from '../deploy/options.js';
+import { parseDuration } from '../tokens/duration.js';
+import type { CliCommand } from './command.js';
+
+const repeated = (value: string, earlier: string[] = []): string[] => [...earlier, value];
+
+export function addDeployCommand(program: CliCommand): void {
+  program
+    .command('deploy')
+    .description('Build and deploy a Compose project, and wait for the result. Exits 1 if it fails')
+    .option(
+      '-f, --file <file>',
+      'Compose file; repeat it to merge several (default: compose.yaml and its override)',
+      repeated,
+    )
+    .option('-p, --project-name <name>', 'Name of the stack (default: name in the file, or the directory)')
+    .option(
+      '--project-directory <directory>',
+      'Where relative paths start (default: the directory of the first file)',
+    )
+    .option('--env-file <file>', 'Read variables from this file instead of .env; repeatable', repeated)
+    .option('--profile <name>', 'Also deploy the services of this profile; repeatable', repeated)
+    .option(
+      '--dry-run',
+      'Show the differences by field and whether the tasks would fit; change nothing',
+      false,
+    )
+    .option('--json', 'Print the plan and the resolved specs as JSON. Deploys only with --yes', false)
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .option(
+      '--prune',
+      'Remove services, networks, secrets and configs that left the project; never volumes',
+      false,
+    )
+    .option('--build', 'Build images even if their sources are unchanged')
+    .option('--no-build', 'Use existing images for services with a build section')
+    .option('--binds-as-volumes', 'Turn writable data directories of the project into named volumes', false)
+    .addOption(
+      new Option('--resolve-image <when>', 'Look up the digest of image tags')
+        .choices(['always', 'changed', 'never'])
+        .default('always'),
+    )
+    .option('--with-registry-auth', 'Send the credentials of "docker login" to the cluster', false)
+    .option(
+      '--timeout <duration>',
+      'Stop waiting for the services after this time, such as 10m',
+      parseDuration,
+    )
+    .example('enxame deploy')
+    .example('enxame deploy -f compose.yaml -f production.yaml --dry-run')
+    .example('enxame deploy --yes --prune')
+    // Loaded on demand, so that other commands do not pay for the YAML parser and the schema validator.
+    .action(async (options: DeployOptions) => (await import('../deploy/deploy.js')).deploy(options));
+}

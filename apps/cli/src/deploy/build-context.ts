@@ -1,0 +1,120 @@
+/** The files of a build on this machine: which are sent, their hash, and their archive. */
+import { ComposeError, type Build } from '#libs/compose';
+import {
+  isIgnored,
+  mayKeepBelow,
+  readIgnoreFile,
+  tarEnd,
+  tarFile,
+  tarHeader,
+  tarPadding,
+} from '#libs/images/build-context';
+import { describeError } from '#libs/model';
+import { createHash } from 'node:crypto';
+import { createReadStream, existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { diskFiles } from './read-project.js';
+
+/** The Dockerfile travels under a name of its own, because it may be inline, ignored or outside the context. */
+export const sentDockerfile = '.enxame.Dockerfile';
+const ignoreFile = '.dockerignore';
+const smallFileBytes = 1024 * 1024;
+
+interface Entry {
+  name: string;
+  type: 'file' | 'folder' | 'symlink';
+  mode: number;
+  sizeBytes: number;
+  mtimeSeconds: number;
+  link?: string;
+}
+
+export class BuildContext {
+  readonly #build: Build;
+  readonly #dockerfile: string;
+  readonly #entries: Entry[] = [];
+
+  /** Throws `ComposeError` with the line of the build. */
+  static read(build: Build): BuildContext {
+    try {
+      return new BuildContext(build);
+    } catch (error) {
+      throw new ComposeError(build.at, `cannot build ${build.title}: ${describeError(error)}`);
+    }
+  }
+
+  private constructor(build: Build) {
+    const { context, dockerfile, dockerfileText } = build;
+    this.#build = build;
+    if (diskFiles.stat(context)?.kind !== 'directory') throw new Error('there is no such directory');
+    const names = dockerfile === 'Dockerfile' ? [dockerfile, 'dockerfile'] : [dockerfile];
+    const path = names.map((name) => resolve(context, name)).find(existsSync);
+    if (dockerfileText === undefined && path === undefined) throw new Error(`it has no ${dockerfile}`);
+    this.#dockerfile = dockerfileText ?? diskFiles.text(path as string);
+    const ignore = [...(path ? [`${path}${ignoreFile}`] : []), join(context, ignoreFile)].find(existsSync);
+    this.#walk('', readIgnoreFile(ignore === undefined ? '' : diskFiles.text(ignore)));
+  }
+
+  get sizeBytes(): number {
+    return this.#entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /** Times and the group's and others' permissions do not count, so that every checkout of one commit has the same hash. */
+  async hash(): Promise<string> {
+    const hash = createHash('sha256').update(JSON.stringify(this.#dockerfile));
+    for (const entry of this.#entries) {
+      hash.update(JSON.stringify([entry.name, entry.type, entry.mode & 0o700, entry.sizeBytes, entry.link]));
+      for await (const chunk of this.#content(entry)) hash.update(chunk);
+    }
+    return hash.digest('hex');
+  }
+
+  async *archive(): AsyncGenerator<Buffer> {
+    yield tarFile(sentDockerfile, Buffer.from(this.#dockerfile));
+    // The files are filtered already. This makes the builder leave out the two that we add.
+    yield tarFile(ignoreFile, Buffer.from(`${sentDockerfile}\n${ignoreFile}\n`));
+    for (const entry of this.#entries) {
+      yield tarHeader(entry);
+      yield* this.#content(entry);
+      if (entry.sizeBytes > 0) yield tarPadding(entry.sizeBytes);
+    }
+    yield tarEnd;
+  }
+
+  async *#content({ name, sizeBytes }: Entry): AsyncGenerator<Buffer> {
+    if (sizeBytes === 0) return;
+    const path = join(this.#build.context, name);
+    let rest = sizeBytes;
+    try {
+      for await (const chunk of sizeBytes < smallFileBytes ? [readFileSync(path)] : createReadStream(path)) {
+        rest -= (chunk as Buffer).length;
+        if (rest < 0) break;
+        yield chunk as Buffer;
+      }
+      if (rest !== 0) throw new Error(`${name} changed while it was being read`);
+    } catch (error) {
+      throw new ComposeError(this.#build.at, `cannot build ${this.#build.title}: ${describeError(error)}`);
+    }
+  }
+
+  #walk(directory: string, rules: ReturnType<typeof readIgnoreFile>): void {
+    for (const child of readdirSync(join(this.#build.context, directory)).sort()) {
+      const name = directory === '' ? child : `${directory}/${child}`;
+      const isLeftOut = isIgnored(rules, name) || name === ignoreFile || name === sentDockerfile;
+      if (isLeftOut && !mayKeepBelow(rules, name)) continue;
+      const path = join(this.#build.context, name);
+      const stats = lstatSync(path);
+      // Windows has no execute permission, so the docker CLI gives it to every file there.
+      const mode = process.platform === 'win32' ? 0o755 : stats.mode & 0o7777;
+      const entry = { name, mode, sizeBytes: 0, mtimeSeconds: Math.floor(stats.mtimeMs / 1_000) };
+      if (stats.isDirectory()) {
+        const count = this.#entries.push({ ...entry, type: 'folder' });
+        this.#walk(name, rules);
+        if (isLeftOut && this.#entries.length === count) this.#entries.pop();
+      } else if (isLeftOut) continue;
+      else if (stats.isFile()) this.#entries.push({ ...entry, type: 'file', sizeBytes: stats.size });
+      else if (stats.isSymbolicLink())
+        this.#entries.push({ ...entry, type: 'symlink', link: readlinkSync(path) });
+    }
+  }
+}

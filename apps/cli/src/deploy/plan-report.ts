@@ -1,0 +1,165 @@
+/** A plan as text and as JSON. Neither has the content of a secret or config. */
+import type { Operations } from '#libs/api-client';
+import type { Difference, Plan, ServicePlan, Stack, Warning } from '#libs/compose';
+import { isJob } from '#libs/model';
+import { columns } from './terminal.js';
+
+export interface Report {
+  stack: Stack;
+  plan: Plan;
+  buildCount: number;
+  prunes: boolean;
+  warnings: Warning[];
+  /** Absent: no service changes. */
+  fit: Operations['checkPlacement']['response'] | undefined;
+}
+
+const fieldsShownMax = 6;
+const valueLengthMax = 200;
+
+export function changesAnything({ plan, prunes }: Pick<Report, 'plan' | 'prunes'>): boolean {
+  const resources = plan.networks.length + plan.payloads.length + (prunes ? plan.leftovers.length : 0);
+  return (
+    resources > 0 || plan.services.some(({ action, needsBuild }) => action !== 'unchanged' || needsBuild)
+  );
+}
+
+export function planLines(report: Report, isDetailed: boolean): string[] {
+  const { stack, plan, prunes, fit } = withoutSecrets(report);
+  const count = (...actions: ServicePlan['action'][]): number =>
+    plan.services.filter(({ action }) => actions.includes(action)).length;
+  const totals = [
+    [report.buildCount, 'to build'],
+    [count('create'), 'to create'],
+    [count('update', 'recreate'), 'to update'],
+    [count('retry'), 'to retry'],
+    [prunes ? plan.leftovers.length : 0, 'to remove'],
+    [count('unchanged'), 'unchanged'],
+  ].filter(([number]) => number !== 0);
+  const changing = plan.services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
+  const services = columns(changing.map((each) => [each.service.key, actionText(each)])).flatMap(
+    (line, index) => [
+      line,
+      ...(isDetailed ? (changing[index] as ServicePlan).differences.map(differenceLine) : []),
+    ],
+  );
+  // Without details, a secret or config is mentioned only if no service's line stands for it.
+  const resources =
+    !isDetailed && changing.length > 0
+      ? []
+      : [
+          ...plan.networks.map(({ spec }) => `  create network ${spec.Name}`),
+          ...plan.payloads.map(
+            ({ payload, live }) => `  ${live ? 'update' : 'create'} ${payload.kind} ${payload.title}`,
+          ),
+        ];
+  const leftovers = plan.leftovers.map(({ kind, name }) =>
+    prunes ? `  remove ${kind} ${name}` : `  ${kind} ${name} is no longer in the project; --prune removes it`,
+  );
+  const misfits = (fit?.services ?? [])
+    .filter(({ fits }) => !fits)
+    .flatMap(({ name, placed, wanted, reason, details }) => [
+      `${name} does not fit: ${placed} of ${wanted} tasks can be placed${reason ? `: ${reason}` : ''}`,
+      ...details.map((line) => `  ${line}`),
+    ]);
+  return [
+    `${stack.name}: ${totals.map((total) => total.join(' ')).join(', ') || 'no services'}`,
+    ...services,
+    ...resources,
+    ...leftovers,
+    ...(isDetailed && fit?.fits ? ['All tasks fit.'] : misfits),
+  ];
+}
+
+function actionText({ action, service, spec, needsBuild, differences }: ServicePlan): string {
+  const fields = differences.map(({ field }) => field);
+  if (fields.length > fieldsShownMax)
+    fields.splice(fieldsShownMax - 1, Infinity, `${fields.length - fieldsShownMax + 1} more`);
+  const texts = {
+    create: isJob(spec) ? 'create job' : 'create',
+    update: `update (${fields.join(', ')})`,
+    recreate: `remove and create again (${fields.join(', ')})`,
+    retry: isJob(spec) ? 'run again, because its last run failed' : 'resume the paused update',
+    unchanged: 'update if the image changes',
+  } satisfies Record<ServicePlan['action'], string>;
+  return `${needsBuild ? `build ${service.build?.title}; ` : ''}${texts[action]}`;
+}
+
+function differenceLine({ field, change, before, after }: Difference): string {
+  const values = [before, after].flatMap((value) =>
+    value === undefined
+      ? []
+      : value.length > valueLengthMax
+        ? `${value.slice(0, valueLengthMax)}...`
+        : value || '""',
+  );
+  const sign = { added: '+', removed: '-', changed: '~' }[change];
+  return `      ${sign} ${field}${values.length > 0 ? `: ${values.join(' -> ')}` : ''}`;
+}
+
+export function planDocument(report: Report): object {
+  const { stack, plan, prunes, warnings, fit } = withoutSecrets(report);
+  const payloads = (kind: string): object[] =>
+    stack.payloads
+      .filter((payload) => payload.kind === kind)
+      .map(({ spec: { Data: _data, ...spec } }) => {
+        const planned = plan.payloads.find(
+          ({ payload }) => payload.kind === kind && payload.spec.Name === spec.Name,
+        );
+        return {
+          name: spec.Name,
+          action: planned ? (planned.live ? 'update' : 'create') : 'unchanged',
+          spec,
+        };
+      });
+  return {
+    name: stack.name,
+    hasChanges: changesAnything(report),
+    services: plan.services.map(({ service, action, needsBuild, differences, spec }) => ({
+      name: spec.Name,
+      action,
+      ...(needsBuild && { build: service.build?.title }),
+      after: service.after.map(({ key }) => `${stack.name}_${key}`),
+      differences,
+      spec,
+    })),
+    networks: stack.networks.map((network) => ({
+      name: network.spec.Name,
+      action: plan.networks.includes(network) ? 'create' : 'unchanged',
+      spec: network.spec,
+    })),
+    secrets: payloads('secret'),
+    configs: payloads('config'),
+    leftovers: plan.leftovers.map(({ kind, name }) => ({ kind, name, action: prunes ? 'remove' : 'keep' })),
+    fit,
+    warnings,
+  };
+}
+
+/** A secret may also be in a variable or a command. Only whole words are hidden, or a secret "db" would garble the plan. */
+function withoutSecrets(report: Report): Report {
+  const secrets = report.stack.payloads
+    .filter(({ kind }) => kind === 'secret')
+    .map(({ spec }) => Buffer.from(spec.Data, 'base64').toString().trim())
+    .filter((secret) => secret.length >= 4);
+  if (secrets.length === 0) return report;
+  const hide = (text: string): string =>
+    secrets.reduce((rest, secret) => {
+      const parts = rest.split(secret);
+      const isWord = (index: number): boolean =>
+        !/[\w/.-]$/.test(parts[index - 1] ?? '') && !/^[\w/-]/.test(parts[index] ?? '');
+      return parts.reduce(
+        (joined, part, index) => joined + (isWord(index) || secret.length >= 16 ? '<hidden>' : secret) + part,
+      );
+    }, text);
+  const hidden = <T>(value: T): T =>
+    JSON.parse(JSON.stringify(value), (key, member: unknown) =>
+      typeof member === 'string' && !/^(Image|Name|Target)$/.test(key) ? hide(member) : member,
+    ) as T;
+  const services = report.plan.services.map((each) => ({
+    ...each,
+    spec: hidden(each.spec),
+    differences: hidden(each.differences),
+  }));
+  return { ...report, plan: { ...report.plan, services } };
+}

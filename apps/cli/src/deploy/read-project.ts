@@ -1,0 +1,54 @@
+/** Loads the project from this machine's disk. */
+import { convertProject, loadProject, type ProjectFiles, type Stack } from '#libs/compose';
+import { readBuildText } from '#libs/images/build-context';
+import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
+import type { DeployOptions } from './options.js';
+
+/** Above every limit of the library. A pipe or a device has no size, so reading has to stop by itself. */
+const readBytesMax = 4 * 1024 * 1024 + 4;
+
+function readBounded(path: string): Buffer {
+  const descriptor = openSync(path, 'r');
+  try {
+    const chunks: Buffer[] = [];
+    for (let total = 0; total < readBytesMax; ) {
+      const chunk = Buffer.allocUnsafe(64 * 1024);
+      const count = readSync(descriptor, chunk);
+      if (count === 0) return Buffer.concat(chunks);
+      chunks.push(chunk.subarray(0, count));
+      total += count;
+    }
+    throw new Error('it is too large');
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+export const diskFiles: ProjectFiles = {
+  stat(path) {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined) return undefined;
+    const kind = stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'other';
+    return { kind, sizeBytes: stats.size, isExecutable: (stats.mode & 0o100) !== 0 };
+  },
+  list: (directory) => readdirSync(directory),
+  bytes: readBounded,
+  text: (path) => readBuildText(readBounded(path), basename(path)),
+};
+
+export function readStack(options: DeployOptions): Stack {
+  const project = loadProject(diskFiles, {
+    workingDirectory: process.cwd(),
+    environment: new Map(Object.entries(process.env as Record<string, string>)),
+    files: options.file?.map((file) => (file === '-' ? '/dev/stdin' : file)),
+    name: options.projectName,
+    envFiles: options.envFile,
+    profiles: options.profile,
+    projectDirectory: options.projectDirectory,
+  });
+  return convertProject(project, {
+    bindsAsVolumes: options.bindsAsVolumes,
+    skipsBuilds: options.build === false,
+  });
+}

@@ -1,0 +1,54 @@
+/** Output of a deployment: lines that stay and, on a terminal, a block below them that is redrawn. */
+import { stripVTControlCharacters } from 'node:util';
+
+export class Terminal {
+  readonly #output: NodeJS.WriteStream;
+  #live: readonly string[] = [];
+
+  constructor(output: NodeJS.WriteStream) {
+    this.#output = output;
+  }
+
+  /** Whether a block of that many lines can be redrawn. Otherwise callers print each change as a line. */
+  canRedraw(lines: number): boolean {
+    return this.#output.isTTY && process.env['TERM'] !== 'dumb' && lines < this.#output.rows;
+  }
+
+  print(...lines: string[]): void {
+    this.#above(() => this.#output.write(textOf(lines)));
+  }
+
+  warn(message: string): void {
+    this.#above(() => process.stderr.write(textOf([`warning: ${message}`])));
+  }
+
+  showLive(lines: readonly string[]): void {
+    if (!this.canRedraw(lines.length) || lines.join('\n') === this.#live.join('\n')) return;
+    this.#above(() => (this.#live = lines));
+  }
+
+  #above(write: () => void): void {
+    if (this.#live.length > 0) this.#output.write(`\u001b[${this.#live.length}A\u001b[J`);
+    write();
+    // A wrapped line would break the count of lines to erase.
+    this.#output.write(textOf(this.#live, this.#output.columns - 1));
+  }
+}
+
+/** Text from files, builds and containers must not move the cursor or change the terminal's settings. */
+function textOf(lines: readonly string[], width = Infinity): string {
+  return lines
+    .map(
+      (line) =>
+        `${stripVTControlCharacters(line)
+          .replace(/\p{Cc}/gu, ' ')
+          .slice(0, width)}\n`,
+    )
+    .join('');
+}
+
+/** Lines of two columns, indented. */
+export function columns(rows: readonly (readonly [string, string])[]): string[] {
+  const width = rows.reduce((widest, [name]) => Math.max(widest, name.length), 0);
+  return rows.map(([name, text]) => `  ${name.padEnd(width)}   ${text}`);
+}
