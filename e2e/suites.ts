@@ -54,7 +54,16 @@ export const longFiles = [
 ];
 
 /** They exist to find lost requests and lost data, which may show only once. */
-const neverRepeated = ['shutdown', 'volumes', 'damaged-log', 'failover', 'formats', 'survival', 'traffic'];
+const neverRepeated = [
+  'example-shop',
+  'shutdown',
+  'volumes',
+  'damaged-log',
+  'failover',
+  'formats',
+  'survival',
+  'traffic',
+];
 
 /** They check for lost requests or data among other things: only a failure that is not a failed assertion is repeated. */
 const repeatedUnlessAsserted = ['connections', 'machines', 'migrate', 'stock-server', 'up', 'upgrade'];

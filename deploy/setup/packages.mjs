@@ -174,6 +174,13 @@ export const testTools = [
     programs: ['usr/lib/postgresql/15/bin/psql', 'usr/lib/postgresql/17/bin/psql'],
   },
   {
+    // e2e/harness/example-images.ts makes an image of it.
+    command: 'nginx',
+    preferPath: false,
+    debianPackages: ['nginx'],
+    programs: ['usr/sbin/nginx'],
+  },
+  {
     command: 'vmlinuz-cloud',
     preferPath: false,
     dependencyOf: 'linux-image-cloud-amd64',

@@ -5,6 +5,7 @@ import { benchBalance } from './balance.js';
 import { benchBuild } from './build.js';
 import { benchContainers } from './containers.js';
 import { benchCron } from './cron.js';
+import { benchDeploy } from './deploy.js';
 import { benchFailover } from './failover.js';
 import { benchPlace } from './place.js';
 import { benchPlan } from './plan.js';
@@ -35,6 +36,7 @@ const benches: Record<string, () => Promise<void>> = {
   rebalance: () => benchRebalance(isQuick),
   scale: benchScale,
   restart: benchRestart,
+  deploy: () => benchDeploy(isQuick),
   soak: benchSoak,
 };
 

@@ -1,11 +1,10 @@
 /** Debian's PostgreSQL as a local image, and a client that records which rows the server has acknowledged. */
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { CommandResult } from './cluster.js';
+import { ImageRoot } from './image-root.js';
 
 /** Unpacked by `deploy/setup/setup.mjs --for-tests`. */
 const unpacked = fileURLToPath(new URL('../../../build/tools/psql', import.meta.url));
@@ -26,42 +25,25 @@ exec ${bin}/postgres -D /data/db -h '*' -k /tmp -c shared_buffers=8MB
 /** The options of `docker import` for `postgresRoot()`. */
 export const postgresChanges = `-c 'CMD ["/start"]' -c 'USER postgres' -c 'ENV PATH=/bin' -c 'STOPSIGNAL SIGINT'`;
 
-/** The image's files as a tar archive. */
-export function postgresRoot(): Buffer {
-  const root = mkdtempSync(join(tmpdir(), 'enxame-postgres-'));
-  try {
-    const [version = ''] = readdirSync(join(unpacked, 'usr/lib/postgresql'));
-    const home = `/usr/lib/postgresql/${version}`;
-    const programs = ['bin/postgres', 'bin/initdb', 'lib/plpgsql.so', 'lib/dict_snowball.so'].map((file) =>
-      join(home, file),
-    );
-    for (const path of [...programs, `/usr/share/postgresql/${version}`])
-      cpSync(join(unpacked, path), join(root, path), { recursive: true });
-    for (const library of librariesOf(programs.map((path) => join(unpacked, path))))
-      cpSync(library, join(root, library.replace(unpacked, '')), { dereference: true });
-    for (const directory of ['bin', 'etc', 'tmp', 'data']) mkdirSync(join(root, directory));
-    cpSync('/bin/busybox', join(root, 'bin/busybox'));
-    for (const command of ['sh', 'rm', 'mv']) symlinkSync('busybox', join(root, 'bin', command));
-    writeFileSync(join(root, 'etc/passwd'), 'root:x:0:0::/:/bin/sh\npostgres:x:999:999::/data:/bin/sh\n');
-    writeFileSync(join(root, 'etc/group'), 'root:x:0:\npostgres:x:999:\n');
-    writeFileSync(join(root, 'start'), entrypoint(`${home}/bin`), { mode: 0o755 });
-    execFileSync('sh', ['-c', 'chmod -R a+rX . && chmod 1777 tmp && chown 999:999 data'], { cwd: root });
-    return execFileSync('tar', ['-c', '-C', root, '.'], { maxBuffer: 2 ** 29 });
-  } finally {
-    rmSync(root, { recursive: true, force: true });
-  }
+/** The server and `pg_isready`, with the directory of their programs. */
+export function postgresFiles(): { root: ImageRoot; bin: string } {
+  const [version = ''] = readdirSync(join(unpacked, 'usr/lib/postgresql'));
+  const [home, share] = [`/usr/lib/postgresql/${version}`, `/usr/share/postgresql/${version}`];
+  const programs = ['bin/postgres', 'bin/initdb', 'bin/pg_isready', 'lib/plpgsql.so', 'lib/dict_snowball.so'];
+  const root = new ImageRoot('postgres', 999).copy(unpacked + share, share);
+  return {
+    root: root.programs(
+      programs.map((file) => join(home, file)),
+      unpacked,
+    ),
+    bin: `${home}/bin`,
+  };
 }
 
-function librariesOf(programs: readonly string[]): string[] {
-  const LD_LIBRARY_PATH = ['usr/lib', 'lib']
-    .map((path) => join(unpacked, path, 'x86_64-linux-gnu'))
-    .join(':');
-  const listed = execFileSync('ldd', programs, {
-    encoding: 'utf8',
-    env: { ...process.env, LD_LIBRARY_PATH },
-  });
-  const paths = Array.from(listed.matchAll(/(\/\S+) \(0x/g), (match) => match[1]!);
-  return [...new Map(paths.map((path) => [basename(path), path])).values()];
+/** The image's files as a tar archive. */
+export function postgresRoot(): Buffer {
+  const { root, bin } = postgresFiles();
+  return root.home('/data').write('/start', entrypoint(bin)).pack();
 }
 
 export class RecordingClient {

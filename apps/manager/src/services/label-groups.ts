@@ -14,4 +14,6 @@ export const labelGroups: readonly LabelGroup[] = [
   dependencyLabels,
   cronLabels,
   placementLabels,
-  volumeLabels, stackLabels];
+  volumeLabels,
+  stackLabels,
+];

@@ -1,0 +1,169 @@
+/** `enxame deploy` beside `docker stack`, when things fail, and from the client package with a token. */
+import { expect } from 'chai';
+import { once } from 'node:events';
+import { copyFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
+import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { ProjectDirectory } from '../harness/project-directory.js';
+
+const quickly = `
+    stop_signal: SIGKILL
+    deploy:
+      update_config: {monitor: 1s, failure_action: rollback}`;
+
+describe('enxame deploy', function () {
+  this.timeout(300_000);
+  const cluster = new TestCluster('e2e-deploy', 1);
+  const projects: ProjectDirectory[] = [];
+  const projectOf = (files: Record<string, string>): ProjectDirectory => {
+    const project = new ProjectDirectory(cluster.dockerEnvironment());
+    projects.push(project);
+    project.write(files);
+    return project;
+  };
+  const runningIn = async (stack: string): Promise<string[]> =>
+    (await cluster.docker(['stack', 'ps', '-q', '-f', 'desired-state=running', stack])).split('\n').sort();
+  const inside = async (service: string, script: string): Promise<string> => {
+    const [task] = await cluster.allRunning(service, 1);
+    return cluster.docker(['exec', task?.Status.ContainerStatus?.ContainerID ?? '', 'sh', '-c', script]);
+  };
+
+  before(async () => {
+    await cluster.up();
+    await loadBusybox(cluster);
+  });
+  after(async () => {
+    for (const project of projects) project.remove();
+    await cluster.end();
+  });
+
+  it('replaces no task when it alternates with docker stack deploy, and prunes only when told to', async () => {
+    const project = projectOf({
+      'compose.yaml': `
+version: "3.9"
+services:
+  web:
+    image: ${busyboxImage}
+    command: sleep 1d
+    environment: [B=2, A=1]
+    depends_on: [db]
+    ports: ["80"]
+    secrets: [token]
+    configs: [{source: settings, target: /etc/settings}]${quickly}
+  db:
+    image: ${busyboxImage}
+    container_name: database
+    command: [sleep, 1d]
+    volumes: [data:/data]${quickly}
+volumes: {data: }
+secrets: {token: {file: token.txt}}
+configs: {settings: {file: settings.txt}}
+`,
+      'token.txt': 'first-token',
+      'settings.txt': 'a=1',
+    });
+    await project.deploy('-p', 'both', '--yes');
+    expect(await inside('both_web', 'nslookup -type=a database. | grep -c ^Name')).to.equal('1');
+    const tasks = await runningIn('both');
+    await cluster.docker(['stack', 'deploy', '--detach', '-c', join(project.path, 'compose.yaml'), 'both']);
+    expect(await project.deploy('-p', 'both', '--yes')).to.include('web   update (label enxame.depends-on)');
+    expect(await runningIn('both')).to.deep.equal(tasks);
+
+    project.write({ 'token.txt': 'second-token' });
+    expect(await project.deploy('-p', 'both', '--json')).to.not.match(/second-token|c2Vjb25k/);
+    expect(await project.deploy('-p', 'both', '--yes')).to.include('web   update (secret token)');
+    expect(await inside('both_web', 'cat /run/secrets/token')).to.equal('second-token');
+
+    project.write({ 'less.yaml': 'services: {web: !reset null}\nsecrets: !reset null\n' });
+    const less = ['-p', 'both', '-f', 'compose.yaml', '-f', 'less.yaml', '--yes'];
+    expect(await project.deploy(...less)).to.include('service both_web is no longer in the project');
+    expect(await project.deploy(...less, '--prune')).to.include(
+      'Removed service both_web\nRemoved secret both_token\n',
+    );
+    expect(await cluster.docker(['stack', 'services', '--format', '{{.Name}}', 'both'])).to.equal('both_db');
+  });
+
+  it('ships bound files, applies host settings, continues after Ctrl-C, and exits 1 after a rollback', async () => {
+    const project = projectOf({
+      'compose.yaml': `
+name: app
+services:
+  web:
+    image: ${busyboxImage}
+    command: sh /scripts/start.sh
+    shm_size: 7m
+    tmpfs: /cache:size=1m,uid=1000
+    volumes: [./scripts:/scripts:ro]
+    pre_start: [{command: sleep 1}]${quickly}
+`,
+      'scripts/start.sh': 'sleep 1d\n',
+      'scripts/lib/empty': '',
+    });
+    const interrupted = project.start('--yes');
+    const exit = once(interrupted, 'exit');
+    await eventually(
+      'the hook starts',
+      60_000,
+      async () => (await cluster.tasks('app_web-pre-start')).length > 0,
+    );
+    interrupted.kill('SIGINT');
+    expect(await exit).to.deep.equal([130, null]);
+    await project.deploy('--yes');
+    expect(await cluster.tasks('app_web-pre-start')).to.have.length(1);
+    const facts = 'wc -c < /scripts/lib/empty; stat -c %u /cache; grep -o size=7168k /proc/mounts';
+    expect(await inside('app_web', facts)).to.equal('0\n1000\nsize=7168k');
+
+    project.write({ 'scripts/start.sh': 'echo cannot find the catalogue; exit 3\n' });
+    const { code, stdout, stderr } = await project.tryDeploy('--yes');
+    expect([code, stderr]).to.deep.equal([1, 'enxame: the deployment of app failed\n']);
+    expect(stdout)
+      .to.include('| cannot find the catalogue')
+      .and.include('Rolled back to the previous version: web\n');
+    expect(await inside('app_web', 'cat /scripts/start.sh')).to.equal('sleep 1d');
+  });
+
+  it('builds and deploys from the client package with the token of a deployer', async () => {
+    const project = projectOf({
+      'compose.yaml': `
+name: blog
+services:
+  web:
+    build: {context: ., args: [RELEASE]}
+    volumes: [data:/data]${quickly}
+      placement: {constraints: [node.role == worker]}
+volumes: {data: }
+`,
+      Dockerfile: `FROM ${busyboxImage} AS unused\nRUN false\nFROM ${busyboxImage}\nARG RELEASE\nCOPY . /app\nRUN echo $RELEASE > /app/release\nCMD ["sleep", "1d"]\n`,
+      '.dockerignore': '*\r\n!src\r\nsrc/*.log\r\n',
+      '.env': 'RELEASE=1\n',
+      'src/index.html': 'hello',
+      'src/debug.log': 'private',
+    });
+    const client = projectOf({ 'package.json': '{"type": "module"}' });
+    for (const name of ['enxame.js', 'build.json'])
+      copyFileSync(join(dirname(enxameMain), name), join(client.path, name));
+    project.program = join(client.path, 'enxame.js');
+    const create = ['token', 'create', 'ci', '--quiet', '--role', 'deployer', '--stack', 'blog'];
+    const token = await run(process.execPath, [enxameMain, ...create], { env: cluster.dockerEnvironment() });
+    project.environment = { DOCKER_CONFIG: join(client.path, 'docker'), DOCKER_HOST: '', DOCKER_CONTEXT: '' };
+    await eventually('the login', 60_000, async () => {
+      const login = [project.program, 'login', `https://${cluster.addressOf(1)}:7443`];
+      return (
+        (await run(process.execPath, login, { env: project.environment, input: token.stdout })).code === 0
+      );
+    });
+    await project.deploy('--yes');
+    expect(await inside('blog_web', 'cd /app; find . -type f | sort; cat release')).to.equal(
+      './release\n./src/index.html\n1',
+    );
+    project.write({ 'src/debug.log': 'ignored files change nothing' });
+    expect(await project.deploy()).to.equal('blog: 1 unchanged\nblog is up\n');
+
+    project.edit('Dockerfile', 'RUN echo', 'RUN echo no compiler; exit 2; echo');
+    const { code, stdout, stderr } = await project.tryDeploy('--yes');
+    expect(code).to.equal(1);
+    expect(stdout).to.include('\n  no compiler\n');
+    expect(stderr).to.match(/^enxame: compose\.yaml:5: cannot build \.: .*non-zero code: 2\n$/);
+  });
+});
