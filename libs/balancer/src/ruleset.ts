@@ -272,6 +272,10 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     # A container behind a published port would answer a client on its own bridge directly, too.
     ct status dnat ct mark ${inside} ip saddr @switched_subnets ip daddr @subnets snat to ${program.address}
     ip saddr 127.0.0.0/8 oifname != "lo" ip daddr @subnets snat to ${program.address}
+    # Outside of its network, a task on an internal one has a route only to the link-local address. So that is what it sees of the
+    # HTTP gateways, on this node and on others.
+    ip saddr ${gateway} oifname ${container} ip daddr @internal_subnets accept
+    ip saddr @peers ct mark != ${translated} oifname ${container} ip daddr @internal_subnets snat to ${gateway}
     ip saddr ${gateway} ip daddr @subnets snat to ${program.address}
     # Other nodes do not know this node's own network, and may have one with the same addresses.
     ip saddr @local_subnets oifname ${overlay} snat to ${program.address}
