@@ -134,7 +134,7 @@ export class Gateway {
   apply(assignment: GatewayAssignment | undefined): Promise<void> {
     this.#take(assignment);
     if (assignment !== undefined) this.#saveTimer ??= setTimeout(() => this.#save(), saveDelayMs).unref();
-    return this.#reconciler.apply(assignment);
+    return this.#reconciler.apply(assignment).then(() => this.#held.recheck());
   }
 
   /** The agent ends. HAProxy keeps serving, unless it was turned off first. */

@@ -2,7 +2,7 @@
 import { taskOfServer } from '#libs/gateway';
 import type { Log } from '#libs/log';
 import { describeError } from '#libs/model';
-import { firstRefusal, planCommands, withServersOf } from './commands.js';
+import { firstRefusal, planCommands, withServersOf, type Plan } from './commands.js';
 import type { Configuration, GatewayFolder } from './gateway-folder.js';
 import { RefusedConfiguration, until, type Haproxy } from './haproxy.js';
 import { limitOldWorkers } from './old-workers.js';
@@ -22,8 +22,10 @@ export class HaproxyUpdater {
   readonly #log: Log;
   /** What the current worker has. Absent: none runs, or an earlier agent configured it. */
   #loaded: Configuration | undefined;
+  /** A command failed, so the worker may differ from `#loaded`. */
+  #needsReload = false;
   #retired = new Set<string>();
-  #refused: { structure: string; error: unknown; retryAtMs: number } | undefined;
+  #refused: { key: string; error: unknown; retryAtMs: number } | undefined;
   #nextReloadAtMs = 0;
 
   constructor(haproxy: Haproxy, folder: GatewayFolder, log: Log) {
@@ -48,14 +50,18 @@ export class HaproxyUpdater {
   /** If it rejects, HAProxy keeps the routes that it had, but follows the changes of their tasks. */
   async update(wanted: Configuration): Promise<void> {
     const loaded = this.#loaded;
-    if (loaded?.state.structure === wanted.state.structure && (await this.#change(loaded, wanted))) return;
+    const isChangeable = this.#haproxy.isRunning && !this.#needsReload;
+    if (isChangeable && loaded?.state.structure === wanted.state.structure) {
+      const plan = planCommands(loaded, wanted, this.#retired);
+      if (plan.commands.length <= commandsMax && (await this.#send(plan))) {
+        this.#loaded = wanted;
+        return;
+      }
+    }
     try {
       await this.#load(wanted);
     } catch (error) {
-      if (loaded !== undefined) {
-        const fallback = { ...loaded, state: withServersOf(loaded.state, wanted.state) };
-        if (!(await this.#change(loaded, fallback))) await this.#load(fallback).catch(() => undefined);
-      }
+      if (loaded !== undefined) await this.#fallBack(loaded, wanted);
       throw error;
     }
   }
@@ -81,37 +87,43 @@ export class HaproxyUpdater {
     this.#retired.clear();
   }
 
-  /** False: it takes a reload. */
-  async #change(from: Configuration, to: Configuration): Promise<boolean> {
-    const { commands, retired } = planCommands(from, to, this.#retired);
-    if (!this.#haproxy.isRunning || commands.length > commandsMax) return false;
+  /** False: some command failed. */
+  async #send({ commands, retired }: Plan): Promise<boolean> {
     const refusal = await this.#haproxy.send(commands).then(firstRefusal, describeError);
-    if (refusal !== undefined) {
-      this.#log('warn', 'HAProxy refused a command; reloading it instead', { reason: refusal });
-      return false;
-    }
-    this.#loaded = to;
     this.#retired = retired;
-    return true;
+    if (refusal === undefined) return true;
+    this.#log('warn', 'HAProxy refused a command; reloading it instead', { reason: refusal });
+    this.#needsReload = true;
+    return false;
+  }
+
+  async #fallBack(loaded: Configuration, wanted: Configuration): Promise<void> {
+    const fallback = { ...loaded, state: withServersOf(loaded.state, wanted.state) };
+    // The caller reports the first failure, which says more than this one would.
+    if (!this.#haproxy.isRunning) return this.#load(fallback).catch(() => undefined);
+    // Commands for servers do no harm if HAProxy has had them before.
+    await this.#send(planCommands(loaded, fallback, this.#retired));
+    this.#loaded = fallback;
   }
 
   async #load(wanted: Configuration): Promise<void> {
-    const { structure } = wanted.state;
+    const key = [wanted.state.structure, ...wanted.certificates.keys()].join();
     const startedAtMs = performance.now();
     const refused = this.#refused;
-    if (this.#haproxy.isRunning && refused?.structure === structure && startedAtMs < refused.retryAtMs)
+    if (this.#haproxy.isRunning && refused?.key === key && startedAtMs < refused.retryAtMs)
       throw refused.error;
     this.#folder.writeConfiguration(wanted);
     try {
       await this.#haproxy.load();
     } catch (error) {
       if (error instanceof RefusedConfiguration)
-        this.#refused = { structure, error, retryAtMs: startedAtMs + refusedRetryMs };
+        this.#refused = { key, error, retryAtMs: startedAtMs + refusedRetryMs };
       // It hangs. The next attempt starts a new one.
       else await this.#haproxy.kill();
       throw error;
     }
     this.#loaded = wanted;
+    this.#needsReload = false;
     this.#retired.clear();
     const nowMs = performance.now();
     this.#nextReloadAtMs = nowMs + Math.max(reloadPauseMsMin, nowMs - startedAtMs);

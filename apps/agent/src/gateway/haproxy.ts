@@ -141,15 +141,13 @@ export class Haproxy {
       (await this.workers().catch(() => undefined))?.current !== undefined;
     if ((await until(loadMsMax, async () => !this.isRunning || (await isUp()))) && this.isRunning) return;
     await this.kill();
-    throw new RefusedConfiguration(firstAlert(this.#folder.read(haproxyLogFile) ?? ''));
+    throw failureOf(this.#folder.read(haproxyLogFile) ?? '');
   }
 
   async #reload(): Promise<void> {
     const { current: previous } = await this.workers();
     const answer = await this.#ask(masterSocket, 'reload', loadMsMax);
-    if (answer.startsWith('Success=0')) throw new RefusedConfiguration(firstAlert(answer));
-    if (!answer.startsWith('Success=1'))
-      throw new EnxameError('unavailable', 'HAProxy exited during a reload');
+    if (!answer.startsWith('Success=1')) throw failureOf(answer);
     if (previous === undefined) return;
     // Until it is stopping, it still sends requests to the tasks that it knew.
     const isStopping = async (): Promise<boolean> =>
@@ -186,8 +184,12 @@ function batchesOf(commands: readonly string[]): string[] {
   return lines;
 }
 
-function firstAlert(output: string): string {
-  return /^\[ALERT\] +\(\d+\) : (?:config : )?(.*)$/m.exec(output)?.[1] ?? 'it gave no reason';
+function failureOf(output: string): Error {
+  const [, alert] = /^\[ALERT\] +\(\d+\) : (?:config : )?(.*(?:\n +.*)*)/m.exec(output) ?? [];
+  if (alert !== undefined) return new RefusedConfiguration(alert.replace(/\s+/g, ' '));
+  // For example the words of the dynamic linker.
+  const words = output.trim().split('\n').at(-1) || 'it gave no reason';
+  return new EnxameError('unavailable', `HAProxy did not start: ${words}`);
 }
 
 /** False: not within the time. */

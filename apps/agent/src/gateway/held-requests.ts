@@ -1,7 +1,6 @@
 /** Requests that wait for a service's first task, as when it scales up from zero. */
 import type { Verdict } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 const limitsDefault = { perServiceMax: 1_000, totalMax: 4_000, waitMsMax: 60_000 };
 const pollMs = 25;
@@ -27,6 +26,7 @@ export interface HeldRequestsOptions {
 export class HeldRequests {
   readonly #options: HeldRequestsOptions;
   readonly #services = new Map<ServiceId, Set<(verdict: Verdict) => void>>();
+  readonly #sleepers = new Set<() => void>();
   #total = 0;
 
   constructor(options: HeldRequestsOptions) {
@@ -55,14 +55,31 @@ export class HeldRequests {
     });
   }
 
+  /** A service may have got its first task. */
+  recheck(): void {
+    for (const wake of this.#sleepers) wake();
+  }
+
   stop(): void {
     for (const waiting of this.#services.values()) for (const release of waiting) release(unavailable);
   }
 
   async #watch(serviceId: ServiceId, waiting: Set<(verdict: Verdict) => void>): Promise<void> {
     this.#services.set(serviceId, waiting);
-    while (waiting.size > 0 && !(await this.#options.isReady(serviceId))) await sleep(pollMs);
+    while (waiting.size > 0 && !(await this.#options.isReady(serviceId))) await this.#sleep();
     this.#services.delete(serviceId);
     for (const release of waiting) release({ isAllowed: true });
+  }
+
+  #sleep(): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        this.#sleepers.delete(wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, pollMs);
+      this.#sleepers.add(wake);
+    });
   }
 }

@@ -1,0 +1,48 @@
+import type { EndpointsItem } from '#libs/gateway';
+import type { RevisionId, TaskId } from '#libs/model';
+import { expect } from 'chai';
+import { Ejections } from './ejections.js';
+import { endpointsOf } from './testing/example-items.js';
+
+describe('ejections', () => {
+  const [a, b] = ['a', 'b'] as [TaskId, TaskId];
+  const failAll = (service: EndpointsItem, ejections = new Ejections()): string[] => {
+    for (const { taskId } of service.endpoints) ejections.failed(taskId, service, 0, 5);
+    return [...ejections.ejected([service], 1)];
+  };
+
+  it('need five failures in a row', () => {
+    const [ejections, service] = [new Ejections(), endpointsOf([a, b])];
+    expect(ejections.failed(a, service, 0, 4)).to.equal(false);
+    ejections.succeeded(a);
+    expect(ejections.failed(a, service, 0, 4)).to.equal(false);
+    expect(ejections.failed(a, service, 0)).to.equal(true);
+  });
+
+  it('last 10 s, twice as long each time up to 5 minutes, and 10 s again after a quiet time', () => {
+    const [ejections, service] = [new Ejections(), endpointsOf([a, b])];
+    let nowMs = 0;
+    const secondsOut = (): number => {
+      const fromMs = nowMs;
+      ejections.failed(a, service, nowMs, 5);
+      while (ejections.ejected([service], nowMs).has(a)) nowMs += 1_000;
+      return (nowMs - fromMs) / 1_000;
+    };
+    expect(Array.from({ length: 7 }, secondsOut)).to.deep.equal([10, 20, 40, 80, 160, 300, 300]);
+    nowMs += 300_000;
+    expect(secondsOut()).to.equal(10);
+  });
+
+  it('never take more than half of the tasks, also after a scale-down', () => {
+    expect(failAll(endpointsOf(['a']))).to.deep.equal([]);
+    expect(failAll(endpointsOf(['a', 'b', 'c']))).to.deep.equal(['a']);
+    const ejections = new Ejections();
+    expect(failAll(endpointsOf(['a', 'b', 'c', 'd']), ejections)).to.deep.equal(['a', 'b']);
+    expect([...ejections.ejected([endpointsOf(['a', 'b', 'c'])], 2)]).to.deep.equal(['a']);
+  });
+
+  it('leave a canary its only task', () => {
+    const traffic = { revisionId: 'new' as RevisionId, percent: 10 };
+    expect(failAll({ ...endpointsOf(['new1', 'a', 'b']), traffic })).to.deep.equal(['a']);
+  });
+});

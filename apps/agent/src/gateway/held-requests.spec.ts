@@ -1,0 +1,36 @@
+import type { ServiceId } from '#libs/model';
+import { expect } from 'chai';
+import { HeldRequests, unavailable } from './held-requests.js';
+
+describe('held requests', () => {
+  const [web, other] = ['web', 'other'] as [ServiceId, ServiceId];
+  const setUp = (waitMsMax: number) => {
+    const ready = new Set<ServiceId>();
+    const counts: string[] = [];
+    const held = new HeldRequests({
+      isReady: async (serviceId) => ready.has(serviceId),
+      counted: (serviceId, count) => counts.push(`${serviceId} ${count}`),
+      limits: { perServiceMax: 2, totalMax: 3, waitMsMax },
+    });
+    return { held, ready, counts };
+  };
+
+  it('are counted at once, limited in number, and pass when their service is ready', async () => {
+    const { held, ready, counts } = setUp(60_000);
+    const [first, second, third, fourth, fifth] = [web, web, web, other, other].map((id) => held.hold(id));
+    expect(counts).to.deep.equal(['web 1', 'web 2', 'other 1']);
+    expect([await third, await fifth]).to.deep.equal([unavailable, unavailable]);
+    ready.add(web);
+    expect([await first, await second]).to.deep.equal([{ isAllowed: true }, { isAllowed: true }]);
+    held.stop();
+    expect(await fourth).to.equal(unavailable);
+    expect(counts.slice(3)).to.deep.equal(['web 1', 'web 0', 'other 0']);
+  });
+
+  it('get 503 with Retry-After when their time is over', async () => {
+    const { held, counts } = setUp(5);
+    const verdict = await held.hold(web);
+    expect(verdict.isAllowed ? [] : [verdict.status, verdict.headers?.[0]]).to.deep.equal([503, ['retry-after', '5']]);
+    expect(counts).to.deep.equal(['web 1', 'web 0']);
+  });
+});
