@@ -1,19 +1,26 @@
 /** The demo of `npm start`: loads the demo image through the Docker API and declares a service of three replicas. */
+import { describeError } from '#libs/model';
+import { once } from 'node:events';
 import { createReadStream, existsSync, readdirSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { socketClient } from './api.js';
 import { callEngine, readEngine, waitFor } from './dev/engine-client.js';
+import type { DevNode } from './dev/layout.js';
 
 const projectRoot = fileURLToPath(new URL('../../', import.meta.url));
 const imageFolder = join(projectRoot, 'build/demo');
 export const demoPort = 8080;
+export const demoHost = 'demo.localhost';
 const replicas = 3;
 const loadTimeoutMs = 300_000;
 const runningTimeoutMs = 30_000;
+const gatewayTimeoutMs = 10_000;
 
 const demoService = {
   Name: 'demo',
+  Labels: { 'enxame.http': demoHost },
   TaskTemplate: {
     ContainerSpec: {
       Image: 'enxame/demo:1',
@@ -51,6 +58,23 @@ export async function deployDemo(socketPath: string): Promise<void> {
     const status = service?.ServiceStatus;
     return status && status.RunningTasks >= status.DesiredTasks ? true : undefined;
   });
+}
+
+/** Waits for a node's gateway to accept HTTPS connections. Returns the reason if it does not. */
+export async function demoGatewayProblem({ address, config }: DevNode): Promise<string | undefined> {
+  const probe = async (): Promise<{ problem?: string }> => {
+    const { items, problems } = await readEngine<{ items: { hosts: string[] }[]; problems: { message: string }[] }>(
+      config.apiSocket,
+      '/enxame/v1/routes',
+    );
+    if (!items.some(({ hosts }) => hosts.includes(demoHost))) return { problem: `no service has the label enxame.http=${demoHost}` };
+    const problem = problems.find(({ message }) => !message.includes('port 80 '))?.message;
+    if (problem !== undefined) return { problem };
+    const socket = createConnection(443, address);
+    await once(socket, 'connect').finally(() => socket.destroy());
+    return {};
+  };
+  return waitFor('the gateway', gatewayTimeoutMs, probe).then(({ problem }) => problem, describeError);
 }
 
 function demoArchives(): string[] {

@@ -1,6 +1,6 @@
 /** The short screen a started cluster ends on. */
 import type { DockerNode } from '#libs/api-client';
-import { demoPort } from './demo.js';
+import { demoGatewayProblem, demoHost, demoPort } from './demo.js';
 import { readEngine } from './dev/engine-client.js';
 import type { DevLayout } from './dev/layout.js';
 import { readyMark } from './dev/up.js';
@@ -26,7 +26,7 @@ export async function printScreen(
       `  ${node.Description.Hostname.padEnd(10)} ${node.Status.State.padEnd(6)} ${node.Status.Addr.padEnd(14)} ${role}`,
     );
   }
-  if (options.demo) await printDemo(socketPath, nodes);
+  if (options.demo) await printDemo(layout, nodes);
   console.log(`\nTalk to it with the docker CLI\n  export DOCKER_HOST=unix://${socketPath}\n`);
   const tries = options.demo
     ? [
@@ -58,7 +58,9 @@ export function printBareScreen(layout: DevLayout): void {
   console.log(`\n${readyMark} npx enxame dev down --name ${layout.name}`);
 }
 
-async function printDemo(socketPath: string, nodes: DockerNode[]): Promise<void> {
+async function printDemo(layout: DevLayout, nodes: DockerNode[]): Promise<void> {
+  const first = layout.nodes[0]!;
+  const socketPath = first.config.apiSocket;
   const filters = encodeURIComponent('{"service":["demo"],"desired-state":["running"]}');
   const tasks = await readEngine<TaskAnswer[]>(socketPath, `/tasks?filters=${filters}`);
   const names = new Map(nodes.map((node) => [node.ID, node.Description.Hostname]));
@@ -68,4 +70,10 @@ async function printDemo(socketPath: string, nodes: DockerNode[]): Promise<void>
       `  ${`demo.${task.Slot}`.padEnd(10)} ${task.Status.State.padEnd(8)} on ${names.get(task.NodeID) ?? 'no node yet'}`,
     );
   }
+  const problem = await demoGatewayProblem(first);
+  const url = `https://${demoHost}`;
+  if (problem !== undefined) return console.log(`  ${url} is not available: ${problem}`);
+  const isOnLocalhost = first.config.gatewayAddresses?.includes('127.0.0.1');
+  console.log(`\nThe same over HTTPS: ${isOnLocalhost ? url : `curl -k --connect-to ::${first.address}: ${url}`}`);
+  console.log('  Its certificate is from the cluster\'s own CA. "npx enxame gateway ca" prints that CA.');
 }
