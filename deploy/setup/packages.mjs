@@ -269,4 +269,7 @@ export const benchTools = [
   },
 ];
 
-export const benchPackages = [{ name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' }];
+export const benchPackages = [
+  { name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' },
+  { name: 'nghttp2-client', commands: ['h2load'], why: 'generates HTTP/2 load' },
+];

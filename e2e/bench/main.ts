@@ -7,6 +7,8 @@ import { benchContainers } from './containers.js';
 import { benchCron } from './cron.js';
 import { benchDeploy } from './deploy.js';
 import { benchFailover } from './failover.js';
+import { benchGatewayChanges } from './gateway/changes.js';
+import { benchGatewaySpeed } from './gateway/speed.js';
 import { benchPlace } from './place.js';
 import { benchPlan } from './plan.js';
 import { benchPull } from './pull.js';
@@ -38,6 +40,9 @@ const benches: Record<string, () => Promise<void>> = {
   restart: benchRestart,
   deploy: () => benchDeploy(isQuick),
   soak: benchSoak,
+  gateway: () => benchGatewayChanges(isQuick).then(() => benchGatewaySpeed(isQuick)),
+  'gateway-changes': () => benchGatewayChanges(isQuick),
+  'gateway-speed': () => benchGatewaySpeed(isQuick),
 };
 
 process.env.PATH = `${join(fileURLToPath(new URL('../../..', import.meta.url)), 'build/tools/bin')}${delimiter}${process.env.PATH}${delimiter}/usr/sbin:/sbin`;

@@ -27,7 +27,7 @@ export async function churn(cluster: TestCluster, number: number): Promise<void>
       return settled(cluster, ({ ID }) => before.has(ID));
     }
     case 'route change':
-      // Another timeout or port changes the route's backend, which takes a reload.
+      // Naming the port changes the route's backend, which takes a reload.
       await update(
         ...(round % 2 === 0 ? ['--label-add', 'enxame.http.port=8080'] : ['--label-rm', 'enxame.http.port']),
       );
@@ -37,8 +37,9 @@ export async function churn(cluster: TestCluster, number: number): Promise<void>
       return cluster.scale('web', replicas);
     case 'drain': {
       const tasks = (await cluster.tasks('web')).filter(({ Status }) => Status.State === 'running');
-      // With every task on one node, a drain would leave the service without any.
-      const node = tasks.find(({ NodeID }) => tasks.some((other) => other.NodeID !== NodeID))?.NodeID;
+      // Never the first node, nor one that has every task: the service would be left without any.
+      const first = await cluster.docker(['node', 'inspect', '--format', '{{.ID}}', 'node-1']);
+      const node = tasks.find(({ NodeID }) => NodeID !== first && tasks.some((other) => other.NodeID !== NodeID))?.NodeID;
       if (node === undefined) throw new Error('all tasks of web run on one node');
       await cluster.docker(['node', 'update', '--availability', 'drain', node]);
       await settled(cluster, ({ NodeID }) => NodeID === node);
