@@ -39,7 +39,7 @@ const serverPackages = [
 ];
 
 /** The server has no internet, so apt finds these in a repository on the disk. They are not installed. */
-const availablePackages = ['nftables', 'conntrack', 'wireguard-tools'];
+const availablePackages = ['nftables', 'conntrack', 'wireguard-tools', 'ufw'];
 
 /** Debian 12 is configured as by Debian's installer; Debian 13 like the cloud images of Debian and Ubuntu. */
 const releases = {

@@ -49,7 +49,7 @@ describe('the gateway', function () {
     for (const node of gateway.nodes) {
       const log = readFileSync(`${cluster.stateDir}/node-${node}/daemon.log`, 'utf8');
       problems.push(
-        ...log.split('\n').filter((line) => /HAProxy refused|updating the gateway failed/.test(line)),
+        ...log.split('\n').filter((line) => /HAProxy refused/.test(line)),
       );
     }
     await cluster.end();

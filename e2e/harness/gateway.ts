@@ -58,7 +58,8 @@ export class GatewayClient {
 
   /** An upgraded connection to the demo's `/ws`, which echoes every byte. */
   async upgrade(host: string, node = 1): Promise<Socket> {
-    const headers = { host, connection: 'upgrade', upgrade: 'websocket' };
+    const handshake = { 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==', 'sec-websocket-version': '13' };
+    const headers = { host, connection: 'upgrade', upgrade: 'websocket', ...handshake };
     const options = { host: this.#cluster.addressOf(node), path: '/ws', headers, servername: host };
     const call = httpsRequest({ ...options, rejectUnauthorized: false, agent: false }).end();
     const [, socket] = (await once(call, 'upgrade', { signal: AbortSignal.timeout(30_000) })) as [

@@ -32,9 +32,9 @@ describe('machines as people have them', function () {
     return cluster.machine(machine).until(`test "$(${nodes})" = "${all}" || { ${nodes}; false; }`, 90_000);
   };
 
-  const answer = (url: string, version: string): Promise<unknown> =>
+  const answer = (url: string, version: string, ...options: string[]): Promise<unknown> =>
     eventually(`version ${version} from outside at ${url}`, 60_000, async () => {
-      const { code, stdout, stderr } = await cluster.segment.fromClient('curl', '-gsS', '-m', '2', url);
+      const { code, stdout, stderr } = await cluster.segment.fromClient('curl', '-gsS', '-m', '2', ...options, url);
       if (code !== 0) throw new Error(stderr);
       return stdout.includes(`"version":"${version}"`) || Promise.reject(new Error(stdout));
     });
@@ -93,6 +93,24 @@ describe('machines as people have them', function () {
     const local = await cluster.machine(2).sh('ip -6 -o addr show dev eth0 scope link');
     const [address] = /fe80[^/]*/.exec(local) ?? [];
     await answer(`http://[${address}%25eth0]:8080/json`, '2');
+  });
+
+  it('serves HTTPS through the firewall in both families, and keeps its gateway when the agent restarts', async () => {
+    await cluster.machine(1).sh('docker service update -d --label-add enxame.http=web.internal web');
+    const second = cluster.machine(2);
+    const [linkLocal] = /fe80[^/]*/.exec(await second.sh('ip -6 -o addr show dev eth0 scope link')) ?? [];
+    const askGateway = (address: string): Promise<unknown> =>
+      answer(`https://${address}/json`, '2', '-k', '-H', 'Host: web.internal');
+    for (const number of numbers) await askGateway(cluster.machine(number).address);
+    await askGateway(`[${linkLocal}%25eth0]`);
+    const master = 'cat /run/enxame/*/gateway/master.pid';
+    const before = await second.sh(master);
+    await second.sh('systemctl stop enxame');
+    await askGateway(second.address);
+    await second.sh('systemctl start enxame');
+    await ready(2);
+    await askGateway(second.address);
+    expect(await second.sh(master)).to.equal(before);
   });
 
   it('keeps the network of forty containers that begin to talk at once', async () => {

@@ -12,7 +12,7 @@ services:
         httpd -f -p 8080 -h /srv &
         wait
     stop_signal: SIGINT
-    ports: ["80:8080"]
+    ports: ["8080:8080"]
     secrets: [password]
     volumes: ["data:/data"]
     healthcheck:
@@ -20,6 +20,7 @@ services:
       interval: 5s
       timeout: 30s
     deploy:
+      labels: [enxame.http=shop.internal, enxame.http.port=8080]
       resources:
         limits: { cpus: "0.5", memory: 64M, pids: 50 }
 secrets:

@@ -14,15 +14,19 @@ import { clientAddress, serverAddress, StockServer } from './server.js';
 
 const release = process.env['ENXAME_STOCK_RELEASE'] ?? '13';
 const stackFile = fileURLToPath(new URL('../../../e2e/stock-server/stack.yml', import.meta.url));
-const page = `http://${serverAddress}/`;
+const page = `http://${serverAddress}:8080/`;
+/** Plain HTTP, which the gateway redirects to HTTPS. */
+const site = 'http://shop.internal/';
+const throughGateway = ['-kL', '--connect-to', `::${serverAddress}:`];
 const task = '$(docker ps -q -f name=shop_web)';
 const apt = 'DEBIAN_FRONTEND=noninteractive apt-get -qy';
 
 /** Everything outside the package's files that a node changes on its machine. */
 const traces = `ls /sys/class/net; ip rule; ip -4 route show table all; cat /proc/sys/net/ipv4/ip_forward
   if command -v nft >/dev/null; then nft list tables | grep enxame || true; fi
+  iptables -S | grep enxame || true; ip6tables -S | grep enxame || true
   find /run /etc /var/lib /usr/lib /sys/fs/cgroup -maxdepth 3 -name '*enxame*' -not -path '/run/systemd/*' -not -path '/var/lib/systemd/*'
-  grep enxame /proc/self/mountinfo || true; pgrep -l enxame || true`;
+  grep enxame /proc/self/mountinfo || true; pgrep -l 'enxame|haproxy' || true`;
 
 describe(`a stock Debian ${release} server`, function () {
   this.timeout(1_200_000);
@@ -58,6 +62,11 @@ describe(`a stock Debian ${release} server`, function () {
     const facts = await server.sh(`cut -d. -f1 /etc/debian_version; stat -fc %T /sys/fs/cgroup
       cat /sys/module/apparmor/parameters/enabled; systemctl is-active systemd-udevd; command -v docker || echo none`);
     expect(facts.split('\n')).to.deep.equal([release, 'cgroup2fs', 'Y', 'active', 'none']);
+  });
+
+  it('gets a firewall that lets in only SSH', async () => {
+    await server.sh(`${apt} install ufw; ufw allow 22/tcp; ufw --force enable`);
+    expect(await server.sh('ufw status verbose')).to.contain('deny (incoming)');
     tracesBefore = await server.sh(traces);
   });
 
@@ -71,6 +80,10 @@ describe(`a stock Debian ${release} server`, function () {
     await server.sh(`docker load -q -i busybox.tar; echo sesame > password.txt
       VERSION=1 docker stack deploy --resolve-image never -c stack.yml shop`);
     await server.awaitPage(page, 'version 1, password sesame');
+  });
+
+  it('serves the stack over HTTPS through the gateway', async () => {
+    await server.awaitPage(site, 'version 1, password sesame', ...throughGateway);
   });
 
   it('updates the stack', async () => {
@@ -109,6 +122,7 @@ describe(`a stock Debian ${release} server`, function () {
 
   it('serves the stack again after a reboot, with its volume', async () => {
     await server.reboot();
+    await server.awaitPage(site, 'version 2, password sesame', ...throughGateway);
     await server.awaitPage(page, 'version 2, password sesame');
     expect(await server.sh(`docker exec ${task} cat /data/history`)).to.match(/^started 1\n[^]*\nstarted 2$/);
     expect(await server.sh('dmesg | grep DENIED || true')).to.equal('');
