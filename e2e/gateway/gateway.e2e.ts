@@ -48,9 +48,7 @@ describe('the gateway', function () {
   after(async () => {
     for (const node of gateway.nodes) {
       const log = readFileSync(`${cluster.stateDir}/node-${node}/daemon.log`, 'utf8');
-      problems.push(
-        ...log.split('\n').filter((line) => /HAProxy refused/.test(line)),
-      );
+      problems.push(...log.split('\n').filter((line) => /HAProxy refused/.test(line)));
     }
     await cluster.end();
     expect(problems).to.deep.equal([]);

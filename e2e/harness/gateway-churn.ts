@@ -39,7 +39,9 @@ export async function churn(cluster: TestCluster, number: number): Promise<void>
       const tasks = (await cluster.tasks('web')).filter(({ Status }) => Status.State === 'running');
       // Never the first node, nor one that has every task: the service would be left without any.
       const first = await cluster.docker(['node', 'inspect', '--format', '{{.ID}}', 'node-1']);
-      const node = tasks.find(({ NodeID }) => NodeID !== first && tasks.some((other) => other.NodeID !== NodeID))?.NodeID;
+      const node = tasks.find(
+        ({ NodeID }) => NodeID !== first && tasks.some((other) => other.NodeID !== NodeID),
+      )?.NodeID;
       if (node === undefined) throw new Error('all tasks of web run on one node');
       await cluster.docker(['node', 'update', '--availability', 'drain', node]);
       await settled(cluster, ({ NodeID }) => NodeID === node);

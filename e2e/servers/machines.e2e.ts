@@ -34,7 +34,14 @@ describe('machines as people have them', function () {
 
   const answer = (url: string, version: string, ...options: string[]): Promise<unknown> =>
     eventually(`version ${version} from outside at ${url}`, 60_000, async () => {
-      const { code, stdout, stderr } = await cluster.segment.fromClient('curl', '-gsS', '-m', '2', ...options, url);
+      const { code, stdout, stderr } = await cluster.segment.fromClient(
+        'curl',
+        '-gsS',
+        '-m',
+        '2',
+        ...options,
+        url,
+      );
       if (code !== 0) throw new Error(stderr);
       return stdout.includes(`"version":"${version}"`) || Promise.reject(new Error(stdout));
     });

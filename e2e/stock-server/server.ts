@@ -167,7 +167,16 @@ export class StockServer {
   /** Waits until a page, requested by the client, has this text. */
   async awaitPage(url: string, text: string, ...curlOptions: string[]): Promise<void> {
     await eventually(`"${text}" at ${url}`, timeoutMs, async () => {
-      const { stdout, stderr } = await this.fromClient('curl', '-sS', '--noproxy', '*', '-m', '10', ...curlOptions, url);
+      const { stdout, stderr } = await this.fromClient(
+        'curl',
+        '-sS',
+        '--noproxy',
+        '*',
+        '-m',
+        '10',
+        ...curlOptions,
+        url,
+      );
       if (stdout.includes(text)) return true;
       await delay(2000);
       throw new Error(stdout + stderr);

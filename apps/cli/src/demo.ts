@@ -63,11 +63,12 @@ export async function deployDemo(socketPath: string): Promise<void> {
 /** Waits for a node's gateway to accept HTTPS connections. Returns the reason if it does not. */
 export async function demoGatewayProblem({ address, config }: DevNode): Promise<string | undefined> {
   const probe = async (): Promise<{ problem?: string }> => {
-    const { items, problems } = await readEngine<{ items: { hosts: string[] }[]; problems: { message: string }[] }>(
-      config.apiSocket,
-      '/enxame/v1/routes',
-    );
-    if (!items.some(({ hosts }) => hosts.includes(demoHost))) return { problem: `no service has the label enxame.http=${demoHost}` };
+    const { items, problems } = await readEngine<{
+      items: { hosts: string[] }[];
+      problems: { message: string }[];
+    }>(config.apiSocket, '/enxame/v1/routes');
+    if (!items.some(({ hosts }) => hosts.includes(demoHost)))
+      return { problem: `no service has the label enxame.http=${demoHost}` };
     const problem = problems.find(({ message }) => !message.includes('port 80 '))?.message;
     if (problem !== undefined) return { problem };
     const socket = createConnection(443, address);

@@ -74,6 +74,8 @@ async function printDemo(layout: DevLayout, nodes: DockerNode[]): Promise<void> 
   const url = `https://${demoHost}`;
   if (problem !== undefined) return console.log(`  ${url} is not available: ${problem}`);
   const isOnLocalhost = first.config.gatewayAddresses?.includes('127.0.0.1');
-  console.log(`\nThe same over HTTPS: ${isOnLocalhost ? url : `curl -k --connect-to ::${first.address}: ${url}`}`);
+  console.log(
+    `\nThe same over HTTPS: ${isOnLocalhost ? url : `curl -k --connect-to ::${first.address}: ${url}`}`,
+  );
   console.log('  Its certificate is from the cluster\'s own CA. "npx enxame gateway ca" prints that CA.');
 }

@@ -24,7 +24,12 @@ export async function benchGatewayChanges(isQuick: boolean): Promise<void> {
     await cluster.docker([...chat.split(' '), '--constraint', 'node.hostname==node-1', 'enxame/demo:1']);
     for (const host of [churnHost, 'chat.localhost']) await gateway.until(`https://${host}/`);
     await runChanges(cluster, gateway, size);
-    await printRecoveryTimes(cluster, { service: 'chat', host: 'chat.localhost', nodes: gateway.nodes, rounds: isQuick ? 2 : 10 });
+    await printRecoveryTimes(cluster, {
+      service: 'chat',
+      host: 'chat.localhost',
+      nodes: gateway.nodes,
+      rounds: isQuick ? 2 : 10,
+    });
     console.log(`load ${machineLoad()}`);
   } finally {
     await cluster.end();
@@ -57,12 +62,17 @@ async function runChanges(
   }
   const { sent, failed, failures, refusedStreams, byKind } = await load.stop();
   socket.write('ping');
-  const isOpen = await once(socket, 'data', { signal: AbortSignal.timeout(5_000) }).then(Boolean, () => false);
+  const isOpen = await once(socket, 'data', { signal: AbortSignal.timeout(5_000) }).then(
+    Boolean,
+    () => false,
+  );
   socket.destroy();
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0);
   console.log(`\n${size.changes} changes in ${seconds} s, in turn: ${changeKinds.join(', ')}`);
   console.log(`  ${failed} failed of ${sent} TLS requests, half of them POST`);
-  console.log(`  ${byKind.http1} kept-alive HTTP/1.1, ${byKind.http2} HTTP/2, ${byKind.new} on new connections, ${byKind.slow} slow`);
+  console.log(
+    `  ${byKind.http1} kept-alive HTTP/1.1, ${byKind.http2} HTTP/2, ${byKind.new} on new connections, ${byKind.slow} slow`,
+  );
   console.log(`  ${refusedStreams} HTTP/2 streams were refused unprocessed and sent again`);
   console.log(`  the WebSocket to another service ${isOpen ? 'survived' : 'was cut'}`);
   for (const failure of failures) console.log(`  ${failure}`);

@@ -49,11 +49,20 @@ frontend https
 ${hosts.map((_, index) => `backend b${index}\n  server task ${target}\n`).join('')}`;
   writeFileSync(join(folder, 'haproxy.cfg'), config);
   const command = [namespace, findHaproxy()!, '-f', 'haproxy.cfg'];
-  return { name: 'plain HAProxy', port, process: spawn('nsenter', command, { cwd: folder, stdio: 'ignore' }) };
+  return {
+    name: 'plain HAProxy',
+    port,
+    process: spawn('nsenter', command, { cwd: folder, stdio: 'ignore' }),
+  };
 }
 
 /** With its defaults: no access log and no metrics. Undefined if Traefik is not there and cannot be fetched. */
-export async function startTraefik({ folder, namespace, hosts, target }: PeerOptions): Promise<Peer | undefined> {
+export async function startTraefik({
+  folder,
+  namespace,
+  hosts,
+  target,
+}: PeerOptions): Promise<Peer | undefined> {
   const binary = join(traefikFolder, 'bin/traefik');
   const install = ['create', '-qy', '-p', traefikFolder, '-c', 'conda-forge', 'traefik'];
   if (!existsSync(binary)) await run('micromamba', install, { timeoutMs: 300_000 });
@@ -78,5 +87,9 @@ export async function startTraefik({ folder, namespace, hosts, target }: PeerOpt
     '--providers.file.filename=traefik-routes.yml',
     '--global.checknewversion=false',
   ];
-  return { name: 'Traefik', port, process: spawn('nsenter', [namespace, binary, ...options], { cwd: folder, stdio: 'ignore' }) };
+  return {
+    name: 'Traefik',
+    port,
+    process: spawn('nsenter', [namespace, binary, ...options], { cwd: folder, stdio: 'ignore' }),
+  };
 }

@@ -21,7 +21,10 @@ interface Inspected {
 /** Longer than the pause between two reloads. */
 const restMs = 2_000;
 
-export async function printRecoveryTimes(cluster: TestCluster, { service, host, nodes, rounds }: Options): Promise<void> {
+export async function printRecoveryTimes(
+  cluster: TestCluster,
+  { service, host, nodes, rounds }: Options,
+): Promise<void> {
   const gateway = new GatewayClient(cluster);
   const answers = (name: string): Promise<unknown> =>
     Promise.all(nodes.map((node) => gateway.until(`https://${name}/`, 200, { node })));
@@ -37,7 +40,10 @@ export async function printRecoveryTimes(cluster: TestCluster, { service, host, 
   await cluster.ask(1, 'PATCH', '/enxame/v1/gateway', { body: { traefikLabels: true } });
   const times = { name: [] as number[], route: [] as number[], restart: [] as number[] };
   for (let round = 0; round < rounds; round++) {
-    const [name, router] = [`name${round}-${performance.now() | 0}.localhost`, `new${round}-${performance.now() | 0}`];
+    const [name, router] = [
+      `name${round}-${performance.now() | 0}.localhost`,
+      `new${round}-${performance.now() | 0}`,
+    ];
     times.name.push(await timeLabels({ 'enxame.http': `${host},${name}` }, name));
     const labels = {
       'traefik.enable': 'true',

@@ -35,7 +35,12 @@ export async function benchGatewaySpeed(isQuick: boolean): Promise<void> {
       await gateway.until(`https://${hosts.at(-1)}/`, 503, { node });
       await gateway.until(`https://${host}/`, 200, { node });
       await untilIdle(cluster);
-      const options = { folder, namespace: `--net=/run/netns/enxame-${cluster.name}-node-${node}`, hosts, target };
+      const options = {
+        folder,
+        namespace: `--net=/run/netns/enxame-${cluster.name}-node-${node}`,
+        hosts,
+        target,
+      };
       const peers = [startHaproxy(options), await startTraefik(options)].filter((peer) => peer !== undefined);
       try {
         printTable(`${count} routes (load ${machineLoad()})`, await compare(cluster, peers, isQuick));
@@ -96,11 +101,16 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
   const address = cluster.addressOf(node);
   const { workers } = new GatewayClient(cluster).processes(node);
   const agent = cluster.agentPid(node);
-  const proxies = [{ port: 443, pids: [...workers, agent] }, ...peers.map(({ port, process }) => ({ port, pids: [process.pid!] }))];
+  const proxies = [
+    { port: 443, pids: [...workers, agent] },
+    ...peers.map(({ port, process }) => ({ port, pids: [process.pid!] })),
+  ];
   const rows: Row[] = [];
   for (const [protocol, options] of Object.entries(protocols)) {
-    const send = (port: number, size: string[]): Promise<number> => h2load([...options, ...size], `${address}:${port}`);
-    for (const { port } of proxies) await eventually(`port ${port}`, 120_000, () => send(port, ['-n', '2000']));
+    const send = (port: number, size: string[]): Promise<number> =>
+      h2load([...options, ...size], `${address}:${port}`);
+    for (const { port } of proxies)
+      await eventually(`port ${port}`, 120_000, () => send(port, ['-n', '2000']));
     const rates = proxies.map((): number[] => []);
     for (let round = 0; round < (isQuick ? 1 : 3); round++) {
       for (const [index, { port, pids }] of proxies.entries()) {
@@ -114,7 +124,16 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
     for (const [index, { name }] of peers.entries()) {
       const [theirs, aim] = [others[index]!, aims[name]!];
       const met = ours >= aim * theirs;
-      rows.push({ figure: protocol, unit: 'requests per CPU-second', ours, peer: name, theirs, more: true, aim: `${aim}x`, met });
+      rows.push({
+        figure: protocol,
+        unit: 'requests per CPU-second',
+        ours,
+        peer: name,
+        theirs,
+        more: true,
+        aim: `${aim}x`,
+        met,
+      });
     }
   }
   return rows;
@@ -122,7 +141,11 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
 
 /** Returns the number of answers. All must have been successes. */
 async function h2load(options: readonly string[], target: string): Promise<number> {
-  const { stdout, stderr } = await run('h2load', [...options, `--connect-to=${target}`, `https://${host}/json`]);
+  const { stdout, stderr } = await run('h2load', [
+    ...options,
+    `--connect-to=${target}`,
+    `https://${host}/json`,
+  ]);
   const [, good = '0'] = /status codes: (\d+) 2xx, 0 3xx, 0 4xx, 0 5xx/.exec(stdout) ?? [];
   if (good === '0') throw new Error(`h2load ${target}: ${stdout.slice(-600)}${stderr}`);
   return Number(good);

@@ -14,7 +14,9 @@ describe('password hashes', () => {
   ];
   for (const [password, hash] of known) {
     it(`accept only the right password for ${hash.slice(0, 5)}`, () => {
-      const verdicts = [password, `${password} `, '', hash].map((each) => matchesHash(Buffer.from(each), hash));
+      const verdicts = [password, `${password} `, '', hash].map((each) =>
+        matchesHash(Buffer.from(each), hash),
+      );
       expect(verdicts).to.deep.equal([true, false, false, false]);
     });
   }
@@ -38,7 +40,9 @@ describe('basic auth', function () {
   it('needs both the name and the password', async () => {
     const auth = authOf('ana', 'pass:word');
     const tries = ['ana:pass:word', 'ana:pass', 'bob:pass:word', 'ana', ''];
-    expect(await Promise.all(tries.map((each) => statusOf(auth, each)))).to.deep.equal([200, 401, 401, 401, 401]);
+    expect(await Promise.all(tries.map((each) => statusOf(auth, each)))).to.deep.equal([
+      200, 401, 401, 401, 401,
+    ]);
   });
 
   it('limits the logins that wait at one site, but not equal ones, nor those of another site', async () => {

@@ -16,7 +16,12 @@ describe('forward auth', () => {
   const client = new ForwardAuthClient({ source: '127.0.0.1', endpointsOf: () => endpointsOf(['a']) });
   const ask = (address: string, more: Partial<ForwardAuth>) => {
     const { port } = server.address() as AddressInfo;
-    const headers = Object.entries({ host: 'app', cookie: 'c', 'content-length': '9', 'x-forwarded-uri': '/other' });
+    const headers = Object.entries({
+      host: 'app',
+      cookie: 'c',
+      'content-length': '9',
+      'x-forwarded-uri': '/other',
+    });
     return client.ask(
       {
         kind: 'forward-auth',

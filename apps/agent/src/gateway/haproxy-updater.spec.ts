@@ -67,7 +67,8 @@ describe('updating HAProxy', function () {
     const node = { listeners, source: '127.0.0.1', connectionsMax: 100, avoided: new Set<string>() };
     return configurationOf(assignment, node, undefined);
   };
-  const update = (routes: Route[], more?: Partial<GatewayAssignment>) => updater.update(configure(assignmentOf(routes, more)));
+  const update = (routes: Route[], more?: Partial<GatewayAssignment>) =>
+    updater.update(configure(assignmentOf(routes, more)));
   const statusOf = async (host: string): Promise<number | undefined> => {
     const call = get({ socketPath: folder.pathOf('port:80'), headers: { host }, agent: false });
     const [response] = (await once(call, 'response')) as [IncomingMessage];
@@ -103,25 +104,39 @@ describe('updating HAProxy', function () {
     const { current } = await haproxy.workers();
     await update(web, { endpoints: tasks() });
     expect(await statusOf('web.test')).to.equal(503);
-    await update([routeOf('web', ['new.test'])], { certificates: [fallback, certificateOf('one', 'first', ['new.test'])] });
+    await update([routeOf('web', ['new.test'])], {
+      certificates: [fallback, certificateOf('one', 'first', ['new.test'])],
+    });
     expect([await statusOf('web.test'), await statusOf('new.test')]).to.deep.equal([404, 200]);
     expect(await subjectFor('new.test')).to.equal('first');
-    const certificates = [certificateOf('default', 'renewed', []), certificateOf('two', 'second', ['new.test'])];
+    const certificates = [
+      certificateOf('default', 'renewed', []),
+      certificateOf('two', 'second', ['new.test']),
+    ];
     await update(web, { certificates, endpoints: tasks('b') });
-    expect([await subjectFor('new.test'), await subjectFor('other.test')]).to.deep.equal(['second', 'renewed']);
+    expect([await subjectFor('new.test'), await subjectFor('other.test')]).to.deep.equal([
+      'second',
+      'renewed',
+    ]);
     await updater.deleteRetired([]);
     expect(updater.hasRetiredServers).to.equal(false);
     expect((await haproxy.workers()).current).to.equal(current);
   });
 
   it('keeps its routes and follows their tasks while a route is refused, and goes on without that route', async () => {
-    const broken = routeOf('broken', ['broken.test'], [{ kind: 'allow-list', ranges: ['10.0.0.0/99'], status: 403 }]);
+    const broken = routeOf(
+      'broken',
+      ['broken.test'],
+      [{ kind: 'allow-list', ranges: ['10.0.0.0/99'], status: 403 }],
+    );
     const assignment = assignmentOf([...web, broken, routeOf('new', ['new.test'])], { endpoints: tasks() });
     const error: unknown = await updater.update(configure(assignment)).catch((refusal: unknown) => refusal);
     expect(error).to.be.instanceOf(RefusedConfiguration);
     expect([await statusOf('web.test'), await statusOf('new.test')]).to.deep.equal([503, 404]);
     const quarantine = new Quarantine();
-    expect(quarantine.blame((error as RefusedConfiguration).alert, configure(assignment), assignment)).to.equal(true);
+    expect(
+      quarantine.blame((error as RefusedConfiguration).alert, configure(assignment), assignment),
+    ).to.equal(true);
     const { errors, routes } = quarantine.filter(assignment);
     expect(errors.join()).to.include('HAProxy refused route broken@enxame');
     await update([], { routes });
@@ -131,7 +146,9 @@ describe('updating HAProxy', function () {
   it('names a certificate that it cannot load', async () => {
     const broken = { ...fallback, id: 'broken', names: ['web.test'], pem: 'no certificate' };
     const assignment = assignmentOf(web, { certificates: [fallback, broken] });
-    const error = (await updater.update(configure(assignment)).catch((refusal: unknown) => refusal)) as RefusedConfiguration;
+    const error = (await updater
+      .update(configure(assignment))
+      .catch((refusal: unknown) => refusal)) as RefusedConfiguration;
     const quarantine = new Quarantine();
     quarantine.blame(error.alert, configure(assignment), assignment);
     const { certificates } = quarantine.filter(assignment);

@@ -30,7 +30,10 @@ describe('held requests', () => {
   it('get 503 with Retry-After when their time is over', async () => {
     const { held, counts } = setUp(5);
     const verdict = await held.hold(web);
-    expect(verdict.isAllowed ? [] : [verdict.status, verdict.headers?.[0]]).to.deep.equal([503, ['retry-after', '5']]);
+    expect(verdict.isAllowed ? [] : [verdict.status, verdict.headers?.[0]]).to.deep.equal([
+      503,
+      ['retry-after', '5'],
+    ]);
     expect(counts).to.deep.equal(['web 1', 'web 0']);
   });
 });

@@ -10,5 +10,7 @@ describe('old workers', () => {
     ['always leave the newest', 0, 0, [1, 0, 2]],
   ];
   for (const [what, countMax, bytesMax, ended] of cases)
-    it(what, () => expect(workersToEnd(workers, { countMax, bytesMax }).map(({ pid }) => pid)).to.deep.equal(ended));
+    it(what, () =>
+      expect(workersToEnd(workers, { countMax, bytesMax }).map(({ pid }) => pid)).to.deep.equal(ended),
+    );
 });

@@ -4,7 +4,11 @@ import { endpointsOf } from './testing/example-items.js';
 
 describe('busy tasks', () => {
   const requestTo = (server: string, isInOldWorker = false): RequestInFlight[] =>
-    parseSessions(`0x1: proto=tcpv4 src=10.0.0.1:5 fe=https be=route.web.web:enxame srv=${server} ts=00`, 1, isInOldWorker);
+    parseSessions(
+      `0x1: proto=tcpv4 src=10.0.0.1:5 fe=https be=route.web.web:enxame srv=${server} ts=00`,
+      1,
+      isInOldWorker,
+    );
   const cases: [what: string, read: () => RequestInFlight[], busy: string[]][] = [
     ['no request', () => [], []],
     ['a request to a task that stays', () => requestTo('b.old'), []],
