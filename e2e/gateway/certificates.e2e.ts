@@ -1,6 +1,5 @@
 /** Certificates from the cluster's CA, from secrets and from Pebble, as clients of every gateway see them. */
 import { expect } from 'chai';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -161,30 +160,18 @@ describe('certificates of the gateway', function () {
   });
 
   it('come by DNS-01 for a wildcard', async () => {
+    const lego = (await run('sh', ['-c', 'command -v lego'])).stdout.trim();
+    // Without this option lego would look for the zone's own name servers, through the machine's resolver.
+    writeFileSync(file('lego'), `#!/bin/sh\nexec ${lego} --dns.disable-cp "$@"\n`, { mode: 0o755 });
     writeFileSync(file('provider'), `#!/bin/sh\necho "$3" > ${folder}/"$2"txt\n`, { mode: 0o755 });
-    writeFileSync(
-      file('dns.env'),
-      `# A script\r\nexport EXEC_PATH="${file('provider')}"\r\nEXEC_POLLING_INTERVAL=1\r\n`,
-    );
-    dns.textsOf = (name) =>
-      existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
-    // lego also asks the zone's own server, which is localhost, on port 53.
-    const [host, port] = resolver.split(':');
-    const forwarder = `const { createSocket } = require('dgram');
-      const server = createSocket('udp4', (query, from) =>
-        createSocket('udp4', (answer) => server.send(answer, from.port, from.address)).send(query, ${port}, '${host}'));
-      server.bind(53, '127.0.0.1');`;
-    const namespace = ['--net', '--target', String(cluster.managerPid(await cluster.leader(nodes)))];
-    const forwarding = spawn('nsenter', [...namespace, process.execPath, '-e', forwarder]);
-    try {
-      await create('wild', '*.shop.test');
-      await reported('routes', 'a wildcard certificate needs DNS-01');
-      await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
-      await served('any.shop.test', pebble.issuerFile);
-      expect(pebble.count(/There are now 2 accounts/)).to.equal(0);
-    } finally {
-      forwarding.kill();
-    }
+    const variables = ['\uFEFF# A script', `export EXEC_PATH="${file('provider')}"`, 'EXEC_POLLING_INTERVAL=1', `PATH=${folder}`];
+    writeFileSync(file('dns.env'), variables.join('\r\n'));
+    dns.textsOf = (name) => existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
+    await create('wild', '*.shop.test');
+    await reported('routes', 'a wildcard certificate needs DNS-01');
+    await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
+    await served('any.shop.test', pebble.issuerFile);
+    expect(pebble.count(/There are now 2 accounts/)).to.equal(0);
     await cluster.docker(['service', 'rm', 'wild']);
   });
 

@@ -1,4 +1,4 @@
-/** The DNS server of the zone `test`, for the manager, Pebble and lego. */
+/** A DNS server for the manager, Pebble and lego. */
 import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type Question } from 'dns-packet';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -30,9 +30,6 @@ export class TestDnsServer {
   #answer({ type, name }: Question): Answer[] {
     if (type === 'A' && this.names.has(name)) return [{ type, name, data: '127.0.0.1' }];
     if (type === 'TXT') return this.textsOf(name).map((data) => ({ type, name, data }));
-    if (type === 'SOA' && name === 'test')
-      return [{ type, name, data: { mname: 'localhost', rname: 'test' } }];
-    if (type === 'NS' && name === 'test') return [{ type, name, data: 'localhost' }];
     return [];
   }
 }
