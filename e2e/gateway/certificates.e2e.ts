@@ -164,9 +164,15 @@ describe('certificates of the gateway', function () {
     // Without this option lego would look for the zone's own name servers, through the machine's resolver.
     writeFileSync(file('lego'), `#!/bin/sh\nexec ${lego} --dns.disable-cp "$@"\n`, { mode: 0o755 });
     writeFileSync(file('provider'), `#!/bin/sh\necho "$3" > ${folder}/"$2"txt\n`, { mode: 0o755 });
-    const variables = ['\uFEFF# A script', `export EXEC_PATH="${file('provider')}"`, 'EXEC_POLLING_INTERVAL=1', `PATH=${folder}`];
+    const variables = [
+      '\uFEFF# A script',
+      `export EXEC_PATH="${file('provider')}"`,
+      'EXEC_POLLING_INTERVAL=1',
+      `PATH=${folder}`,
+    ];
     writeFileSync(file('dns.env'), variables.join('\r\n'));
-    dns.textsOf = (name) => existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
+    dns.textsOf = (name) =>
+      existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
     await create('wild', '*.shop.test');
     await reported('routes', 'a wildcard certificate needs DNS-01');
     await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));

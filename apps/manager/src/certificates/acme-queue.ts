@@ -16,6 +16,7 @@ export class AcmeQueue {
   readonly #context: OrderContext;
   readonly #log: Log;
   readonly #stopped = new AbortController();
+  #names: ReadonlySet<string> = new Set();
   /** The next name is the last. */
   #waiting: string[] = [];
   readonly #running = new Map<string, Promise<void>>();
@@ -35,10 +36,15 @@ export class AcmeQueue {
 
   /** `names` are all that should have an ACME certificate. */
   update(names: ReadonlySet<string>): void {
+    this.#names = names;
+    for (const name of this.#postponed.keys()) if (!names.has(name)) this.#postponed.delete(name);
+    this.startDueWork();
+  }
+
+  startDueWork(): void {
     const { store, settings, clock } = this.#context;
     const [view, nowMs] = [store.view(), clock.nowMs()];
-    for (const name of this.#postponed.keys()) if (!names.has(name)) this.#postponed.delete(name);
-    const due = [...names].filter(
+    const due = [...this.#names].filter(
       (name) =>
         nowMs >= (this.#postponed.get(name)?.untilMs ?? 0) &&
         dueWork(view, settings, name, nowMs) !== undefined,
@@ -58,7 +64,7 @@ export class AcmeQueue {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
-    this.#waiting = [];
+    this.update(new Set());
     await Promise.all(this.#running.values());
   }
 

@@ -4,6 +4,7 @@ import type { Log } from '#libs/log';
 import {
   defaultCertificateId,
   managersWithout,
+  type AppliedChange,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -13,6 +14,7 @@ import {
 import { createRootCa, issueSiteCertificate, type RootCa } from '#libs/pki';
 import { Inject, Injectable } from '@nestjs/common';
 import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { clockToken, configToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import { LeaderLoop } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
@@ -32,15 +34,21 @@ import {
 } from './certificate-tables.js';
 import { sitesIn } from './sites.js';
 
-/** Renewals and retries fall due without any change of the store. */
-const tickMs = 2_000;
-const watchedTables = new Set<string>([
-  'services',
-  'secrets',
-  settingsTable.name,
-  acmeTable.name,
-  certificateTable.name,
-]);
+/** Certificates expire, and orders fall due, without any change of the store. */
+const planEveryMs = 60_000;
+const ordersEveryMs = 2_000;
+const watchedTables = new Set<string>(['secrets', settingsTable.name, acmeTable.name, certificateTable.name]);
+
+function affectsPlan({ table, before, after }: AppliedChange): boolean {
+  if (table === 'services') return !isDeepStrictEqual(before?.spec.Labels ?? {}, after?.spec.Labels ?? {});
+  // An upgraded manager may be the last one that lacked the feature.
+  if (table === 'nodes')
+    return (
+      !isDeepStrictEqual(before?.description.features, after?.description.features) &&
+      (before ?? after)?.manager !== undefined
+    );
+  return watchedTables.has(table);
+}
 
 @Injectable()
 @LeaderLoop()
@@ -48,7 +56,7 @@ export class CertificateLoop implements Duty {
   readonly reconciler: Reconciler;
   #queue: AcmeQueue | undefined;
   #unwatch: (() => void) | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #timers: NodeJS.Timeout[] = [];
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
@@ -68,16 +76,19 @@ export class CertificateLoop implements Duty {
 
   start(): void {
     this.reconciler.start();
-    this.#timer = setInterval(() => this.reconciler.kick('time passed'), tickMs).unref();
+    this.#timers = [
+      setInterval(() => this.reconciler.kick('time passed'), planEveryMs).unref(),
+      setInterval(() => this.#queue?.startDueWork(), ordersEveryMs).unref(),
+    ];
     this.#unwatch = this.store.watch(({ changes }) => {
-      const change = changes.find(({ table }) => watchedTables.has(table));
+      const change = changes.find(affectsPlan);
       if (change !== undefined) this.reconciler.kick(`${change.table} changed`);
     });
   }
 
   async stop(): Promise<void> {
     this.#unwatch?.();
-    clearInterval(this.#timer);
+    for (const timer of this.#timers) clearInterval(timer);
     await this.reconciler.stop();
     await this.#stopQueue();
   }

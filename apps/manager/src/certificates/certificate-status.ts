@@ -20,6 +20,8 @@ const certificatesByName = remembered((rows: TableView<Certificate>) => {
 export function certificateStatus(view: ClusterView, name: string): CertificateStatus | undefined {
   const certificate = certificatesByName(certificateTable.rows(view)).get(name);
   if (certificate === undefined) return undefined;
-  const error = problemTable.rows(view).get(name)?.error ?? orderTable.rows(view).get(name)?.error;
+  // A failed order is remembered for its back-off, also after the user has supplied a certificate.
+  const order = certificate.issuer === 'secret' ? undefined : orderTable.rows(view).get(name);
+  const error = problemTable.rows(view).get(name)?.error ?? order?.error;
   return { issuer: certificate.issuer, expiresAtMs: certificate.notAfterMs, ...(error && { error }) };
 }
