@@ -1,9 +1,11 @@
 /** The short screen a started cluster ends on. */
 import type { DockerNode } from '#libs/api-client';
 import { demoGatewayProblem, demoHost, demoPort } from './demo.js';
+import { socketClient } from './api.js';
 import { readEngine } from './dev/engine-client.js';
 import type { DevLayout } from './dev/layout.js';
 import { readyMark } from './dev/up.js';
+import { createLoginLink } from './tokens/dashboard.js';
 
 interface TaskAnswer {
   Slot: number;
@@ -14,7 +16,7 @@ interface TaskAnswer {
 
 export async function printScreen(
   layout: DevLayout,
-  options: { demo: boolean; foreground: boolean },
+  options: { demo: boolean; dashboard: boolean; foreground: boolean },
 ): Promise<void> {
   const socketPath = layout.nodes[0]!.config.apiSocket;
   const nodes = await readEngine<DockerNode[]>(socketPath, '/nodes');
@@ -27,6 +29,10 @@ export async function printScreen(
     );
   }
   if (options.demo) await printDemo(layout, nodes);
+  if (options.dashboard) {
+    const { url } = await createLoginLink(socketClient(socketPath), 'admin');
+    console.log(`\nDashboard (logs in once, within 10 minutes; "npx enxame dashboard" prints another)\n  ${url}`);
+  }
   console.log(`\nTalk to it with the docker CLI\n  export DOCKER_HOST=unix://${socketPath}\n`);
   const tries = options.demo
     ? [

@@ -5,6 +5,7 @@ import { BackupModule } from './backup/backup.module.js';
 import { CertificatesModule } from './certificates/certificates.module.js';
 import { ChangesModule } from './changes/changes.module.js';
 import { CronModule } from './cron/cron.module.js';
+import { DashboardModule } from './dashboard/dashboard.module.js';
 import { EventsModule } from './events/events.module.js';
 import { FeaturesModule } from './features/features.module.js';
 import { GatewayModule } from './gateway/gateway.module.js';
@@ -31,6 +32,7 @@ import { WhyModule } from './why/why.module.js';
     CertificatesModule,
     ChangesModule,
     CronModule,
+    DashboardModule,
     EventsModule,
     FeaturesModule,
     GatewayModule,

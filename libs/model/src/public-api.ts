@@ -5,6 +5,8 @@ export interface PublicApiConfig {
   /** Absent: all addresses. */
   address?: string;
   port?: number;
+  /** Also serve plain HTTP on this port of 127.0.0.1, so that a browser needs no certificate. For local clusters. */
+  loopbackPort?: number;
   /** Further host names and addresses for the certificate that the cluster's CA issues. */
   names?: string[];
   /** PEM files to serve instead of that certificate. */

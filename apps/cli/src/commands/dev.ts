@@ -16,6 +16,8 @@ interface DevUpOptions {
   usernsRemap?: string;
   bare: boolean;
   demo: boolean;
+  /** Print a login link. It is a token, so it opens the HTTPS port. */
+  dashboard?: boolean;
   detach: boolean;
 }
 
@@ -30,7 +32,7 @@ export function addDevCommands(program: CliCommand): void {
     .option('--telemetry <url>', telemetryHelp)
     .example('enxame start --detach')
     .action((options: Pick<DevUpOptions, 'detach' | 'telemetry'>) =>
-      start({ name: 'dev', managers: 1, workers: 2, heartbeatMs: 1000, bare: false, demo: true, ...options }),
+      start({ name: 'dev', managers: 1, workers: 2, heartbeatMs: 1000, bare: false, demo: true, dashboard: true, ...options }),
     );
 
   const dev = program.command('dev').description('Manage local clusters: several nodes on this machine');
@@ -70,13 +72,13 @@ export function addDevCommands(program: CliCommand): void {
 }
 
 function start(options: DevUpOptions): Promise<void> {
-  const { bare, demo } = options;
+  const { bare, demo, dashboard = false } = options;
   return up({
     ...options,
     afterReady: async ({ layout }: Supervisor) => {
       if (bare) return printBareScreen(layout);
       if (demo) await deployDemo(layout.nodes[0]!.config.apiSocket);
-      await printScreen(layout, { demo, foreground: process.env.ENXAME_DETACHED !== '1' });
+      await printScreen(layout, { demo, dashboard, foreground: process.env.ENXAME_DETACHED !== '1' });
     },
   });
 }

@@ -1,12 +1,24 @@
-/** Commands for API tokens, logging in with one, and the audit log. */
+/** Commands for the dashboard, API tokens, logging in with one, and the audit log. */
 import { Option } from 'commander';
 import { showAudit } from '../tokens/audit.js';
+import { printDashboardLink } from '../tokens/dashboard.js';
 import { parseDuration } from '../tokens/duration.js';
 import { login } from '../tokens/login.js';
 import { createToken, listTokens, removeTokens } from '../tokens/tokens.js';
 import { wholeNumber, type CliCommand } from './command.js';
 
+const roles = ['viewer', 'operator', 'deployer', 'admin'];
+
 export function addTokenCommands(program: CliCommand): void {
+  program
+    .command('dashboard')
+    .description('Print a link that logs in to the dashboard once. It expires in ten minutes')
+    .addOption(new Option('--role <role>', 'What the session may do').choices(roles).default('admin'))
+    .option('-q, --quiet', 'Print only the link', false)
+    .example('enxame dashboard')
+    .example('enxame dashboard --role viewer')
+    .action(printDashboardLink);
+
   const token = program.command('token').description('Manage API tokens for people and CI jobs');
 
   token
@@ -14,7 +26,7 @@ export function addTokenCommands(program: CliCommand): void {
     .description('Create an API token and print it once. The first token opens port 7443 on all managers')
     .addOption(
       new Option('--role <role>', 'What the token may do')
-        .choices(['viewer', 'operator', 'deployer', 'admin'])
+        .choices(roles)
         .makeOptionMandatory(),
     )
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [

@@ -108,7 +108,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
         clusterPort: 2377,
         enginePort: 2378,
         // The first nodes of all local clusters share the machine's ports.
-        publicApi: { address: `${underlay}.${number}` },
+        publicApi: { address: `${underlay}.${number}`, ...(first ? { loopbackPort: 7480 + index } : {}) },
         // For the same reason only the cluster of `npm start` answers at localhost.
         ...(first
           ? { gatewayAddresses: [`${underlay}.1`, ...(name === 'dev' ? ['127.0.0.1', '::1'] : [])] }

@@ -1,6 +1,6 @@
 /** `enxame dev up`: starts a cluster of several nodes on this machine. */
 import { spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { LogLimiter } from '#libs/files';
 import {
   claimClusterIndex,
@@ -126,6 +126,8 @@ async function upDetached(options: UpOptions): Promise<void> {
   mkdirSync(`${stateRoot}/${options.name}`, { recursive: true });
   const logFile = supervisorLog(options.name);
   writeFileSync(logFile, '');
+  // The screen in it has an admin's login link.
+  chmodSync(logFile, 0o600);
   const log = openSync(logFile, 'a');
   const [, main = '', ...given] = process.argv;
   const args = given.filter((arg) => arg !== '--detach' && arg !== '-d');

@@ -1,5 +1,5 @@
 import { findNode, findService, taskName } from '#libs/docker-api';
-import type { ClusterStore, ClusterView, Task } from '#libs/model';
+import { invalidArgument, isTerminal, isWanted, type ClusterStore, type ClusterView, type Task } from '#libs/model';
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { storeToken } from '../api/edge/providers.js';
 import {
@@ -11,7 +11,7 @@ import {
   stackLabel,
   type Access,
 } from '../api/routing/index.js';
-import { isAny, pageOf } from '../api/routing/page.js';
+import { isAny, limitDefault, pageOf } from '../api/routing/page.js';
 import { TaskPageDto, TaskQueryDto, type TaskSummaryDto } from './task-list.dto.js';
 
 @Controller('enxame/v1/tasks')
@@ -29,21 +29,42 @@ export class TaskListController {
       (serviceId && view.tasksOfService(serviceId)) ??
       (nodeId && view.tasksOfNode(nodeId)) ??
       view.tasks.all();
-    const page = await pageOf(candidates, query, {
-      matches: (task) => {
-        const service = serviceOfTask(view, task);
-        return (
-          inScope(access, service) &&
-          isAny(query.stack, service.Labels?.[stackLabel]) &&
-          isAny(nodeId, task.nodeId) &&
-          isAny(query.state, task.status.state) &&
-          isAny(query.desiredState, task.desiredState)
-        );
-      },
-      present: (task) => summarize(view, task),
-    });
-    return { ...page, position: view.index };
+    const search = query.search?.toLowerCase();
+    const matches = (task: Readonly<Task>): boolean => {
+      const service = serviceOfTask(view, task);
+      return (
+        inScope(access, service) &&
+        isAny(query.stack, service.Labels?.[stackLabel]) &&
+        isAny(nodeId, task.nodeId) &&
+        isAny(query.state, task.status.state) &&
+        isAny(query.desiredState, task.desiredState) &&
+        isAny(query.ended, isTerminal(task.status.state)) &&
+        (search === undefined || searchTextOf(view, task).includes(search))
+      );
+    };
+    const present = (task: Readonly<Task>): TaskSummaryDto => summarize(view, task);
+    const { offset, limit = limitDefault } = query;
+    if (offset === undefined) return { ...(await pageOf(candidates, query, { matches, present })), position: view.index };
+    // Sorting all tasks of a large cluster would hold up the manager.
+    if ((serviceId ?? nodeId) === undefined) throw invalidArgument('offset needs service or node');
+    const found = [...candidates].filter(matches).sort((a, b) => compareForPeople(view, a, b));
+    return { items: found.slice(offset, offset + limit).map(present), total: found.length, position: view.index };
   }
+}
+
+function searchTextOf(view: ClusterView, task: Readonly<Task>): string {
+  const node = task.nodeId && view.nodes.get(task.nodeId)?.description.hostname;
+  return `${taskName(view, task)} ${task.status.state} ${node ?? ''}`.toLowerCase();
+}
+
+function compareForPeople(view: ClusterView, a: Readonly<Task>, b: Readonly<Task>): number {
+  const endedAtMs = ({ status }: Readonly<Task>): number => (isTerminal(status.state) ? status.atMs : Number.MAX_SAFE_INTEGER);
+  return (
+    endedAtMs(b) - endedAtMs(a) ||
+    (a.serviceId === b.serviceId ? 0 : serviceOfTask(view, a).Name.localeCompare(serviceOfTask(view, b).Name)) ||
+    a.slot - b.slot ||
+    a.createdAtMs - b.createdAtMs
+  );
 }
 
 function summarize(view: ClusterView, task: Readonly<Task>): TaskSummaryDto {
@@ -53,10 +74,12 @@ function summarize(view: ClusterView, task: Readonly<Task>): TaskSummaryDto {
     name: taskName(view, task),
     serviceId,
     nodeId,
+    containerId: status.container?.id,
     image: view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Image,
+    outdated: view.services.get(serviceId)?.revisionId !== task.revisionId,
     state: status.state,
     desiredState,
-    error: status.error,
+    error: status.error ?? (isWanted(task) ? task.waitsFor : undefined),
     since: new Date(status.atMs).toISOString(),
   };
 }

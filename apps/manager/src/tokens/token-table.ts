@@ -11,6 +11,8 @@ export interface Token extends ObjectMeta {
   stacks?: string[];
   /** Absent: never. */
   expiresAtMs?: number;
+  /** Made for a dashboard login. It is deleted at logout, or once it has expired. */
+  isSession?: true;
 }
 
 export const tokenTable = new FeatureTable<Token, 'name' | 'hash'>({

@@ -12,5 +12,6 @@ import { TokensController } from './tokens.controller.js';
 @Module({
   controllers: [TokensController, AuditController],
   providers: [AuditLog, AuditTrimmer, Authenticator, HttpsListener, NodeRoutes, TokenGate],
+  exports: [HttpsListener, TokenGate],
 })
 export class TokensModule {}

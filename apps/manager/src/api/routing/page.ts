@@ -3,7 +3,7 @@ import { unhurried } from '#libs/concurrency';
 import { labelsMatch } from '#libs/docker-api';
 import { Field } from './field.js';
 
-const limitDefault = 100;
+export const limitDefault = 100;
 
 export class PageQueryDto {
   @Field('integer', {

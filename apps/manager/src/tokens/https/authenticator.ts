@@ -5,7 +5,7 @@ import { EnxameError, type ClusterStore } from '#libs/model';
 import { hashApiToken, parseApiToken, tokenInCertificate } from '#libs/pki';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TLSSocket } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import {
   clockToken,
   leadershipToken,
@@ -110,7 +110,8 @@ export class Authenticator {
 function secretOf({ request }: Exchange): string | undefined {
   const { authorization } = request.headers;
   if (authorization !== undefined) return /^Bearer +(\S+)$/i.exec(authorization)?.[1];
-  return tokenInCertificate((request.socket as TLSSocket).getPeerX509Certificate()?.subjectAltName);
+  if (!(request.socket instanceof TLSSocket)) return undefined;
+  return tokenInCertificate(request.socket.getPeerX509Certificate()?.subjectAltName);
 }
 
 function unauthorized({ response }: Exchange, message: string): EnxameError {

@@ -5,6 +5,7 @@ import { describeError, EnxameError, joinHostPort, publicApiPort, sharedBy, undi
 import { signingCa } from '#libs/pki';
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
 import { once } from 'node:events';
+import { createServer as createPlainServer } from 'node:http';
 import { createServer, type Server, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { dependenciesToken, type ApiDependencies } from '../../api/edge/providers.js';
@@ -22,6 +23,7 @@ const handshakeWaitMs = 10_000;
 interface OpenPort {
   api: ApiServer;
   server: Server;
+  loopbackUrl?: string;
   /** The CA certificates that the server's own was last made for, and when. */
   issuedFor: string;
   issuedAtMs: number;
@@ -75,6 +77,11 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     );
   }
 
+  /** The same API without TLS, for a browser on this machine. Only local clusters have it. */
+  get loopbackUrl(): string | undefined {
+    return this.#port?.loopbackUrl;
+  }
+
   #isWanted(): boolean {
     return !this.#isStopped && tokenTable.rows(this.deps.store.view()).size > 0;
   }
@@ -94,7 +101,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     this.#lastProblem = undefined;
   }
 
-  async #listen(tls: ServerOptions): Promise<Pick<OpenPort, 'api' | 'server'>> {
+  async #listen(tls: ServerOptions): Promise<Pick<OpenPort, 'api' | 'server' | 'loopbackUrl'>> {
     const { config, log, faults } = this.deps;
     const { address: host, port = publicApiPort } = config.publicApi ?? {};
     const server = createServer({
@@ -121,7 +128,21 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     });
     server.on('error', (error) => this.#report(error));
     log('info', 'HTTPS API open', { address: host, port });
-    return { api, server };
+    return { api, server, loopbackUrl: await this.#listenOnLoopback(api) };
+  }
+
+  async #listenOnLoopback(api: ApiServer): Promise<string | undefined> {
+    const port = this.deps.config.publicApi?.loopbackPort;
+    if (port === undefined) return undefined;
+    const server = createPlainServer();
+    api.attach(server);
+    Object.assign(server, limits);
+    server.on('error', (error) => this.#report(error));
+    // If the port is taken, login links name the HTTPS port instead.
+    return once(server.listen({ host: '127.0.0.1', port }), 'listening').then(
+      () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+      () => undefined,
+    );
   }
 
   #closeUnwanted(): Promise<void> {

@@ -7,11 +7,14 @@ import { privatePrefix, publicPrefix } from '../../api/routing/declarations.js';
 import { forbidden, type Access } from '../../api/routing/index.js';
 import { AuditLog, recordedHeader } from '../audit/audit-log.js';
 import { accessOfToken } from '../policy/token-policy.js';
+import type { Token } from '../token-table.js';
 import { Authenticator } from './authenticator.js';
 import { NodeRoutes } from './node-routes.js';
 
 @Injectable()
 export class TokenGate {
+  #interceptor: ((exchange: Exchange) => Promise<boolean>) | undefined;
+
   constructor(
     @Inject(Authenticator) private readonly authenticator: Authenticator,
     @Inject(AuditLog) private readonly audit: AuditLog,
@@ -19,16 +22,32 @@ export class TokenGate {
     @Inject(NodeRoutes) private readonly node: NodeRoutes,
   ) {}
 
+  /** The interceptor sees each request first, and returns true if it has answered. */
+  intercept(interceptor: (exchange: Exchange) => Promise<boolean>): void {
+    this.#interceptor = interceptor;
+  }
+
   async answer(exchange: Exchange): Promise<void> {
+    if (!(await this.#interceptor?.(exchange))) await this.answerApi(exchange);
+  }
+
+  /** Authenticates the request and has the audit log follow it. */
+  async admit(exchange: Exchange): Promise<{ token: Readonly<Token>; access: Access }> {
     const { request } = exchange;
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
-    const access = accessOfToken(await this.authenticator.authenticate(exchange, address));
-    // A client that has left would get its change made without an audit entry.
-    if (exchange.signal.aborted) return;
+    const token = await this.authenticator.authenticate(exchange, address);
+    const access = accessOfToken(token);
     // The request may be passed on to other nodes, which have no use for the token.
     delete request.headers.authorization;
     request.headers[recordedHeader] = '1';
     this.audit.follow(exchange, access, address);
+    return { token, access };
+  }
+
+  async answerApi(exchange: Exchange): Promise<void> {
+    const { access } = await this.admit(exchange);
+    // A client that has left would get its change made without an audit entry.
+    if (exchange.signal.aborted) return;
     await (access.role === 'admin'
       ? this.#answerAdmin(exchange, access)
       : this.#answerOthers(exchange, access));

@@ -1,0 +1,57 @@
+/**
+ * Accepts the WebSockets of `/enxame/v1/live`. Each request on one becomes an HTTP request over an in-memory connection
+ * to the token gate, so it gets the same checks and audit entries as one from the network.
+ */
+import { liveProtocol } from '#libs/api-client';
+import { createApiServer, type Exchange } from '#libs/docker-api';
+import { Inject, Injectable } from '@nestjs/common';
+import { createServer } from 'node:http';
+import { duplexPair, type Duplex } from 'node:stream';
+import { WebSocketServer } from 'ws';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { TokenGate } from '../tokens/https/token-gate.js';
+import { LiveConnection } from './live-connection.js';
+
+const messageBytesMax = 256 * 1024;
+
+@Injectable()
+export class LiveConnections {
+  readonly #inner = createServer();
+  readonly #sockets = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    maxPayload: messageBytesMax,
+    handleProtocols: () => liveProtocol,
+  });
+
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(TokenGate) gate: TokenGate,
+  ) {
+    createApiServer({
+      routes: [],
+      before: (exchange) => gate.answerApi(exchange).then(() => true),
+      log: (error, request) => deps.log('error', 'request failed', { request, error }),
+      faults: deps.faults,
+    }).attach(this.#inner);
+  }
+
+  /** The connection ends with the exchange: when its token is removed, or the manager stops or loses quorum. */
+  open(exchange: Exchange, authorization: string): void {
+    const { remoteAddress } = exchange.request.socket;
+    const { store, clock } = this.deps;
+    this.#sockets.handleUpgrade(exchange.request, exchange.takeConnection(), Buffer.alloc(0), (socket) => {
+      const connect = (): Duplex => this.#connect(remoteAddress);
+      new LiveConnection(socket, { store, clock, authorization, connect }).start();
+    });
+  }
+
+  #connect(remoteAddress: string | undefined): Duplex {
+    const [client, server] = duplexPair();
+    // The halves of a pair do not close each other. What was written before must still be read.
+    client.once('close', () => server.destroy());
+    server.once('close', () => client.push(null));
+    this.#inner.emit('connection', Object.assign(server, { remoteAddress }));
+    return client;
+  }
+}

@@ -1,0 +1,68 @@
+/** What `enxame status` shows, for clients that cannot run it. Both read the same routes and run the same checks. */
+import { clusterHealth, EnxameError, type ClusterHealth, type NodeConfig } from '#libs/model';
+import { findingsOf, readCluster, type ClusterFacts, type Finding, type Info } from '#libs/status';
+import { Controller, Get, Inject } from '@nestjs/common';
+import { get, type IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { configToken } from '../api/edge/providers.js';
+import { Operation, Permission } from '../api/routing/index.js';
+import { StatusDto, type FindingDto } from './status.dto.js';
+
+const answerWaitMs = 30_000;
+/** Testing the paths between all nodes takes seconds, and an open dashboard asks again and again. */
+const checkIntervalMs = 60_000;
+
+@Controller('enxame/v1/status')
+export class StatusController {
+  /** Shared by the requests that arrive while it runs, because it asks every node. */
+  #reading: Promise<StatusDto> | undefined;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(@Inject(configToken) private readonly config: NodeConfig) {}
+
+  @Get()
+  @Permission('viewer')
+  @Operation({ summary: "List the cluster's problems with their causes and fixes", response: StatusDto })
+  getStatus(): Promise<StatusDto> {
+    this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
+    return this.#reading;
+  }
+
+  async #read(): Promise<StatusDto> {
+    const [info, health] = await Promise.all([this.#ask<Info>('/info'), this.#ask<ClusterHealth>(clusterHealth)]);
+    if (info?.Swarm === undefined || health === undefined)
+      throw new EnxameError('unavailable', `cannot read the status: the agent on ${this.config.nodeName} is not responding`);
+    return present(await readCluster((path) => this.#ask(path), info, health, false));
+  }
+
+  async #ask<T>(path: string): Promise<T | undefined> {
+    if (path.startsWith(`${clusterHealth}?`)) {
+      if (performance.now() - this.#checkedAtMs < checkIntervalMs) return undefined;
+      this.#checkedAtMs = performance.now();
+    }
+    const options = { socketPath: this.config.apiSocket, path, agent: false, signal: AbortSignal.timeout(answerWaitMs) };
+    try {
+      const answer = await new Promise<IncomingMessage>((resolve, reject) => get(options, resolve).on('error', reject));
+      const body = await json(answer);
+      return answer.statusCode === 200 ? (body as T) : undefined;
+    } catch {
+      // The checks leave out what cannot be read.
+      return undefined;
+    }
+  }
+}
+
+function present(facts: ClusterFacts): StatusDto {
+  const findings = findingsOf(facts);
+  const ofKind = (wanted: Finding['kind']): FindingDto[] =>
+    findings
+      .filter(({ kind }) => kind === wanted)
+      .map(({ what, details = [], commands, service, nodes }) => ({ message: what, details, commands, service, nodes }));
+  return {
+    problems: ofKind('wrong'),
+    suggestions: ofKind('advice'),
+    disks: facts.nodes.flatMap(({ name, health }) =>
+      health === undefined ? [] : { node: name, bytes: health.disk.bytes, freeBytes: health.disk.freeBytes },
+    ),
+  };
+}
