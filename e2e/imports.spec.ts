@@ -120,7 +120,7 @@ function cyclesIn(imports: ReadonlyMap<string, readonly string[]>): string[] {
 }
 
 describe('imports', () => {
-  const files = execFileSync('git', ['ls-files', '--', 'apps/*.ts', 'libs/*.ts'], {
+  const files = execFileSync('git', ['ls-files', '--', 'apps/*.ts', 'apps/*.tsx', 'libs/*.ts'], {
     cwd: root,
     encoding: 'utf8',
   })

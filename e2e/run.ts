@@ -63,6 +63,8 @@ const simulation = 'dist/libs/sim/src/simulation.spec.js';
 const parts: Record<string, (output: Output) => Promise<Totals>> = {
   types: (output) => check('types', [node, ...typesCommand], output),
   'script-types': (output) => check('script-types', [node, typesCommand[0]!, '-p', 'deploy'], output),
+  'dashboard-types': (output) =>
+    check('dashboard-types', [node, typesCommand[0]!, '-p', 'apps/dashboard'], output),
   lint: (output) => check('lint', [node, 'node_modules/oxlint/bin/oxlint', '--deny-warnings'], output),
   format: (output) => check('format', [node, 'node_modules/@biomejs/biome/bin/biome', 'format', '.'], output),
   unit: (output) =>

@@ -22,7 +22,7 @@ export type Suite = readonly (readonly (readonly string[])[])[];
 
 export const suites: Record<'quick' | 'slow', Suite> = {
   quick: [
-    [['types'], ['lint', 'script-types', 'format']],
+    [['types'], ['lint', 'script-types', 'dashboard-types', 'format']],
     [['unit'], ['simulation', 'unit-network']],
     [['e2e-main']],
   ],

@@ -12,7 +12,7 @@ const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclud
 })
   .split('\n')
   .filter((file) => file && existsSync(join(root, file)));
-const sources = files.filter((file) => /\.(ts|mjs|c|h)$/.test(file) && !file.includes('/generated/'));
+const sources = files.filter((file) => /\.(tsx?|css|mjs|c|h)$/.test(file) && !file.includes('/generated/'));
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 
 /** The string literals of a source file that contain a space, without comments and interpolated code. */
@@ -34,7 +34,10 @@ describe('tidiness', () => {
 
   it('names files in kebab-case (C: snake_case) and folders after an actor or a noun', () => {
     const bad = sources.filter((file) => {
-      const plain = basename(file).replace(/(\.spec|\.e2e|\.controller|\.dto|\.module)?\.(ts|mjs|c|h)$/, '');
+      const plain = basename(file).replace(
+        /(\.spec|\.e2e|\.controller|\.dto|\.module)?\.(tsx?|css|mjs|c|h)$/,
+        '',
+      );
       // C names its files with underscores.
       const name = /\.[ch]$/.test(file) ? plain.replaceAll('_', '-') : plain;
       return (
@@ -130,9 +133,9 @@ describe('tidiness', () => {
   });
 
   it('has no TypeScript file that nothing reaches', () => {
-    const typescript = sources.filter((file) => file.endsWith('.ts'));
+    const typescript = sources.filter((file) => /\.tsx?$/.test(file));
     const roots = typescript.filter((file) =>
-      /(\.spec|\.e2e)\.ts$|\/main\.ts$|\/src\/(index|testing)\.ts$|\/build\/build-context\.ts$|^e2e\/run\.ts$|-worker\.ts$/.test(
+      /(\.spec|\.e2e)\.ts$|\/main\.tsx?$|\/src\/(index|testing)\.ts$|\/build\/build-context\.ts$|^e2e\/run\.ts$|-worker\.ts$/.test(
         file,
       ),
     );
@@ -144,7 +147,7 @@ describe('tidiness', () => {
         const target = match[1]!;
         if (target.startsWith('.') && target.endsWith('.js')) {
           const path = normalize(join(dirname(file), target)).replace(/\.js$/, '.ts');
-          if (existsSync(join(root, path))) visit(path);
+          for (const each of [path, `${path}x`]) if (existsSync(join(root, each))) visit(each);
         }
       }
     };

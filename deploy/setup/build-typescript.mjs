@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** `npm run build:ts`: compiles the TypeScript, forgets what has no source any more, and bundles the programs. */
+/** `npm run build:ts`: compiles the TypeScript, forgets what has no source any more, and bundles the programs and the dashboard. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,4 +34,5 @@ for (const folder of ['apps', 'libs', 'e2e']) removeOrphans(folder);
 compile();
 // Loaded last: a type error is told without it.
 const { bundlePrograms } = await import('./bundle-programs.mjs');
-await bundlePrograms(root);
+const { bundleDashboard } = await import('./bundle-dashboard.mjs');
+await Promise.all([bundlePrograms(root), bundleDashboard(root)]);

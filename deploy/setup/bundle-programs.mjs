@@ -130,7 +130,7 @@ function describeBuild(root) {
 }
 
 /** The inputs' list is written last, so its time is that of the whole bundle. */
-function isNewerThanInputs(root, inputsFile) {
+export function isNewerThanInputs(root, inputsFile) {
   if (!existsSync(inputsFile)) return false;
   const bundledAtMs = statSync(inputsFile).mtimeMs;
   return JSON.parse(readFileSync(inputsFile, 'utf8')).every((input) => {

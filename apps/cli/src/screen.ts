@@ -31,7 +31,9 @@ export async function printScreen(
   if (options.demo) await printDemo(layout, nodes);
   if (options.dashboard) {
     const { url } = await createLoginLink(socketClient(socketPath), 'admin');
-    console.log(`\nDashboard (logs in once, within 10 minutes; "npx enxame dashboard" prints another)\n  ${url}`);
+    console.log(
+      `\nDashboard (logs in once, within 10 minutes; "npx enxame dashboard" prints another)\n  ${url}`,
+    );
   }
   console.log(`\nTalk to it with the docker CLI\n  export DOCKER_HOST=unix://${socketPath}\n`);
   const tries = options.demo

@@ -97,12 +97,7 @@ export class ApiClient {
   }
 
   #operation(name: keyof Operations, input: object): Promise<TransportResponse> {
-    const { params = {}, ...options } = input as RequestOptions & { params?: Record<string, string> };
-    const [method, pattern] = routes[name];
-    const path = pattern.replace(/\{(\w+)\}/g, (_match, key: string) =>
-      encodeURIComponent(params[key] ?? ''),
-    );
-    return this.open(method, path, options);
+    return this.open(routes[name][0], pathOf(name, input), { ...input, query: {} });
   }
 }
 
@@ -115,6 +110,18 @@ export async function* jsonLines<T>(body: TransportResponse['body']): AsyncGener
     rest = lines.pop() ?? '';
     for (const line of lines) yield JSON.parse(line) as T;
   }
+}
+
+/** The path of an operation, with its parameters and query string filled in. */
+export function pathOf<Name extends keyof Operations>(
+  name: Name,
+  request: Operations[Name]['request'],
+): string {
+  const { params = {}, query = {} } = request as RequestOptions & { params?: Record<string, string> };
+  const path = routes[name][1].replace(/\{(\w+)\}/g, (_match, key: string) =>
+    encodeURIComponent(params[key] ?? ''),
+  );
+  return path + queryString(query);
 }
 
 function queryString(query: NonNullable<RequestOptions['query']>): string {

@@ -32,7 +32,16 @@ export function addDevCommands(program: CliCommand): void {
     .option('--telemetry <url>', telemetryHelp)
     .example('enxame start --detach')
     .action((options: Pick<DevUpOptions, 'detach' | 'telemetry'>) =>
-      start({ name: 'dev', managers: 1, workers: 2, heartbeatMs: 1000, bare: false, demo: true, dashboard: true, ...options }),
+      start({
+        name: 'dev',
+        managers: 1,
+        workers: 2,
+        heartbeatMs: 1000,
+        bare: false,
+        demo: true,
+        dashboard: true,
+        ...options,
+      }),
     );
 
   const dev = program.command('dev').description('Manage local clusters: several nodes on this machine');

@@ -24,11 +24,7 @@ export function addTokenCommands(program: CliCommand): void {
   token
     .command('create <name>')
     .description('Create an API token and print it once. The first token opens port 7443 on all managers')
-    .addOption(
-      new Option('--role <role>', 'What the token may do')
-        .choices(roles)
-        .makeOptionMandatory(),
-    )
+    .addOption(new Option('--role <role>', 'What the token may do').choices(roles).makeOptionMandatory())
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
       ...names,
       name,

@@ -1,6 +1,15 @@
 /** `enxame dev up`: starts a cluster of several nodes on this machine. */
 import { spawn } from 'node:child_process';
-import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { LogLimiter } from '#libs/files';
 import {
   claimClusterIndex,

@@ -15,7 +15,13 @@ export function createLoginLink(client: ApiClient, role: Token['role']): Promise
   });
 }
 
-export async function printDashboardLink({ role, quiet }: { role: Token['role']; quiet: boolean }): Promise<void> {
+export async function printDashboardLink({
+  role,
+  quiet,
+}: {
+  role: Token['role'];
+  quiet: boolean;
+}): Promise<void> {
   const { url } = await createLoginLink(apiClient(), role);
   if (quiet) return console.log(url);
   console.log(`Open this link within 10 minutes. It logs you in once, as ${role}:\n\n  ${url}`);

@@ -113,6 +113,20 @@ describe('lists and changes', function () {
       expect(JSON.parse(JSON.stringify(validateBody<object>(Dto, page)))).to.deep.equal(page);
   });
 
+  it("orders and searches one service's tasks for a table", async () => {
+    await addService('shop_web');
+    await addTasks('shop_web', 1, 'failed');
+    await addTasks('shop_web', 11);
+    const page = async (query: object): Promise<unknown> => {
+      const { items, total } = await client.call('listTasks', { query: { service: 'shop_web', ...query } });
+      return [total, items.map(({ name }) => name.split('.')[1]).join()];
+    };
+    expect(await page({ offset: 7 })).to.deep.equal([12, '9,10,11,12,1']);
+    expect(await page({ offset: 0, limit: 2, ended: false, search: 'WEB.1' })).to.deep.equal([3, '10,11']);
+    expect(await page({ offset: 0, search: 'failed' })).to.deep.equal([1, '1']);
+    expect(await page({ offset: 0, service: undefined }).catch(String)).to.include('needs service or node');
+  });
+
   it("streams from a list's position, and resumes from a line's", async () => {
     const { position: since } = await client.call('listServices');
     await addService('shop_web');

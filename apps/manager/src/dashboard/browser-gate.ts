@@ -70,7 +70,10 @@ export class BrowserGate implements OnModuleInit {
     const { headers, socket } = exchange.request;
     if (!(Number(headers['content-length']) <= loginBytesMax))
       throw invalidArgument(`a login needs a Content-Length of at most ${loginBytesMax} bytes`);
-    const { code, token = '' } = validateBody(LoginDto, await readJson(exchange.body, headers['content-length']));
+    const { code, token = '' } = validateBody(
+      LoginDto,
+      await readJson(exchange.body, headers['content-length']),
+    );
     const secret = code === undefined ? token.trim() : await this.sessions.redeem(code);
     if (parseApiToken(secret) === undefined)
       throw invalidArgument('this is not an API token: it must start with ENXTKN-1- and be copied in full');

@@ -10,7 +10,8 @@ export class CreateLoginLinkDto {
 
 export class LoginLinkDto {
   @Field('string', { description: 'Logs in once. It works on every manager' }) url!: string;
-  @Field('string', { description: "The name of the session's token, as the audit log shows it" }) token!: string;
+  @Field('string', { description: "The name of the session's token, as the audit log shows it" })
+  token!: string;
   @Field('string', { description: 'RFC 3339' }) expiresAt!: string;
 }
 
@@ -24,7 +25,10 @@ export class DashboardController {
   @Post()
   @Permission('admin')
   @Operation({ summary: 'Create a link that logs in to the dashboard once', response: LoginLinkDto })
-  async createLoginLink(@Caller() access: Access, @Body() { role }: CreateLoginLinkDto): Promise<LoginLinkDto> {
+  async createLoginLink(
+    @Caller() access: Access,
+    @Body() { role }: CreateLoginLinkDto,
+  ): Promise<LoginLinkDto> {
     const { name, code, expiresAtMs } = await this.sessions.createLink(role);
     access.audit.object = `token ${name} (${role})`;
     const url = await this.listener.update();

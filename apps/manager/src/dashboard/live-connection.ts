@@ -73,7 +73,12 @@ export class LiveConnection {
         else this.#receive(validateBody(LiveRequestDto, JSON.parse(data.toString())));
       } catch (error) {
         // A reason may have 123 bytes.
-        this.#socket.close(policyViolation, describeError(error).replace(/[^ -~]/g, '?').slice(0, 120));
+        this.#socket.close(
+          policyViolation,
+          describeError(error)
+            .replace(/[^ -~]/g, '?')
+            .slice(0, 120),
+        );
       }
     });
     this.#socket.once('close', () => {
@@ -101,13 +106,19 @@ export class LiveConnection {
       this.#channels.delete(id);
       void this.#send({ type: 'end', id });
     });
-    const run = type === 'watch' ? this.#watch({ ...message, type }, channel) : this.#stream({ ...message, type }, channel);
+    const run =
+      type === 'watch'
+        ? this.#watch({ ...message, type }, channel)
+        : this.#stream({ ...message, type }, channel);
     // A failed request has no status to report: the client sees its channel end.
     const end = (): void => channel.abort.abort();
     run.then(end, end);
   }
 
-  async #watch({ id, path, everySeconds = 15, onChange = true }: WatchRequest, channel: Channel): Promise<void> {
+  async #watch(
+    { id, path, everySeconds = 15, onChange = true }: WatchRequest,
+    channel: Channel,
+  ): Promise<void> {
     const { signal } = channel.abort;
     for (let sent: string | undefined; ; ) {
       const due = new AbortController();

@@ -39,7 +39,10 @@ export class Sessions {
     const view = this.deps.store.view();
     const link = tokenTable.find(view, 'hash', hashOfLink(code));
     if (link === undefined || isExpired(link, clock.nowMs())) throw usedLink();
-    const secret = createApiToken(requireCluster(view).rootCa.certificatePem, randomBytes(apiTokenSecretBytes));
+    const secret = createApiToken(
+      requireCluster(view).rootCa.certificatePem,
+      randomBytes(apiTokenSecretBytes),
+    );
     const fields = { hash: hashApiToken(secret), expiresAtMs: clock.nowMs() + sessionLifeMs };
     await this.deps.store.propose([tokenTable.patch(link, fields)]).catch((error: unknown) => {
       throw isEnxameError(error) && error.code === 'version-mismatch' ? usedLink() : error;

@@ -29,9 +29,15 @@ export class StatusController {
   }
 
   async #read(): Promise<StatusDto> {
-    const [info, health] = await Promise.all([this.#ask<Info>('/info'), this.#ask<ClusterHealth>(clusterHealth)]);
+    const [info, health] = await Promise.all([
+      this.#ask<Info>('/info'),
+      this.#ask<ClusterHealth>(clusterHealth),
+    ]);
     if (info?.Swarm === undefined || health === undefined)
-      throw new EnxameError('unavailable', `cannot read the status: the agent on ${this.config.nodeName} is not responding`);
+      throw new EnxameError(
+        'unavailable',
+        `cannot read the status: the agent on ${this.config.nodeName} is not responding`,
+      );
     return present(await readCluster((path) => this.#ask(path), info, health, false));
   }
 
@@ -40,9 +46,16 @@ export class StatusController {
       if (performance.now() - this.#checkedAtMs < checkIntervalMs) return undefined;
       this.#checkedAtMs = performance.now();
     }
-    const options = { socketPath: this.config.apiSocket, path, agent: false, signal: AbortSignal.timeout(answerWaitMs) };
+    const options = {
+      socketPath: this.config.apiSocket,
+      path,
+      agent: false,
+      signal: AbortSignal.timeout(answerWaitMs),
+    };
     try {
-      const answer = await new Promise<IncomingMessage>((resolve, reject) => get(options, resolve).on('error', reject));
+      const answer = await new Promise<IncomingMessage>((resolve, reject) =>
+        get(options, resolve).on('error', reject),
+      );
       const body = await json(answer);
       return answer.statusCode === 200 ? (body as T) : undefined;
     } catch {
@@ -57,7 +70,13 @@ function present(facts: ClusterFacts): StatusDto {
   const ofKind = (wanted: Finding['kind']): FindingDto[] =>
     findings
       .filter(({ kind }) => kind === wanted)
-      .map(({ what, details = [], commands, service, nodes }) => ({ message: what, details, commands, service, nodes }));
+      .map(({ what, details = [], commands, service, nodes }) => ({
+        message: what,
+        details,
+        commands,
+        service,
+        nodes,
+      }));
   return {
     problems: ofKind('wrong'),
     suggestions: ofKind('advice'),

@@ -17,5 +17,6 @@ export class DiskDto {
 export class StatusDto {
   @Field([FindingDto]) problems!: FindingDto[];
   @Field([FindingDto], { description: 'Everything works, but could be safer' }) suggestions!: FindingDto[];
-  @Field([DiskDto], { description: 'Where each responding node stores images and volumes' }) disks!: DiskDto[];
+  @Field([DiskDto], { description: 'Where each responding node stores images and volumes' })
+  disks!: DiskDto[];
 }

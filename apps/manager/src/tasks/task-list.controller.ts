@@ -1,5 +1,12 @@
 import { findNode, findService, taskName } from '#libs/docker-api';
-import { invalidArgument, isTerminal, isWanted, type ClusterStore, type ClusterView, type Task } from '#libs/model';
+import {
+  invalidArgument,
+  isTerminal,
+  isWanted,
+  type ClusterStore,
+  type ClusterView,
+  type Task,
+} from '#libs/model';
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { storeToken } from '../api/edge/providers.js';
 import {
@@ -44,11 +51,16 @@ export class TaskListController {
     };
     const present = (task: Readonly<Task>): TaskSummaryDto => summarize(view, task);
     const { offset, limit = limitDefault } = query;
-    if (offset === undefined) return { ...(await pageOf(candidates, query, { matches, present })), position: view.index };
+    if (offset === undefined)
+      return { ...(await pageOf(candidates, query, { matches, present })), position: view.index };
     // Sorting all tasks of a large cluster would hold up the manager.
     if ((serviceId ?? nodeId) === undefined) throw invalidArgument('offset needs service or node');
     const found = [...candidates].filter(matches).sort((a, b) => compareForPeople(view, a, b));
-    return { items: found.slice(offset, offset + limit).map(present), total: found.length, position: view.index };
+    return {
+      items: found.slice(offset, offset + limit).map(present),
+      total: found.length,
+      position: view.index,
+    };
   }
 }
 
@@ -58,10 +70,13 @@ function searchTextOf(view: ClusterView, task: Readonly<Task>): string {
 }
 
 function compareForPeople(view: ClusterView, a: Readonly<Task>, b: Readonly<Task>): number {
-  const endedAtMs = ({ status }: Readonly<Task>): number => (isTerminal(status.state) ? status.atMs : Number.MAX_SAFE_INTEGER);
+  const endedAtMs = ({ status }: Readonly<Task>): number =>
+    isTerminal(status.state) ? status.atMs : Number.MAX_SAFE_INTEGER;
   return (
     endedAtMs(b) - endedAtMs(a) ||
-    (a.serviceId === b.serviceId ? 0 : serviceOfTask(view, a).Name.localeCompare(serviceOfTask(view, b).Name)) ||
+    (a.serviceId === b.serviceId
+      ? 0
+      : serviceOfTask(view, a).Name.localeCompare(serviceOfTask(view, b).Name)) ||
     a.slot - b.slot ||
     a.createdAtMs - b.createdAtMs
   );

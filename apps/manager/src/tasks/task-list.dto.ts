@@ -10,14 +10,21 @@ export class TaskQueryDto extends PageQueryDto {
   @Field('string', { optional: true }) stack?: string;
   @Field('string', { optional: true, values }) state?: string;
   @Field('string', { optional: true, values }) desiredState?: string;
-  @Field('boolean', { optional: true, description: 'Only tasks that have ended, or only those that have not' })
+  @Field('boolean', {
+    optional: true,
+    description: 'Only tasks that have ended, or only those that have not',
+  })
   ended?: boolean;
-  @Field('string', { optional: true, description: "Part of the name, the state or the node's name, in any case" })
+  @Field('string', {
+    optional: true,
+    description: "Part of the name, the state or the node's name, in any case",
+  })
   search?: string;
   @Field('integer', {
     optional: true,
     min: 0,
-    description: 'Skip this many and order by name instead, with ended tasks last and newest first. Needs `service` or `node`',
+    description:
+      'Skip this many and order by name instead, with ended tasks last and newest first. Needs `service` or `node`',
   })
   offset?: number;
 }
@@ -29,7 +36,8 @@ export class TaskSummaryDto {
   @Field('string', { optional: true, description: 'Absent until the task is scheduled' }) nodeId?: string;
   @Field('string', { optional: true }) containerId?: string;
   @Field('string', { optional: true }) image?: string;
-  @Field('boolean', { description: "It was made from an earlier version of its service's spec" }) outdated!: boolean;
+  @Field('boolean', { description: "It was made from an earlier version of its service's spec" })
+  outdated!: boolean;
   @Field('string', { values }) state!: string;
   @Field('string', { values }) desiredState!: string;
   @Field('string', { optional: true }) error?: string;

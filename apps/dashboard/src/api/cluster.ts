@@ -1,0 +1,40 @@
+/** The lists that many screens share. */
+import type { NodeSummary, Operations, ServiceSummary, Stats, Status } from '#libs/api-client';
+import { useMemo } from 'preact/hooks';
+import { byName } from '../format.js';
+import { measured, useLive, useLiveList, type Live } from './live.js';
+import { identity } from './session.js';
+
+export type CronJob = Operations['listCronJobs']['response']['items'][number];
+export type Route = Operations['listRoutes']['response']['items'][number];
+
+function useSorted<T extends { name: string }>(list: Live<T[]>): Live<T[]> {
+  return useMemo(() => ({ ...list, data: list.data?.toSorted(byName) }), [list]);
+}
+
+export const useServices = (): Live<ServiceSummary[]> => useSorted(useLiveList('listServices', {}));
+export const useNodes = (): Live<NodeSummary[]> => useSorted(useLiveList('listNodes', {}));
+
+export function useNodeNames(): Map<string | undefined, string> {
+  const { data } = useNodes();
+  return useMemo(() => new Map(data?.map(({ id, name }) => [id, name])), [data]);
+}
+
+/** By ID. */
+export function useStats(of: 'nodes' | 'services'): Map<string, Stats> {
+  const { data } = useLiveList('getStats', { of }, measured);
+  return useMemo(() => new Map(data?.map((stats) => [stats.id, stats])), [data]);
+}
+
+/** By service ID. */
+export function useCronJobs(): Map<string, CronJob> {
+  const { data } = useLive('listCronJobs', {});
+  return useMemo(() => new Map(data?.items.map((job) => [job.serviceId, job])), [data]);
+}
+
+/** Status, events and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
+export const seesWholeCluster = (): boolean =>
+  identity.value !== undefined && identity.value.stacks === undefined;
+
+export const useStatus = (): Live<Status> =>
+  useLive('getStatus', seesWholeCluster() && {}, { everySeconds: 5 });

@@ -1,0 +1,112 @@
+/** Questions before an action, and short messages after it. */
+import { signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { sentence } from '../format.js';
+import { Icon } from './icons.js';
+
+export interface Question {
+  title: string;
+  text: string;
+  /** An input whose name is `value`. */
+  field?: ComponentChildren;
+  confirm: string;
+  isDestructive?: boolean;
+  /** Resolves with the message to show. If it fails, the dialog stays open and shows why. */
+  run(value: string): Promise<string>;
+}
+
+const question = signal<Question | undefined>(undefined);
+const message = signal<{ text: string; isFailure: boolean } | undefined>(undefined);
+let messageTimer = 0;
+
+export const ask = (asked: Question): void => void (question.value = asked);
+
+export function notify(text: string, isFailure = false): void {
+  message.value = { text, isFailure };
+  clearTimeout(messageTimer);
+  messageTimer = setTimeout(() => (message.value = undefined), isFailure ? 8_000 : 3_500);
+}
+
+export const notifyFailure = (error: Error): void => notify(sentence(error.message), true);
+
+/** The browser's own modal dialog, which traps the focus, closes on Escape and gives the focus back. */
+export function Modal(props: { label: string; class: string; close(): void; children: ComponentChildren }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const element = dialog.current;
+    element?.showModal();
+    element?.querySelector('input')?.select();
+    return () => element?.close();
+  }, []);
+  return (
+    <dialog
+      ref={dialog}
+      class={props.class}
+      aria-label={props.label}
+      onClose={({ currentTarget }) => currentTarget.isConnected && props.close()}
+      onPointerDown={({ target }) => target === dialog.current && props.close()}
+    >
+      {props.children}
+    </dialog>
+  );
+}
+
+export function Dialogs() {
+  const shown = message.value;
+  return (
+    <>
+      {question.value && <QuestionDialog {...question.value} />}
+      <div class="toasts" role="status">
+        {shown && (
+          <p class={shown.isFailure ? 'bad' : 'good'}>
+            <Icon name={shown.isFailure ? 'alert' : 'check'} />
+            {shown.text}
+          </p>
+        )}
+      </div>
+    </>
+  );
+}
+
+function QuestionDialog({ title, text, field, confirm, isDestructive, run }: Question) {
+  const [state, setState] = useState<{ isBusy?: true; error?: string }>({});
+  const close = (): void => void (question.value = undefined);
+  const submit = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault();
+    if (state.isBusy) return;
+    setState({ isBusy: true });
+    try {
+      notify(await run(String(new FormData(event.target as HTMLFormElement).get('value') ?? '')));
+      close();
+    } catch (error) {
+      setState({ error: (error as Error).message });
+    }
+  };
+  return (
+    <Modal label={title} class="question" close={close}>
+      <form onSubmit={submit}>
+        <h2>{title}</h2>
+        <p>{text}</p>
+        {field}
+        {state.error && (
+          <p class="form-error" role="alert">
+            {sentence(state.error)}
+          </p>
+        )}
+        <div class="actions">
+          <button type="button" class="button" onClick={close}>
+            Cancel
+          </button>
+          <button
+            type="submit"
+            class={`button ${isDestructive ? 'danger' : 'primary'}`}
+            aria-disabled={state.isBusy}
+          >
+            {confirm}
+          </button>
+        </div>
+      </form>
+    </Modal>
+  );
+}

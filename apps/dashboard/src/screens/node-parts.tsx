@@ -1,0 +1,118 @@
+/** What the overview and the node screens show about a node, and what can be done to it. */
+import type { Disk, NodeSummary, Usage } from '#libs/api-client';
+import { useStats, useStatus } from '../api/cluster.js';
+import { updateNode } from '../api/updates.js';
+import { Action } from '../components/action.js';
+import { ask, notify, notifyFailure } from '../components/dialog.js';
+import { Badge, Meter } from '../components/parts.js';
+import { bytes, counted, number, parseLabels, sentence } from '../format.js';
+
+export interface NodeUsage {
+  current?: Usage;
+  disk?: Disk;
+}
+
+export function useNodeUsage(): (node: NodeSummary) => NodeUsage {
+  const stats = useStats('nodes');
+  const disks = new Map(useStatus().data?.disks.map((disk) => [disk.node, disk]));
+  return ({ id, name }) => ({ current: stats.get(id)?.current, disk: disks.get(name) });
+}
+
+export const roleOf = ({ leader, role }: NodeSummary): string => (leader ? 'Leader' : sentence(role));
+
+export function NodeBadge({ node: { state, availability } }: { node: NodeSummary }) {
+  if (state !== 'ready') return <Badge tone="bad" text={sentence(state)} />;
+  return availability === 'active' ? (
+    <Badge tone="good" text="Ready" />
+  ) : (
+    <Badge tone="warn" text={availability === 'drain' ? 'Drained' : 'Paused'} />
+  );
+}
+
+export function NodeMeters({ node, usage: { current, disk } }: { node: NodeSummary; usage: NodeUsage }) {
+  const used = disk ? disk.bytes - disk.freeBytes : 0;
+  return (
+    <div class="meters">
+      <Meter
+        label="CPU"
+        share={current && current.cpus / node.cpus}
+        text={`${number(current?.cpus ?? 0)} of ${counted(node.cpus, 'core')}`}
+      />
+      <Meter
+        label="Memory"
+        share={current && current.memoryBytes / node.memoryBytes}
+        text={`${bytes(current?.memoryBytes ?? 0)} of ${bytes(node.memoryBytes)}`}
+      />
+      <Meter
+        label="Disk"
+        share={disk && used / disk.bytes}
+        text={`${bytes(used)} of ${bytes(disk?.bytes ?? 0)}`}
+      />
+    </div>
+  );
+}
+
+export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolean }) {
+  const { id, name, availability, labels } = node;
+  const shared = { needs: 'admin', rowName: isRow ? name : undefined } as const;
+  const setAvailability = (Availability: string): Promise<void> =>
+    updateNode(id, (spec) => Object.assign(spec, { Availability }));
+  const drain = (): void =>
+    ask({
+      title: `Drain ${name}?`,
+      text: 'Its tasks move to other nodes, and it gets no new ones until you activate it. A task with a local volume stops and waits for this node.',
+      confirm: 'Drain',
+      isDestructive: true,
+      run: () => setAvailability('drain').then(() => `Draining ${name}`),
+    });
+  const activate = (): void =>
+    void setAvailability('active').then(() => notify(`Activated ${name}`), notifyFailure);
+  const editLabels = (): void =>
+    ask({
+      title: `Labels of ${name}`,
+      text: 'Tasks whose constraints no longer match this node are moved away.',
+      field: (
+        <label class="field">
+          One KEY=VALUE per line
+          <textarea
+            name="value"
+            rows={6}
+            spellcheck={false}
+            placeholder="zone=eu-1"
+            defaultValue={Object.entries(labels)
+              .map((pair) => pair.join('='))
+              .join('\n')}
+          />
+        </label>
+      ),
+      confirm: 'Save',
+      async run(text) {
+        const edited = parseLabels(text);
+        // Labels that somebody else added while the dialog was open stay.
+        await updateNode(id, (spec) => {
+          const others = Object.entries(spec.Labels ?? {}).filter(([key]) => !Object.hasOwn(labels, key));
+          spec.Labels = { ...Object.fromEntries(others), ...edited };
+        });
+        return `Saved the labels of ${name}`;
+      },
+    });
+  const isMultiline = Object.entries(labels)
+    .flat()
+    .some((text) => text.includes('\n'));
+  return (
+    <>
+      <Action
+        {...shared}
+        label="Labels"
+        icon="tag"
+        run={editLabels}
+        refusal={isMultiline && 'A label has several lines. Use "docker node update".'}
+      />
+      {availability === 'active' ? (
+        <Action {...shared} label="Drain" icon="drain" run={drain} />
+      ) : (
+        <Action {...shared} label="Activate" icon="play" run={activate} />
+      )}
+    </>
+  );
+}

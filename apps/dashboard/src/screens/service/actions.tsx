@@ -1,0 +1,102 @@
+/** What can be done to a service, from its page and from its row. */
+import type { ServiceSummary } from '#libs/api-client';
+import { updateService } from '../../api/updates.js';
+import { Action } from '../../components/action.js';
+import { ask } from '../../components/dialog.js';
+import { counted, shortImage } from '../../format.js';
+
+interface Props {
+  service: ServiceSummary;
+  isScheduled?: boolean;
+  rowName?: string;
+}
+
+export function ScaleAction({
+  service: { id, name, mode, desiredTasks, runningTasks, labels },
+  isScheduled,
+  rowName,
+}: Props) {
+  const run = (): void =>
+    ask({
+      title: `Scale ${name}`,
+      text: `${counted(runningTasks, 'task')} running now. ${'enxame.scale' in labels ? 'The autoscaler may change the number again.' : 'Zero stops the service.'}`,
+      field: (
+        <label class="field">
+          Replicas
+          <input name="value" type="number" required min={0} step={1} defaultValue={String(desiredTasks)} />
+        </label>
+      ),
+      confirm: 'Scale',
+      async run(value) {
+        await updateService(id, (spec) => (spec.Mode = { Replicated: { Replicas: Number(value) } }));
+        return `Scaling ${name} to ${counted(Number(value), 'replica')}`;
+      },
+    });
+  const refusal = isScheduled
+    ? 'It runs on a schedule.'
+    : mode !== 'replicated' && `Only replicated services can be scaled, and this one is ${mode}.`;
+  return <Action label="Scale" icon="scale" needs="operator" run={run} refusal={refusal} rowName={rowName} />;
+}
+
+export function RestartAction({ service: { id, name, mode }, isScheduled, rowName }: Props) {
+  const run = (): void =>
+    ask({
+      title: `Restart ${name}?`,
+      text: mode.endsWith('job')
+        ? 'The job runs again from the start.'
+        : 'Every task is replaced by a new one, following the service’s update settings.',
+      confirm: 'Restart',
+      isDestructive: true,
+      async run() {
+        await updateService(
+          id,
+          ({ TaskTemplate }) => (TaskTemplate.ForceUpdate = (TaskTemplate.ForceUpdate ?? 0) + 1),
+        );
+        return `Restarting ${name}`;
+      },
+    });
+  return (
+    <Action
+      label="Restart"
+      icon="restart"
+      needs="operator"
+      run={run}
+      refusal={isScheduled && 'It runs on a schedule. Use “Run now”.'}
+      rowName={rowName}
+    />
+  );
+}
+
+export function ChangeImageAction({ service: { id, name, image } }: Props) {
+  const run = (): void =>
+    ask({
+      title: `Change the image of ${name}`,
+      text: 'This starts a rollout. The next deployment from a compose file sets that file’s image again.',
+      field: (
+        <label class="field">
+          Image
+          <input
+            name="value"
+            required
+            spellcheck={false}
+            autocomplete="off"
+            defaultValue={shortImage(image)}
+          />
+        </label>
+      ),
+      confirm: 'Deploy',
+      async run(value) {
+        await updateService(id, ({ TaskTemplate }) => (TaskTemplate.ContainerSpec!.Image = value.trim()));
+        return `Updating ${name}`;
+      },
+    });
+  return (
+    <Action
+      label="Change image"
+      icon="image"
+      needs="deployer"
+      run={run}
+      refusal={image === undefined && 'A plugin has no image.'}
+    />
+  );
+}

@@ -1,0 +1,89 @@
+/** A service's revisions, newest first, each with what it changed. */
+import type { HistoryEntry, ServiceSummary } from '#libs/api-client';
+import { useLive } from '../../api/live.js';
+import { api } from '../../api/session.js';
+import { Action } from '../../components/action.js';
+import { ask } from '../../components/dialog.js';
+import { Badge, Missing, Time, type State } from '../../components/parts.js';
+import { sentence, shortImage } from '../../format.js';
+import { Steps } from './rollout.js';
+
+const outcomes: Record<HistoryEntry['outcome'], State> = {
+  'in-progress': { tone: 'busy', text: 'In progress' },
+  succeeded: { tone: 'good', text: 'Succeeded' },
+  failed: { tone: 'bad', text: 'Failed' },
+  'rolled-back': { tone: 'warn', text: 'Rolled back' },
+  superseded: { tone: 'idle', text: 'Superseded' },
+};
+
+export function History({ service }: { service: ServiceSummary }) {
+  const live = useLive('listServiceHistory', { params: { service: service.id } });
+  if (live.data === undefined) return <Missing {...live} />;
+  return (
+    <ol class="history">
+      {live.data.entries.toReversed().map((entry, index) => (
+        <Revision key={entry.number} service={service} entry={entry} isCurrent={index === 0} />
+      ))}
+    </ol>
+  );
+}
+
+function Revision({
+  service: { id, name },
+  entry,
+  isCurrent,
+}: {
+  service: ServiceSummary;
+  entry: HistoryEntry;
+  isCurrent: boolean;
+}) {
+  const { number, time, author, outcome, reason, restores, image, differences, steps } = entry;
+  const rollBack = (): void =>
+    ask({
+      title: `Roll ${name} back to revision ${number}?`,
+      text: `Its tasks are replaced by ones with that revision’s settings and the image ${shortImage(image)}.`,
+      confirm: 'Roll back',
+      isDestructive: true,
+      run: () =>
+        api
+          .call('undoRollout', { params: { service: id }, body: { to: number } })
+          .then(() => `Rolling ${name} back to revision ${number}`),
+    });
+  return (
+    <li class={`card padded ${outcomes[outcome].tone}`}>
+      <div class="section-head">
+        <h2>Revision {number}</h2>
+        <Badge {...outcomes[outcome]} />
+        <span class="muted">
+          <Time at={time} />
+          {author && ` by ${author}`}
+          {restores !== undefined && `, restores revision ${restores}`}
+        </span>
+        <div class="actions">
+          {isCurrent ? (
+            <span class="label">current</span>
+          ) : (
+            <Action label="Roll back to this" icon="undo" needs="operator" run={rollBack} />
+          )}
+        </div>
+      </div>
+      {reason && <p>{sentence(reason)}</p>}
+      {differences.length === 0 ? (
+        <p class="muted">{shortImage(image)}</p>
+      ) : (
+        <dl class="differences">
+          {differences.map(({ field, before, after }) => (
+            <div key={field}>
+              <dt>{field}</dt>
+              <dd>
+                {before !== undefined && <del>{before}</del>}
+                {after !== undefined && <ins>{after}</ins>}
+              </dd>
+            </div>
+          ))}
+        </dl>
+      )}
+      <Steps steps={steps} />
+    </li>
+  );
+}

@@ -1,0 +1,226 @@
+/** A rollout as it happens: the old version against the new one. */
+import type {
+  HistoryEntry,
+  Rollout,
+  RolloutStep,
+  ServiceSummary,
+  TaskSummary,
+  VersionFigures,
+} from '#libs/api-client';
+import { nowMs } from '../../api/connection.js';
+import { useLive } from '../../api/live.js';
+import { api } from '../../api/session.js';
+import { Action } from '../../components/action.js';
+import { ask } from '../../components/dialog.js';
+import { Badge, Section, Time, type State } from '../../components/parts.js';
+import { Honeycomb, useCurrentTasks } from '../../components/tasks.js';
+import { latency, number, percent, sentence, shortImage } from '../../format.js';
+
+const states: Record<Rollout['state'], State> = {
+  'in-progress': { tone: 'busy', text: 'In progress' },
+  waiting: { tone: 'warn', text: 'Waiting for promotion' },
+  completed: { tone: 'good', text: 'Completed' },
+  'rolling-back': { tone: 'warn', text: 'Rolling back' },
+  'rolled-back': { tone: 'warn', text: 'Rolled back' },
+  paused: { tone: 'bad', text: 'Paused' },
+};
+
+const verdicts: Record<RolloutStep['verdict'], State> = {
+  pass: { tone: 'good', text: 'Passed' },
+  fail: { tone: 'bad', text: 'Failed' },
+  'too-little-traffic': { tone: 'idle', text: 'Little traffic' },
+};
+
+/** After that, a rollback is only in the history. */
+const rollbackShownMs = 3_600_000;
+
+export function RolloutCard({
+  service,
+  history,
+}: {
+  service: ServiceSummary;
+  history: readonly HistoryEntry[];
+}) {
+  const rollout = useLive('getRollout', { params: { service: service.id } }, { everySeconds: 1 }).data;
+  if (rollout === undefined || rollout.state === 'completed') return null;
+  const { state, message, strategy, steps, startedAt, stepEndsAt } = rollout;
+  const isOver = state === 'rolled-back';
+  if (isOver && nowMs() - Date.parse(startedAt ?? '') > rollbackShownMs) return null;
+  return (
+    <Section
+      title="Rollout"
+      note={
+        <>
+          {strategy ?? 'rolling update'}
+          {startedAt && (
+            <>
+              , started <Time at={startedAt} />
+            </>
+          )}
+        </>
+      }
+      actions={!isOver && <RolloutActions service={service} rollout={rollout} />}
+    >
+      <div class="card padded rollout">
+        <p>
+          <Badge {...states[state]} /> {sentence(message)}
+          {stepEndsAt && (
+            <span class="muted">
+              {' '}
+              · step ends <Time at={stepEndsAt} />
+            </span>
+          )}
+        </p>
+        {!isOver && <Versions service={service} rollout={rollout} history={history} />}
+        <Steps steps={steps} />
+      </div>
+    </Section>
+  );
+}
+
+function RolloutActions({
+  service: { id, name },
+  rollout: { state, strategy },
+}: {
+  service: ServiceSummary;
+  rollout: Rollout;
+}) {
+  const params = { service: id };
+  const promote = (): void =>
+    ask({
+      title: `Promote the new version of ${name}?`,
+      text: 'The remaining checks are skipped, and all traffic moves to the new version.',
+      confirm: 'Promote',
+      run: () => api.call('promoteRollout', { params }).then(() => `Promoted ${name}`),
+    });
+  const abort = (): void =>
+    ask({
+      title: `Abort the rollout of ${name}?`,
+      text: 'The new tasks are stopped, and the service returns to its last good revision.',
+      confirm: 'Abort rollout',
+      isDestructive: true,
+      run: () => api.call('abortRollout', { params }).then(() => `Rolling back ${name}`),
+    });
+  const isBack = state === 'rolling-back' && 'It is already being rolled back.';
+  return (
+    <>
+      <Action label="Abort" icon="stop" needs="operator" run={abort} refusal={isBack} />
+      <Action
+        label="Promote"
+        icon="check"
+        needs="operator"
+        run={promote}
+        isPrimary
+        refusal={isBack || (!strategy && 'Only canary and blue-green rollouts can be promoted.')}
+      />
+    </>
+  );
+}
+
+function Versions({
+  service,
+  rollout,
+  history,
+}: {
+  service: ServiceSummary;
+  rollout: Rollout;
+  history: readonly HistoryEntry[];
+}) {
+  const { items } = useCurrentTasks({ service: service.id }, 100);
+  const { updatedTasks, oldTasks, currentStep = rollout.steps.at(-1) } = rollout;
+  const share = rollout.percent ?? Math.round((100 * updatedTasks) / (updatedTasks + oldTasks || 1));
+  const unit = rollout.percent === undefined ? 'of the tasks' : 'of the traffic';
+  const old = items.filter(({ outdated }) => outdated);
+  return (
+    <>
+      <div class="split" aria-hidden="true">
+        <div style={{ flexGrow: 100 - share }} />
+        <div style={{ flexGrow: share }} />
+      </div>
+      <div class="versions">
+        <Version
+          title="Old"
+          image={old[0]?.image ?? history.at(-2)?.image}
+          share={`${100 - share}%`}
+          unit={unit}
+          running={oldTasks}
+          tasks={old}
+          figures={currentStep?.old}
+        />
+        <Version
+          title="New"
+          image={service.image}
+          share={`${share}%`}
+          unit={unit}
+          running={updatedTasks}
+          tasks={items.filter(({ outdated }) => !outdated)}
+          figures={currentStep?.new}
+        />
+      </div>
+    </>
+  );
+}
+
+interface VersionProps {
+  title: string;
+  image: string | undefined;
+  share: string;
+  unit: string;
+  running: number;
+  tasks: readonly TaskSummary[];
+  figures: VersionFigures | undefined;
+}
+
+function Version({ title, image, share, unit, running, tasks, figures }: VersionProps) {
+  const { requests = 0, errors = 0, p95Ms } = figures ?? {};
+  return (
+    <div>
+      <h3>
+        {title} <span class="muted">{shortImage(image)}</span>
+      </h3>
+      <div class="figures">
+        <p>
+          <strong>{share}</strong>
+          {unit}
+        </p>
+        <p>
+          <strong>{number(running)}</strong>running
+        </p>
+        {figures && (
+          <p>
+            <strong>{number(requests)}</strong>requests
+          </p>
+        )}
+        {figures && (
+          <p>
+            <strong class={errors > 0 ? 'bad-text' : ''}>
+              {requests === 0 ? '–' : percent(errors / requests)}
+            </strong>
+            errors
+          </p>
+        )}
+        {figures && (
+          <p>
+            <strong>{p95Ms === undefined ? '–' : latency(p95Ms)}</strong>p95
+          </p>
+        )}
+      </div>
+      <Honeycomb tasks={tasks} />
+    </div>
+  );
+}
+
+export function Steps({ steps }: { steps: readonly RolloutStep[] }) {
+  if (steps.length === 0) return null;
+  return (
+    <ol class="steps">
+      {steps.map(({ percent: share, verdict, reason }, index) => (
+        <li key={index}>
+          <strong>{share}%</strong>
+          <span>{sentence(reason)}</span>
+          <Badge {...verdicts[verdict]} />
+        </li>
+      ))}
+    </ol>
+  );
+}

@@ -1,0 +1,201 @@
+/** One service: why it is not running, its rollout, charts and tasks; logs, history and spec on further tabs. */
+import type { Cause, ServiceSummary } from '#libs/api-client';
+import { useCronJobs, useServices, useStatus, type CronJob } from '../../api/cluster.js';
+import { measured, useLive, useLivePath } from '../../api/live.js';
+import type { Mark } from '../../components/chart.js';
+import { RangeChoice, TrafficCharts, UsageCharts, useHistory } from '../../components/charts.js';
+import { Findings, Problem } from '../../components/findings.js';
+import { Command, Empty, Inspect, Missing, Page, Section, Tabs } from '../../components/parts.js';
+import { TaskList } from '../../components/tasks.js';
+import { counted, number, sentence, shortImage } from '../../format.js';
+import { LogView } from '../../logs/log-view.js';
+import { href } from '../../shell/router.js';
+import { JobRuns, RunNowAction } from '../jobs.js';
+import { RouteLink } from '../routes.js';
+import { ChangeImageAction, RestartAction, ScaleAction } from './actions.js';
+import { Autoscaling } from './autoscaling.js';
+import { History } from './history.js';
+import { RolloutCard } from './rollout.js';
+import { serviceState } from './state.js';
+
+interface DockerService {
+  Endpoint?: { Ports?: { PublishedPort?: number; TargetPort: number; Protocol: string }[] };
+}
+
+const parents = [{ title: 'Services', to: href('services') }];
+
+export function ServiceScreen({ name, tab }: { name: string; tab: string }) {
+  const services = useServices();
+  const service = services.data?.find((each) => each.name === name || each.id === name);
+  if (service !== undefined) return <Service service={service} tab={tab} />;
+  return (
+    <Page title={name} parents={parents}>
+      {services.data ? (
+        <Empty icon="service" title="There is no such service" commands={['docker service ls']}>
+          It may have been removed.
+        </Empty>
+      ) : (
+        <Missing {...services} />
+      )}
+    </Page>
+  );
+}
+
+function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
+  const { id, name, image, mode, stack, runningTasks, desiredTasks } = service;
+  const job = useCronJobs().get(id);
+  const hasProblem = useStatus().data?.problems.some((finding) => finding.service === name) === true;
+  const inspected = useLivePath<DockerService>(`/services/${id}`);
+  const routes = useLive('listRoutes', { query: { service: id } }).data?.items ?? [];
+  const summary = (
+    <>
+      <span title={image}>{shortImage(image)}</span>
+      <span>
+        {job || mode.endsWith('job')
+          ? `${counted(runningTasks, 'task')} running`
+          : `${number(runningTasks)} of ${counted(desiredTasks, mode === 'global' ? 'node' : 'replica')}`}
+      </span>
+      {stack && <span>stack {stack}</span>}
+      {inspected.data?.Endpoint?.Ports?.slice(0, 5).map(({ PublishedPort, TargetPort, Protocol }, index) => (
+        <span key={index}>
+          port {PublishedPort ?? 'any'} → {TargetPort}/{Protocol}
+        </span>
+      ))}
+      {routes.slice(0, 3).map((route) => (
+        <RouteLink key={route.name} route={route} />
+      ))}
+    </>
+  );
+  const actions = (
+    <>
+      {job ? (
+        <RunNowAction job={job} />
+      ) : (
+        <>
+          <ScaleAction service={service} />
+          <RestartAction service={service} />
+        </>
+      )}
+      <ChangeImageAction service={service} />
+    </>
+  );
+  const to = (part: string): string => (part === '' ? href('services', name) : href('services', name, part));
+  return (
+    <Page
+      title={name}
+      parents={parents}
+      state={serviceState(service, hasProblem, job !== undefined)}
+      summary={summary}
+      actions={actions}
+    >
+      <Tabs
+        current={to(tab)}
+        tabs={['', 'logs', 'history', 'inspect'].map((part) => ({
+          title: sentence(part || 'status'),
+          to: to(part),
+        }))}
+      />
+      {tab === '' && <Status service={service} job={job} />}
+      {tab === 'logs' && <LogView of="services" id={id} />}
+      {tab === 'history' && <History service={service} />}
+      {tab === 'inspect' && <Inspect live={inspected} />}
+    </Page>
+  );
+}
+
+function Status({ service, job }: { service: ServiceSummary; job: CronJob | undefined }) {
+  const { id, labels } = service;
+  const stats = useHistory('services', id);
+  const history = useLive('listServiceHistory', { params: { service: id } }).data?.entries ?? [];
+  const scaling = useLive('listAutoscaling', 'enxame.scale' in labels && { query: { service: id } }, {
+    ...measured,
+    onChange: true,
+  }).data?.items[0];
+  const marks: Mark[] = [
+    ...history.map(
+      ({ time, number, image }): Mark => ({
+        time,
+        kind: 'deployment',
+        label: `#${number}`,
+        text: `Revision ${number}: ${shortImage(image)}`,
+      }),
+    ),
+    ...(scaling?.decisions ?? []).map(
+      ({ time, from, to, reason }): Mark => ({
+        time,
+        kind: 'scaling',
+        label: `×${to}`,
+        text: `${from} → ${to} replicas: ${reason}`,
+      }),
+    ),
+  ].sort((a, b) => a.time.localeCompare(b.time));
+  const legend = (
+    <>
+      <span class="mark deployment">deployment</span>
+      {scaling && <span class="mark scaling">scaling</span>}
+    </>
+  );
+  return (
+    <>
+      <Causes service={service} />
+      <RolloutCard service={service} history={history} />
+      {job && <JobRuns job={job} />}
+      {!job && (
+        <Section
+          title={stats?.traffic ? 'Traffic and usage' : 'Usage'}
+          note={legend}
+          actions={<RangeChoice />}
+        >
+          <div class="charts">
+            {stats?.traffic && <TrafficCharts stats={stats} marks={marks} />}
+            <UsageCharts stats={stats} marks={marks} />
+          </div>
+        </Section>
+      )}
+      {scaling && <Autoscaling scaling={scaling} />}
+      <TaskList owner={{ service: id }} />
+    </>
+  );
+}
+
+/** These explain a wait or a choice, and are no failure. */
+const harmless: readonly Cause['kind'][] = ['starting', 'dependency', 'placement', 'schedule'];
+
+function Causes({ service: { id, name } }: { service: ServiceSummary }) {
+  const why = useLive('explainService', { params: { id } }, { everySeconds: 5 }).data;
+  const findings = useStatus().data?.problems.filter(({ service }) => service === name) ?? [];
+  // The rollout has a card of its own.
+  const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
+  if (why === undefined || causes.length + findings.length === 0) return null;
+  return (
+    <Section title="Why" note={causes.length > 0 ? why.summary : undefined}>
+      {causes.length === 0 ? (
+        <Findings findings={findings} tone="bad" />
+      ) : (
+        <ul class="card problems">
+          {causes.map(({ kind, message, details, logLines, suggestions }, index) => (
+            <Problem
+              key={index}
+              tone={harmless.includes(kind) ? 'busy' : 'bad'}
+              message={message}
+              details={details}
+            >
+              {logLines.length > 0 && (
+                <>
+                  <p class="muted">Last output</p>
+                  <pre class="output">{logLines.join('\n')}</pre>
+                </>
+              )}
+              {suggestions.map(({ text, command }) => (
+                <div key={text} class="fixes">
+                  <p>{text}</p>
+                  {command && <Command text={command} />}
+                </div>
+              ))}
+            </Problem>
+          ))}
+        </ul>
+      )}
+    </Section>
+  );
+}

@@ -1,0 +1,106 @@
+/** A shell in a container, drawn by xterm.js. This file is its own chunk, loaded when the first shell is opened. */
+import { FitAddon } from '@xterm/addon-fit';
+import { Terminal } from '@xterm/xterm';
+import type { Channel, openChannel } from '../api/connection.js';
+import type { api } from '../api/session.js';
+
+export interface ShellOptions {
+  element: HTMLElement;
+  containerId: string;
+  /** Passed in, so that the page's own code stays in one file. */
+  api: typeof api;
+  openChannel: typeof openChannel;
+  ended(message: string): void;
+}
+
+const command = ['sh', '-c', 'if command -v bash >/dev/null; then exec bash; else exec sh; fi'];
+
+/** xterm.js creates style elements, which the content security policy allows only with the page's nonce. */
+function documentWithNonce(): Document {
+  const nonce = document.querySelector('script')?.nonce;
+  const createElement = (tag: string): HTMLElement =>
+    Object.assign(document.createElement(tag), tag === 'style' && { nonce });
+  return new Proxy(document, {
+    get(target, name) {
+      const member: unknown = name === 'createElement' ? createElement : Reflect.get(target, name);
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+}
+
+/** Returns the function that closes the shell. */
+export function openShell({ element, containerId, api, openChannel, ended }: ShellOptions): () => void {
+  const { fontFamily, backgroundColor: background, color: foreground } = getComputedStyle(element);
+  const terminal = new Terminal({
+    fontFamily,
+    fontSize: 13,
+    lineHeight: 1.25,
+    theme: { background, foreground },
+    documentOverride: documentWithNonce(),
+  });
+  const fit = new FitAddon();
+  terminal.loadAddon(fit);
+  // Tab belongs to the shell, so the keyboard needs another way out.
+  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === 'Tab' && shiftKey));
+  terminal.open(element);
+  fit.fit();
+  terminal.focus();
+  const observer = new ResizeObserver(() => fit.fit());
+  observer.observe(element);
+
+  let channel: Channel | undefined;
+  let isClosed = false;
+  const start = async (): Promise<void> => {
+    const settings = { Tty: true, ConsoleSize: [terminal.rows, terminal.cols] };
+    const body = {
+      ...settings,
+      Cmd: command,
+      Env: ['TERM=xterm-256color'],
+      AttachStdin: true,
+      AttachStdout: true,
+      AttachStderr: true,
+    };
+    const { Id } = await api.json<{ Id: string }>('POST', `/containers/${containerId}/exec`, { body });
+    if (isClosed) return;
+    const end = async (): Promise<void> => {
+      const { ExitCode } = await api.json<{ ExitCode: number | null }>('GET', `/exec/${Id}/json`);
+      ended(
+        ExitCode === null
+          ? 'The connection to the shell was lost.'
+          : `The shell exited with code ${ExitCode}.${ExitCode === 126 || ExitCode === 127 ? ' The image may have no "sh".' : ''}`,
+      );
+    };
+    channel = openChannel(
+      {
+        type: 'stream',
+        method: 'POST',
+        path: `/exec/${Id}/start`,
+        body: JSON.stringify(settings),
+        upgrade: true,
+      },
+      {
+        response: () => undefined,
+        data: (chunk) => terminal.write(chunk),
+        end: () => void end().catch(fail),
+      },
+    );
+    terminal.onData((text) => {
+      // A long paste goes in pieces: the manager limits the size of a message.
+      const data = new TextEncoder().encode(text);
+      for (let at = 0; at < data.length; at += 65_536) channel?.write(data.subarray(at, at + 65_536));
+    });
+    // It fails only when the shell has ended, which is reported above.
+    terminal.onResize(
+      ({ rows, cols }) =>
+        void api.text('POST', `/exec/${Id}/resize`, { query: { h: rows, w: cols } }).catch(() => undefined),
+    );
+  };
+  const fail = (error: Error): void => ended(error.message);
+  start().catch(fail);
+  return () => {
+    isClosed = true;
+    observer.disconnect();
+    channel?.close();
+    terminal.dispose();
+  };
+}
