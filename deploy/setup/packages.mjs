@@ -104,6 +104,9 @@ export const testPackages = [
   { name: 'mmdebstrap', commands: ['mmdebstrap'], why: 'builds the root file system of the test machines' },
 ];
 
+/** For the slow tests and the benches only, because it is large. */
+export const browserPackage = { name: 'chromium', commands: ['chromium'], why: 'tests the dashboard' };
+
 /** Packages of the test machines beside Debian's essential ones. */
 export const machinePackages = [
   { name: 'systemd-sysv', why: 'process 1' },

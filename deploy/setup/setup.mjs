@@ -30,6 +30,7 @@ import { aptOptionsOf } from './other-release.mjs';
 import {
   benchPackages,
   benchTools,
+  browserPackage,
   debianKeyring,
   haproxyBuildPackages,
   packagingPackages,
@@ -53,6 +54,7 @@ const packages = [
   ...(inPath('apt-get') ? [debianKeyring] : []),
   ...(forTests || forPackage ? haproxyBuildPackages : []),
   ...(forQuickTests ? testPackages : []),
+  ...(forTests ? [browserPackage] : []),
   ...(forBench ? benchPackages : []),
   ...(forPackage ? packagingPackages : []),
 ];

@@ -6,6 +6,7 @@ import { benchBuild } from './build.js';
 import { benchContainers } from './containers.js';
 import { benchCron } from './cron.js';
 import { benchDeploy } from './deploy.js';
+import { benchDashboard } from './dashboard.js';
 import { benchFailover } from './failover.js';
 import { benchGatewayChanges } from './gateway/changes.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
@@ -25,6 +26,7 @@ const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
   start: benchStart,
   containers: benchContainers,
+  dashboard: () => benchDashboard(isQuick),
   failover: benchFailover,
   'raft-restart': benchRaftRestart,
   raft: () => benchRaft(isQuick),

@@ -104,6 +104,10 @@ export interface ChangeBatch {
   reset?: boolean;
 }
 
+export interface CreateLoginLink {
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+}
+
 export interface CreateToken {
   name: string;
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
@@ -175,6 +179,13 @@ export interface CronTimes {
   times: Array<string>;
 }
 
+export interface Disk {
+  /** The host name */
+  node: string;
+  bytes: number;
+  freeBytes: number;
+}
+
 export interface Explanation {
   service: string;
   /** True if there are no causes */
@@ -195,6 +206,19 @@ export interface Feature {
 
 export interface FeatureList {
   items: Array<Feature>;
+}
+
+export interface Finding {
+  /** What is wrong, on what, and why */
+  message: string;
+  /** Evidence, such as an error or a log line */
+  details: Array<string>;
+  /** Suggested commands, the most likely fix first */
+  commands: Array<string>;
+  /** Name of the service that it is about */
+  service?: string;
+  /** Names of the nodes that it is about */
+  nodes?: Array<string>;
 }
 
 export interface Fit {
@@ -276,6 +300,15 @@ export interface Identity {
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
   /** Absent: the whole cluster */
   stacks?: Array<string>;
+}
+
+export interface LoginLink {
+  /** Logs in once. It works on every manager */
+  url: string;
+  /** The name of the session's token, as the audit log shows it */
+  token: string;
+  /** RFC 3339 */
+  expiresAt: string;
 }
 
 export interface Move {
@@ -563,6 +596,14 @@ export interface StatsPage {
   redisProblem?: string;
 }
 
+export interface Status {
+  problems: Array<Finding>;
+  /** Everything works, but could be safer */
+  suggestions: Array<Finding>;
+  /** Where each responding node stores images and volumes */
+  disks: Array<Disk>;
+}
+
 export interface Suggestion {
   text: string;
   /** Words in capitals are for the user to fill in */
@@ -595,6 +636,8 @@ export interface TaskPage {
   /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
   position: number;
   items: Array<TaskSummary>;
+  /** With `offset`: how many tasks match */
+  total?: number;
 }
 
 export interface TaskSummary {
@@ -604,7 +647,10 @@ export interface TaskSummary {
   serviceId: string;
   /** Absent until the task is scheduled */
   nodeId?: string;
+  containerId?: string;
   image?: string;
+  /** It was made from an earlier version of its service's spec */
+  outdated: boolean;
   state: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
   desiredState: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
   error?: string;
@@ -855,6 +901,13 @@ export interface Operations {
     };
     response: Gateway;
   };
+  /** Create a link that logs in to the dashboard once */
+  createLoginLink: {
+    request: {
+      body: CreateLoginLink;
+    };
+    response: LoginLink;
+  };
   /** List nodes, ordered by id */
   listNodes: {
     request: {
@@ -1025,6 +1078,11 @@ export interface Operations {
     };
     response: StatsPage;
   };
+  /** List the cluster's problems with their causes and fixes */
+  getStatus: {
+    request: object;
+    response: Status;
+  };
   /** List tasks, ordered by id */
   listTasks: {
     request: {
@@ -1040,6 +1098,12 @@ export interface Operations {
         stack?: string;
         state?: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
         desiredState?: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
+        /** Only tasks that have ended, or only those that have not */
+        ended?: boolean;
+        /** Part of the name, the state or the node's name, in any case */
+        search?: string;
+        /** Skip this many and order by name instead, with ended tasks last and newest first. Needs `service` or `node` */
+        offset?: number;
       };
     };
     response: TaskPage;
@@ -1135,6 +1199,7 @@ export const routes = {
   getGatewayCa: ['GET', '/enxame/v1/gateway/ca'],
   getGateway: ['GET', '/enxame/v1/gateway'],
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
+  createLoginLink: ['POST', '/enxame/v1/login-links'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],
@@ -1152,6 +1217,7 @@ export const routes = {
   getRollout: ['GET', '/enxame/v1/services/{service}/rollout'],
   listServices: ['GET', '/enxame/v1/services'],
   getStats: ['GET', '/enxame/v1/stats'],
+  getStatus: ['GET', '/enxame/v1/status'],
   listTasks: ['GET', '/enxame/v1/tasks'],
   removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],
   listTokens: ['GET', '/enxame/v1/tokens'],
