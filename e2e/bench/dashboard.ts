@@ -4,7 +4,7 @@
  */
 import type { Page } from 'playwright-core';
 import { launchBrowser, loginLink, newPage, visit } from '../dashboard/browser.js';
-import { createService, loadImages } from '../dashboard/sample.js';
+import { createService, loadImages, patientHeartbeat } from '../dashboard/sample.js';
 import { eventually, TestCluster } from '../harness/cluster.js';
 import { machineLoad, spread, summarize } from './figures.js';
 
@@ -17,7 +17,9 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
 /** Checked in every frame: a locator's own waiting backs off to half a second. */
 function untilShown(page: Page, selector: string, text: string): Promise<unknown> {
   const isShown = `[...document.querySelectorAll('${selector}')].some((each) => each.textContent.includes('${text}'))`;
-  return page.evaluate(`new Promise((done) => { const check = () => (${isShown} ? done() : requestAnimationFrame(check)); check(); })`);
+  return page.evaluate(
+    `new Promise((done) => { const check = () => (${isShown} ? done() : requestAnimationFrame(check)); check(); })`,
+  );
 }
 
 /** Milliseconds between frames while the script runs once per frame, until it returns true. */
@@ -45,14 +47,20 @@ export async function benchDashboard(isQuick: boolean): Promise<void> {
   };
   const frames = (times: number[]): string => `${spread(summarize(times))} ms per frame`;
   try {
-    await cluster.up();
+    await cluster.up(patientHeartbeat);
     await loadImages(cluster);
-    await createService(cluster, 'talker', { script: `seq -f 'line %g of a log that is about as wide as those of a web server' ${lines}; echo done; exec sleep 9999` });
+    await createService(cluster, 'talker', {
+      script: `seq -f 'line %g of a log that is about as wide as those of a web server' ${lines}; echo done; exec sleep 9999`,
+    });
     await cluster.allRunning('talker', 1, 60_000);
     const template = { Placement: { Constraints: ['node.hostname==none'] } };
     await createService(cluster, 'many', { replicas: tasks, template });
     await eventually('the tasks', 180_000, async () => {
-      const { body } = await cluster.ask<{ total: number }>(1, 'GET', '/enxame/v1/tasks?service=many&state=pending&offset=0&limit=1');
+      const { body } = await cluster.ask<{ total: number }>(
+        1,
+        'GET',
+        '/enxame/v1/tasks?service=many&state=pending&offset=0&limit=1',
+      );
       return body.total === tasks;
     });
     console.log(`\nDashboard with ${tasks} tasks (load ${machineLoad()})`);
@@ -61,28 +69,55 @@ export async function benchDashboard(isQuick: boolean): Promise<void> {
     const link = await loginLink(cluster);
     await page.goto(link);
     await untilShown(page, '.node-card', 'node-1');
-    const loaded = await page.evaluate<number>('performance.getEntries().reduce((sum, each) => sum + (each.transferSize ?? 0), 0)');
+    const loaded = await page.evaluate<number>(
+      'performance.getEntries().reduce((sum, each) => sum + (each.transferSize ?? 0), 0)',
+    );
     print('first load, compressed (aim: 200 KB)', `${(loaded / 1_000).toFixed(0)} KB`);
 
-    for (const [path, selector, text] of [['', '.problem', 'many'], ['services/many', 'td', 'many.1']] as const) {
-      const open = (): Promise<unknown> => page.goto(`${new URL(link).origin}/dashboard/${path}`, { waitUntil: 'commit' }).then(() => untilShown(page, selector, text));
+    for (const [path, selector, text] of [
+      ['', '.problem', 'many'],
+      ['services/many', 'td', 'many.1'],
+    ] as const) {
+      const open = (): Promise<unknown> =>
+        page
+          .goto(`${new URL(link).origin}/dashboard/${path}`, { waitUntil: 'commit' })
+          .then(() => untilShown(page, selector, text));
       print(`load /${path} until it shows its data (aim: 1000 ms)`, await repeated(() => timed(open)));
     }
-    print('scroll the tasks by 100 px a frame', frames(await frameTimes(page, 'scrollBy(0, 100), times.length === 300')));
-    const toEnd = (): Promise<unknown> => page.evaluate('scrollTo(0, 1e9)').then(() => untilShown(page, 'td', `many.${tasks}`));
+    print(
+      'scroll the tasks by 100 px a frame',
+      frames(await frameTimes(page, 'scrollBy(0, 100), times.length === 300')),
+    );
+    const toEnd = (): Promise<unknown> =>
+      page.evaluate('scrollTo(0, 1e9)').then(() => untilShown(page, 'td', `many.${tasks}`));
     print('jump to the last task', `${(await timed(toEnd)).toFixed(0)} ms`);
 
     await visit(page, 'services');
     const change = async (turn: number): Promise<number> => {
       await page.waitForTimeout(300);
-      return timed(() => Promise.all([untilShown(page, 'td', `new-${turn}-`), createService(cluster, `new-${turn}-x`, { replicas: 0 })]));
+      return timed(() =>
+        Promise.all([
+          untilShown(page, 'td', `new-${turn}-`),
+          createService(cluster, `new-${turn}-x`, { replicas: 0 }),
+        ]),
+      );
     };
     print('from an API call to the change on screen (aim: 300 ms)', await repeated(change));
 
     await visit(page, 'services/talker/logs?lines=all');
-    const whileLoading = await frameTimes(page, "document.querySelector('[role=log]').textContent.endsWith('done')");
-    print(`load ${lines} log lines`, `${whileLoading.reduce((sum, ms) => sum + ms).toFixed(0)} ms, ${frames(whileLoading)}`);
-    const search = (): Promise<unknown> => page.getByLabel('Search logs').fill('line 777 ').then(() => untilShown(page, '.toolbar', '1 matching line'));
+    const whileLoading = await frameTimes(
+      page,
+      "document.querySelector('[role=log]').textContent.endsWith('done')",
+    );
+    print(
+      `load ${lines} log lines`,
+      `${whileLoading.reduce((sum, ms) => sum + ms).toFixed(0)} ms, ${frames(whileLoading)}`,
+    );
+    const search = (): Promise<unknown> =>
+      page
+        .getByLabel('Search logs')
+        .fill('line 777 ')
+        .then(() => untilShown(page, '.toolbar', '1 matching line'));
     print('search them', `${(await timed(search)).toFixed(0)} ms`);
   } finally {
     await browser.close();

@@ -18,27 +18,43 @@ function findChromium(): string {
 
 export function launchBrowser(): Promise<Browser> {
   // Without these it keeps calling its makers' servers.
-  const offline = ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic'];
-  return chromium.launch({ executablePath: findChromium(), args: [...offline, '--no-first-run', '--disable-gpu', '--no-proxy-server'] });
+  const offline = [
+    '--disable-background-networking',
+    '--disable-component-update',
+    '--disable-sync',
+    '--disable-quic',
+  ];
+  return chromium.launch({
+    executablePath: findChromium(),
+    args: [...offline, '--no-first-run', '--disable-gpu', '--no-proxy-server'],
+  });
 }
 
 export async function loginLink(cluster: TestCluster, role = 'admin', node = 1): Promise<string> {
   const env = cluster.dockerEnvironment(node);
-  const { code, stdout, stderr } = await run(process.execPath, [enxameMain, 'dashboard', '--role', role], { env });
+  const { code, stdout, stderr } = await run(process.execPath, [enxameMain, 'dashboard', '--role', role], {
+    env,
+  });
   if (code !== 0) throw new Error(`enxame dashboard: ${stderr}`);
   return /https?:\S+/.exec(stdout)![0];
 }
 
 /** A browser profile of its own, with no session yet. */
 export async function newPage(browser: Browser, options: BrowserContextOptions = {}): Promise<Page> {
-  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, reducedMotion: 'reduce', ...options });
+  const context = await browser.newContext({
+    viewport: { width: 1440, height: 900 },
+    reducedMotion: 'reduce',
+    ...options,
+  });
   context.setDefaultTimeout(60_000);
   return context.newPage();
 }
 
 /** Goes to a view without loading the page again, as the browser's back button does. */
 export async function visit(page: Page, path: string): Promise<void> {
-  await page.evaluate(`history.pushState(null, '', ${JSON.stringify(`/dashboard/${path}`)}); dispatchEvent(new PopStateEvent('popstate'))`);
+  await page.evaluate(
+    `history.pushState(null, '', ${JSON.stringify(`/dashboard/${path}`)}); dispatchEvent(new PopStateEvent('popstate'))`,
+  );
   await page.locator('h1').waitFor();
   await page.locator('.loading').first().waitFor({ state: 'detached' });
 }

@@ -4,7 +4,16 @@ import { expect } from 'chai';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { eventually, TestCluster } from '../harness/cluster.js';
 import { launchBrowser, loginLink, newPage, visit } from './browser.js';
-import { createService, deployFailures, deployShop, failures, hosts, loadImages, sendTraffic } from './sample.js';
+import {
+  createService,
+  deployFailures,
+  deployShop,
+  failures,
+  hosts,
+  loadImages,
+  patientHeartbeat,
+  sendTraffic,
+} from './sample.js';
 
 const hostile = `<img src=x onerror="document.title='pwned'"></script>&amp;{{7*7}}`;
 const waitMs = 60_000;
@@ -21,17 +30,26 @@ describe('the dashboard', function () {
   let sockets = 0;
 
   async function openPage(url: string): Promise<Page> {
-    const opened = await newPage(browser, { ignoreHTTPSErrors: url.startsWith('https:'), permissions: ['clipboard-read', 'clipboard-write'] });
+    const opened = await newPage(browser, {
+      ignoreHTTPSErrors: url.startsWith('https:'),
+      permissions: ['clipboard-read', 'clipboard-write'],
+    });
     opened.on('pageerror', (error) => faults.push(error.stack ?? error.message));
-    opened.on('console', (message) => /Content Security Policy|Trusted/.test(message.text()) && faults.push(message.text()));
-    opened.on('request', (request) => request.url().startsWith(new URL(url).origin) || faults.push(request.url()));
+    opened.on(
+      'console',
+      (message) => /Content Security Policy|Trusted/.test(message.text()) && faults.push(message.text()),
+    );
+    opened.on(
+      'request',
+      (request) => request.url().startsWith(new URL(url).origin) || faults.push(request.url()),
+    );
     opened.on('websocket', () => sockets++);
     await opened.goto(url);
     return opened;
   }
 
   before(async () => {
-    [browser] = await Promise.all([launchBrowser(), cluster.up()]);
+    [browser] = await Promise.all([launchBrowser(), cluster.up(patientHeartbeat)]);
     link = await loginLink(cluster);
     page = await openPage(link);
   });
@@ -48,9 +66,12 @@ describe('the dashboard', function () {
     await cluster.end();
   });
 
-  const button = (name: string, within: Page | Locator = page): Locator => within.getByRole('button', { name, exact: true });
-  const follow = (name: string): Promise<void> => page.getByRole('link', { name, exact: true }).first().click();
-  const shows = (text: string | RegExp, within: Page | Locator = page): Promise<void> => within.getByText(text).first().waitFor();
+  const button = (name: string, within: Page | Locator = page): Locator =>
+    within.getByRole('button', { name, exact: true });
+  const follow = (name: string): Promise<void> =>
+    page.getByRole('link', { name, exact: true }).first().click();
+  const shows = (text: string | RegExp, within: Page | Locator = page): Promise<void> =>
+    within.getByText(text).first().waitFor();
   const row = (text: string): Locator => page.getByRole('row').filter({ hasText: text });
   const inspect = async <T>(path: string): Promise<T> => (await cluster.ask<T>(1, 'GET', path)).body;
 
@@ -63,7 +84,9 @@ describe('the dashboard', function () {
 
   async function checkAccessibility(of = page): Promise<void> {
     await of.evaluate(`window.axe === undefined && (() => { ${axe.source} })()`);
-    const { violations } = await of.evaluate<axe.AxeResults>('axe.run({ preload: false, resultTypes: ["violations"] })');
+    const { violations } = await of.evaluate<axe.AxeResults>(
+      'axe.run({ preload: false, resultTypes: ["violations"] })',
+    );
     const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`);
     expect(found, of.url()).to.deep.equal([]);
   }
@@ -80,7 +103,11 @@ describe('the dashboard', function () {
     expect(page.url()).not.to.include('login');
     await button('Copy command').first().click();
     expect(await page.evaluate('navigator.clipboard.readText()')).to.equal('enxame deploy');
-    for (const [section, command] of [['Services', 'docker service create'], ['Routes', 'enxame.http='], ['Jobs', 'enxame.cron=']] as const) {
+    for (const [section, command] of [
+      ['Services', 'docker service create'],
+      ['Routes', 'enxame.http='],
+      ['Jobs', 'enxame.cron='],
+    ] as const) {
       await follow(section);
       await shows(command);
     }
@@ -114,7 +141,10 @@ describe('the dashboard', function () {
 
   it('scales and restarts from a row, asking first', async () => {
     await follow('Services');
-    const ids = async (): Promise<string[]> => (await cluster.tasks('shop_worker')).filter(({ DesiredState }) => DesiredState === 'running').map(({ ID }) => ID);
+    const ids = async (): Promise<string[]> =>
+      (await cluster.tasks('shop_worker'))
+        .filter(({ DesiredState }) => DesiredState === 'running')
+        .map(({ ID }) => ID);
     const before = await ids();
     await button('Restart: shop_worker').click();
     await checkAccessibility();
@@ -161,7 +191,13 @@ describe('the dashboard', function () {
   it('shows, searches and follows the logs of a task on another node, and opens a shell in it', async () => {
     const template = { Placement: { Constraints: ['node.hostname==node-3'] } };
     const script = 'seq 1000; echo "$NOTE"; touch /tmp/log; exec tail -f /tmp/log';
-    await createService(cluster, 'odd', { script, stack: hostile, labels: { [hostile]: hostile }, container: { Env: [`NOTE=${hostile}`] }, template });
+    await createService(cluster, 'odd', {
+      script,
+      stack: hostile,
+      labels: { [hostile]: hostile },
+      container: { Env: [`NOTE=${hostile}`] },
+      template,
+    });
     await cluster.allRunning('odd', 1, waitMs);
     await visit(page, 'services');
     await shows(hostile);
@@ -204,7 +240,8 @@ describe('the dashboard', function () {
   });
 
   it('labels, drains and activates a node', async () => {
-    const spec = async () => (await inspect<{ Spec: { Labels: object; Availability: string } }>('/nodes/node-3')).Spec;
+    const spec = async () =>
+      (await inspect<{ Spec: { Labels: object; Availability: string } }>('/nodes/node-3')).Spec;
     await follow('Nodes');
     await shows('shop_data');
     await button('Labels: node-3').click();
@@ -252,7 +289,11 @@ describe('the dashboard', function () {
   });
 
   it('searches everything from the keyboard, and shows hostile text as text', async () => {
-    for (const [text, result, title] of [['API.shop', hosts[1], 'shop_api'], ['zone=eu', 'node-3', 'node-3'], ['shop_db.1', 'shop_db.1', 'shop_db.1']] as const) {
+    for (const [text, result, title] of [
+      ['API.shop', hosts[1], 'shop_api'],
+      ['zone=eu', 'node-3', 'node-3'],
+      ['shop_db.1', 'shop_db.1', 'shop_db.1'],
+    ] as const) {
       await page.keyboard.press('/');
       await page.getByRole('combobox').fill(text);
       await shows(result, page.getByRole('option', { selected: true }));
@@ -274,7 +315,16 @@ describe('the dashboard', function () {
   });
 
   it('passes the accessibility check in light and dark, and fits a phone', async () => {
-    const paths = ['', 'services', 'services/crashing', 'services/shop_api', 'nodes', 'routes', 'jobs', 'activity'];
+    const paths = [
+      '',
+      'services',
+      'services/crashing',
+      'services/shop_api',
+      'nodes',
+      'routes',
+      'jobs',
+      'activity',
+    ];
     for (const path of paths) {
       await visit(page, path);
       await checkAccessibility();
@@ -306,7 +356,9 @@ describe('the dashboard', function () {
 
   it("takes a pasted token on another manager's HTTPS port, shows only its stack, and logs out", async () => {
     const body = { name: 'shop-ops', role: 'operator', stacks: ['shop'] };
-    const { token, url } = (await cluster.ask<{ token: string; url: string }>(2, 'POST', '/enxame/v1/tokens', { body })).body;
+    const { token, url } = (
+      await cluster.ask<{ token: string; url: string }>(2, 'POST', '/enxame/v1/tokens', { body })
+    ).body;
     const other = await openPage(`${url}/dashboard/services`);
     await other.getByLabel('Paste an API token').fill(hostile);
     await button('Log in', other).click();
@@ -314,7 +366,10 @@ describe('the dashboard', function () {
     await other.getByLabel('Paste an API token').fill(token);
     await button('Log in', other).click();
     await shows('shop_web', other);
-    expect([await other.getByText('crashing').count(), await other.evaluate('document.cookie')]).to.deep.equal([0, '']);
+    expect([
+      await other.getByText('crashing').count(),
+      await other.evaluate('document.cookie'),
+    ]).to.deep.equal([0, '']);
     await button('Restart: shop_db', other).click();
     await button('Restart', other).click();
     await shows('Restarting shop_db', other);
@@ -335,7 +390,9 @@ describe('the dashboard', function () {
       for (const pid of managers) process.kill(pid, 'SIGCONT');
     }
     await page.getByRole('alert').waitFor({ state: 'detached' });
-    await eventually('a new service', waitMs, () => createService(cluster, 'later', { replicas: 0 }).then(() => true));
+    await eventually('a new service', waitMs, () =>
+      createService(cluster, 'later', { replicas: 0 }).then(() => true),
+    );
     await shows('Stopped', row('later'));
   });
 });

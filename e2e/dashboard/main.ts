@@ -7,7 +7,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { TestCluster } from '../harness/cluster.js';
 import { launchBrowser, loginLink, newPage, visit } from './browser.js';
-import { createService, deployFailures, deployShop, loadImages, sendTraffic } from './sample.js';
+import {
+  createService,
+  deployFailures,
+  deployShop,
+  loadImages,
+  patientHeartbeat,
+  sendTraffic,
+} from './sample.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 process.env.PATH = `${join(root, 'build/tools/bin')}:${process.env.PATH}:/usr/sbin:/sbin`;
@@ -44,7 +51,7 @@ async function saveViews(state: string, views: Record<string, string>): Promise<
 }
 
 try {
-  await cluster.up();
+  await cluster.up(patientHeartbeat);
   const link = await loginLink(cluster);
   await page.goto(new URL(link).origin);
   await page.getByLabel('Paste an API token').waitFor();
@@ -62,16 +69,45 @@ try {
   await cluster.docker(['node', 'update', '--label-add', 'zone=eu-1', 'node-2']);
   await cluster.ask(1, 'POST', '/enxame/v1/cron/shop_report/runs');
   const task = `tasks/${(await cluster.tasks('shop_worker'))[0]?.ID}`;
-  await saveViews('healthy', { nodes: 'nodes', jobs: 'jobs', job: 'services/shop_report', 'task-inspect': `${task}/inspect`, 'task-shell': `${task}/shell`, 'task-logs': task, 'service-logs': 'services/shop_worker/logs' });
-  await cluster.docker(['service', 'update', '-d', '--no-resolve-image', '--image', 'enxame/demo:2', '--env-add', 'CACHE=on', 'shop_web']);
-  await saveViews('healthy', { 'service-history': 'services/shop_web/history', activity: 'activity', 'task-charts': `${task}/charts` });
+  await saveViews('healthy', {
+    nodes: 'nodes',
+    jobs: 'jobs',
+    job: 'services/shop_report',
+    'task-inspect': `${task}/inspect`,
+    'task-shell': `${task}/shell`,
+    'task-logs': task,
+    'service-logs': 'services/shop_worker/logs',
+  });
+  await cluster.docker([
+    'service',
+    'update',
+    '-d',
+    '--no-resolve-image',
+    '--image',
+    'enxame/demo:2',
+    '--env-add',
+    'CACHE=on',
+    'shop_web',
+  ]);
+  await saveViews('healthy', {
+    'service-history': 'services/shop_web/history',
+    activity: 'activity',
+    'task-charts': `${task}/charts`,
+  });
   await chartsFull;
 
-  await visit(page, '');
-  await page.setViewportSize({ width: 1280, height: 760 });
+  await visit(page, 'services/shop_web');
+  await page.setViewportSize({ width: 1280, height: 730 });
   await sleep(2_000);
   await page.screenshot({ path: join(root, 'docs/dashboard.png') });
-  await saveViews('healthy', { overview: '', services: 'services', routes: 'routes', node: 'nodes/node-2', 'service-rollout': 'services/shop_web', 'service-autoscaled': 'services/shop_api' });
+  await saveViews('healthy', {
+    overview: '',
+    services: 'services',
+    routes: 'routes',
+    node: 'nodes/node-2',
+    'service-rollout': 'services/shop_web',
+    'service-autoscaled': 'services/shop_api',
+  });
 
   if (folder !== undefined) {
     stops.push(await deployFailures(cluster));
@@ -82,7 +118,13 @@ try {
     await save('search');
     await page.keyboard.press('Escape');
     await cluster.docker(['node', 'update', '--availability', 'drain', 'node-3']);
-    await saveViews('broken', { services: 'services', nodes: 'nodes', overview: '', 'service-crashing': 'services/crashing', 'service-too-large': 'services/too-large' });
+    await saveViews('broken', {
+      services: 'services',
+      nodes: 'nodes',
+      overview: '',
+      'service-crashing': 'services/crashing',
+      'service-too-large': 'services/too-large',
+    });
     await cluster.down();
     await save('broken-offline');
   }

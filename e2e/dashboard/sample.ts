@@ -7,6 +7,9 @@ import type { TestCluster } from '../harness/cluster.js';
 
 const second = 1e9;
 
+/** For `cluster.up`: a browser beside the nodes can starve them, and they must not count as down for that. */
+export const patientHeartbeat = ['--heartbeat-ms', '10000'];
+
 interface SampleService {
   image?: string;
   replicas?: number;
@@ -19,7 +22,11 @@ interface SampleService {
   spec?: object;
 }
 
-export async function createService(cluster: TestCluster, name: string, service: SampleService): Promise<void> {
+export async function createService(
+  cluster: TestCluster,
+  name: string,
+  service: SampleService,
+): Promise<void> {
   const { script, image = script ? busyboxImage : 'enxame/demo:1', replicas = 1, stack, labels } = service;
   const body = {
     Name: name,
@@ -27,7 +34,12 @@ export async function createService(cluster: TestCluster, name: string, service:
     Mode: { Replicated: { Replicas: replicas } },
     UpdateConfig: { Parallelism: 0, Monitor: second / 2, Order: 'start-first' },
     TaskTemplate: {
-      ContainerSpec: { Image: image, StopGracePeriod: second / 10, ...(script && { Command: ['sh', '-c', script] }), ...service.container },
+      ContainerSpec: {
+        Image: image,
+        StopGracePeriod: second / 10,
+        ...(script && { Command: ['sh', '-c', script] }),
+        ...service.container,
+      },
       ...service.template,
     },
     ...service.spec,
@@ -40,21 +52,47 @@ export async function loadImages(cluster: TestCluster): Promise<void> {
   await Promise.all([cluster.loadDemo(), loadBusybox(cluster)]);
 }
 
-const routed = (host: string): Record<string, string> => ({ 'enxame.http': host, 'enxame.http.port': '8080', 'enxame.http.redirect': 'false' });
+const routed = (host: string): Record<string, string> => ({
+  'enxame.http': host,
+  'enxame.http.port': '8080',
+  'enxame.http.redirect': 'false',
+});
 export const hosts = ['shop.localhost', 'api.shop.localhost'] as const;
 
 export async function deployShop(cluster: TestCluster): Promise<void> {
-  const canary = { 'enxame.rollout': 'canary', 'enxame.rollout.steps': '25', 'enxame.rollout.step-time': '10m', 'enxame.rollout.promote': 'manual' };
-  const orders = 'i=4100; while sleep 1; do i=$((i+1)); echo "order $i: charged, confirmation sent"; [ $((i%7)) = 0 ] && echo "order $i: mail server busy, retrying" >&2; done';
+  const canary = {
+    'enxame.rollout': 'canary',
+    'enxame.rollout.steps': '25',
+    'enxame.rollout.step-time': '10m',
+    'enxame.rollout.promote': 'manual',
+  };
+  const orders =
+    'i=4100; while sleep 1; do i=$((i+1)); echo "order $i: charged, confirmation sent"; [ $((i%7)) = 0 ] && echo "order $i: mail server busy, retrying" >&2; done';
   const services: Record<string, SampleService> = {
     shop_web: { replicas: 4, labels: { ...routed(hosts[0]), ...canary } },
-    shop_api: { replicas: 2, labels: { ...routed(hosts[1]), 'enxame.scale': '2..6', 'enxame.scale.requests': '1' } },
+    shop_api: {
+      replicas: 2,
+      labels: { ...routed(hosts[1]), 'enxame.scale': '2..6', 'enxame.scale.requests': '1' },
+    },
     shop_worker: { replicas: 3, script: orders },
-    shop_db: { script: 'echo data > /data/file; exec sleep 99999', container: { Mounts: [{ Type: 'volume', Source: 'shop_data', Target: '/data' }] } },
-    shop_report: { script: 'echo report sent', labels: { 'enxame.cron': '0 3 1 1 *' }, spec: { Mode: { ReplicatedJob: {} }, UpdateConfig: undefined } },
+    shop_db: {
+      script: 'echo data > /data/file; exec sleep 99999',
+      container: { Mounts: [{ Type: 'volume', Source: 'shop_data', Target: '/data' }] },
+    },
+    shop_report: {
+      script: 'echo report sent',
+      labels: { 'enxame.cron': '0 3 1 1 *' },
+      spec: { Mode: { ReplicatedJob: {} }, UpdateConfig: undefined },
+    },
   };
-  for (const [name, service] of Object.entries(services)) await createService(cluster, name, { stack: 'shop', ...service });
-  for (const [name, count] of [['shop_web', 4], ['shop_worker', 3], ['shop_db', 1]] as const) await cluster.allRunning(name, count, 120_000);
+  for (const [name, service] of Object.entries(services))
+    await createService(cluster, name, { stack: 'shop', ...service });
+  for (const [name, count] of [
+    ['shop_web', 4],
+    ['shop_worker', 3],
+    ['shop_db', 1],
+  ] as const)
+    await cluster.allRunning(name, count, 120_000);
 }
 
 /** Each service's cause as the dashboard must state it. */
@@ -70,16 +108,26 @@ export const failures = {
 export async function deployFailures(cluster: TestCluster, note = ''): Promise<() => void> {
   const registry = createServer(({ url }, response) => {
     response.writeHead(url === '/v2/' ? 200 : 404, { 'content-type': 'application/json' });
-    response.end(JSON.stringify({ errors: [{ code: 'MANIFEST_UNKNOWN', message: `manifest unknown${note}` }] }));
+    response.end(
+      JSON.stringify({ errors: [{ code: 'MANIFEST_UNKNOWN', message: `manifest unknown${note}` }] }),
+    );
   });
   await once(registry.listen(0, cluster.addressOf(1)), 'listening');
   const { address, port } = registry.address() as AddressInfo;
   const template = { RestartPolicy: { Delay: 600 * second } };
   const Env = [`NOTE=${note}`];
-  const Healthcheck = { Test: ['CMD-SHELL', 'echo "upstream is down$NOTE"; exit 1'], Interval: second / 5, Retries: 1 };
+  const Healthcheck = {
+    Test: ['CMD-SHELL', 'echo "upstream is down$NOTE"; exit 1'],
+    Interval: second / 5,
+    Retries: 1,
+  };
   const services: Record<keyof typeof failures, SampleService> = {
     'wrong-image': { image: `${address}:${port}/shop/web:1.O`, template },
-    crashing: { script: 'echo starting; echo "cannot open database$NOTE" >&2; exit 3', container: { Env }, template },
+    crashing: {
+      script: 'echo starting; echo "cannot open database$NOTE" >&2; exit 3',
+      container: { Env },
+      template,
+    },
     unhealthy: { script: 'exec sleep 99999', container: { Env, Healthcheck }, template },
     'too-large': { template: { Resources: { Reservations: { MemoryBytes: 2 ** 40 } } } },
     'port-taken': {
@@ -100,9 +148,12 @@ export function sendTraffic(cluster: TestCluster, perSecond: number): () => void
     const wave = Math.sin(performance.now() / 14_000) / 3 + Math.sin(performance.now() / 5_000) / 8;
     for (let sent = 0; sent < (perSecond / 4) * (1 + wave); sent++) {
       const host = hosts[++count % 3 === 0 ? 1 : 0];
-      const path = `/?delay=${Math.round(24 + 30 * wave + (count % 13))}${count % 180 === 0 ? '&status=500' : ''}`;
+      const path = `/?delay=${Math.round(24 + 30 * wave + (count % 13))}${count % 251 === 0 ? '&status=500' : ''}`;
       // The gateway may still be starting.
-      get({ host: address, path, headers: { host } }, (response) => response.resume()).on('error', () => undefined);
+      get({ host: address, path, headers: { host } }, (response) => response.resume()).on(
+        'error',
+        () => undefined,
+      );
     }
   }, 250);
   return () => clearInterval(timer);

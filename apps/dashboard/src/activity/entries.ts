@@ -1,6 +1,6 @@
 /** Events and audit entries as the lines of one timeline. Pure. */
 import type { AuditEntry } from '#libs/api-client';
-import { shortImage } from '../format.js';
+import { shortImage, shortTaskName } from '../format.js';
 
 export interface Entry {
   id: string;
@@ -18,26 +18,53 @@ export interface DockerEvent {
   Type: string;
   Action: string;
   Actor: { ID: string; Attributes?: Record<string, string> };
+  scope?: string;
   timeNano: number;
 }
 
 const actions: Readonly<Record<string, string>> = { create: 'created', update: 'updated', remove: 'removed' };
-const fieldNames: Readonly<Record<string, string>> = { updatestate: 'rollout' };
+/** Their values are whole sentences. */
+const sentenceKeys = ['rollout.message', 'scale.reason', 'reason', 'error', 'warning'];
 
-export function entryOfEvent({ Type, Action, Actor, timeNano }: DockerEvent, id: string): Entry {
+/** Undefined for what would only be noise: of a node's own events, only containers that failed are worth a line. */
+export function entryOfEvent(event: DockerEvent, id: string): Entry | undefined {
+  const { Type: kind, Action, Actor, scope, timeNano } = event;
   const { name = Actor.ID, ...attributes } = Actor.Attributes ?? {};
-  const shown = (value: string): string => shortImage(value).replace(/^rollback_/, 'rollback ');
-  const details = Object.entries(attributes).flatMap(([key, value]) => {
-    if (key.endsWith('.old')) return [];
-    if (!key.endsWith('.new')) return `${key}: ${value}`;
-    const field = key.slice(0, -'.new'.length);
-    const before = field in fieldNames ? undefined : attributes[`${field}.old`];
-    return `${fieldNames[field] ?? field} ${before === undefined ? '' : `${shown(before)} → `}${shown(value)}`;
-  });
+  const entry = { id, atMs: timeNano / 1e6, kind, name };
+  if (scope === 'local') {
+    const text = kind === 'container' ? containerFailure(Action, attributes['exitCode']) : undefined;
+    const isTask = 'com.docker.swarm.task.id' in attributes;
+    return text === undefined
+      ? undefined
+      : { ...entry, name: isTask ? shortTaskName(name) : name, text, isBad: true };
+  }
+  const details = Object.keys(attributes).flatMap((key) => describe(key, attributes) ?? []);
   const verb = Action === 'update' && details.length > 0 ? [] : [actions[Action] ?? Action];
   const states = [attributes['state.new'], attributes['updatestate.new'], attributes['state']].join(' ');
-  const isBad = /down|paused|rollback|failed/.test(states);
-  return { id, atMs: timeNano / 1e6, kind: Type, name, text: [...verb, ...details].join(', '), isBad };
+  return {
+    ...entry,
+    text: [...verb, ...details].join(', '),
+    isBad: /down|paused|rollback|failed/.test(states),
+  };
+}
+
+function containerFailure(action: string, exitCode = '0'): string | undefined {
+  if (action === 'oom') return 'ran out of memory';
+  if (action === 'health_status: unhealthy') return 'became unhealthy';
+  // 137 and 143 are how containers end when they are stopped on purpose.
+  return action === 'die' && !['0', '137', '143'].includes(exitCode)
+    ? `exited with code ${exitCode}`
+    : undefined;
+}
+
+function describe(key: string, attributes: Readonly<Record<string, string>>): string | undefined {
+  const value = shortImage(attributes[key]);
+  if (key.endsWith('.old') || key === 'rollout.percent') return undefined;
+  if (sentenceKeys.includes(key)) return value;
+  if (key === 'updatestate.new') return 'rollout.message' in attributes ? undefined : `rollout ${value}`;
+  if (!key.endsWith('.new')) return `${key}: ${value}`;
+  const field = key.slice(0, -'.new'.length);
+  return `${field} ${shortImage(attributes[`${field}.old`])} → ${value}`;
 }
 
 export function entryOfAudit({
@@ -59,7 +86,7 @@ export function entryOfAudit({
     atMs: Date.parse(time),
     kind: 'audit',
     name: object ?? '',
-    text: `${method} ${path}${outcome}`,
+    text: `${method} ${path.replace(/\b(\w{12})\w{13,}/, '$1')}${outcome}`,
     actor: token === undefined ? `root on ${manager}` : `${token} from ${address}`,
     isBad: status >= 400,
   };
@@ -77,8 +104,10 @@ export class EventReader {
   push(chunk: Uint8Array): void {
     const lines = (this.#rest + this.#decoder.decode(chunk, { stream: true })).split('\n');
     this.#rest = lines.pop()!;
-    for (const line of lines)
-      this.entries.push(entryOfEvent(JSON.parse(line) as DockerEvent, `event-${this.#count++}`));
+    for (const line of lines) {
+      const entry = entryOfEvent(JSON.parse(line) as DockerEvent, `event-${this.#count++}`);
+      if (entry !== undefined) this.entries.push(entry);
+    }
     if (this.entries.length > 1.2 * eventsMax) this.entries = this.entries.slice(-eventsMax);
   }
 }

@@ -29,7 +29,7 @@ interface ChartProps<Point> {
 
 export const historyRange = (): 'hour' | 'day' => (parameter('range') === 'day' ? 'day' : 'hour');
 
-const height = 112;
+const height = 120;
 const spanSecondsMin = 120;
 const secondsOf = ({ time }: { time: string }): number => Date.parse(time) / 1_000;
 const clockOf = (seconds: number, length: number): string =>
@@ -113,7 +113,7 @@ function optionsFor<Point>(
   const [line, text, grid] = [resolve(props().color), resolve('--muted'), resolve('--line')];
   const markColors = { deployment: resolve('--violet'), scaling: resolve('--warn') };
   const { fontFamily } = getComputedStyle(element);
-  const axis = { stroke: text, font: `10.5px ${fontFamily}`, ticks: { show: false }, gap: 4 };
+  const axis = { stroke: text, font: `10.5px ${fontFamily}`, ticks: { show: false }, gap: 7 };
   const topOf = (max: number): number => {
     const wanted = Math.max(max * 1.1, props().floor);
     const unit = props().isBinary ? 2 ** Math.floor(Math.log2(wanted)) : 10 ** Math.floor(Math.log10(wanted));
@@ -122,7 +122,7 @@ function optionsFor<Point>(
   return {
     width: element.clientWidth,
     height,
-    padding: [12, 4, 0, 0],
+    padding: [16, 12, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 7, fill: line } },
     scales: {
@@ -138,7 +138,7 @@ function optionsFor<Point>(
     axes: [
       {
         ...axis,
-        size: 20,
+        size: 24,
         space: 64,
         grid: { show: false },
         incrs: [60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200],
@@ -146,7 +146,7 @@ function optionsFor<Point>(
       },
       {
         ...axis,
-        size: 52,
+        size: 62,
         grid: { stroke: grid, width: 1 },
         splits: (_plot, _axis, _min, max) => [0, max / 2, max],
         values: (_plot, ticks) => ticks.map((tick) => (tick === 0 ? '0' : props().format(tick))),

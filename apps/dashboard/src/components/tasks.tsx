@@ -166,6 +166,7 @@ export function Honeycomb({ tasks, more = 0 }: { tasks: readonly TaskSummary[]; 
           />
         );
       })}
+      {tasks.length === 0 && <i />}
       {more > 0 && <span>+{number(more)}</span>}
     </div>
   );

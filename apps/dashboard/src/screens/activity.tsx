@@ -15,6 +15,7 @@ const icons = new Map<string, IconName>([
   ['node', 'node'],
   ['audit', 'user'],
   ['cron', 'clock'],
+  ['container', 'task'],
   ['secret', 'lock'],
   ['network', 'route'],
 ]);

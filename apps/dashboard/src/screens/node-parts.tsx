@@ -60,7 +60,7 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
   const drain = (): void =>
     ask({
       title: `Drain ${name}?`,
-      text: 'Its tasks move to other nodes, and it gets no new ones until you activate it. A task with a local volume stops and waits for this node.',
+      text: 'Its tasks move to other nodes, and it gets no new ones until you activate it. Local volumes stay here, so move them first with “enxame volume move”.',
       confirm: 'Drain',
       isDestructive: true,
       run: () => setAvailability('drain').then(() => `Draining ${name}`),

@@ -120,7 +120,10 @@ export function RoutesScreen() {
     },
   ];
   const errors = [
-    ...problems.map(({ message, nodes }) => ({ message: `${message} (on ${nodes.join(', ')})`, service: undefined })),
+    ...problems.map(({ message, nodes }) => ({
+      message: `${message} (on ${nodes.join(', ')})`,
+      service: undefined,
+    })),
     ...(items ?? []).flatMap(({ service, errors, certificates }) =>
       [
         ...errors,

@@ -25,9 +25,9 @@ export function NoServices() {
 function byStack(services: readonly ServiceSummary[]): (ServiceSummary | Heading)[] {
   const stacks = new Map<string | undefined, ServiceSummary[]>();
   for (const service of services) {
- if (!stacks.has(service.stack)) stacks.set(service.stack, []);
- stacks.get(service.stack)!.push(service);
- }
+    if (!stacks.has(service.stack)) stacks.set(service.stack, []);
+    stacks.get(service.stack)!.push(service);
+  }
   if (stacks.size === 1 && stacks.has(undefined)) return [...services];
   return [...stacks.keys()]
     .sort()

@@ -19,17 +19,16 @@ export function displacedVolumes({ volumeLocations = [], nodes, services }: Clus
     const home = nodes.find(({ name }) => name === node);
     const isUp = home?.state === 'ready';
     const goBack = isUp && home.availability === 'active' ? '' : ` once ${node} is available`;
-    return [
-      problem(
-        `Task ${task} runs on ${standIn} without its data: volume ${volume} is on ${node}.`,
-        ...(home === undefined
-          ? []
-          : [`docker service update --force ${service}   # return to the data${goBack}`]),
-        ...(isUp
-          ? [`enxame volume move ${volume} --from ${node} --to ${standIn} --replace   # bring the data here`]
-          : []),
-        `enxame volume forget ${volume}   # keep the new volume on ${standIn}`,
-      ),
-    ];
+    const found = problem(
+      `Task ${task} runs on ${standIn} without its data: volume ${volume} is on ${node}.`,
+      ...(home === undefined
+        ? []
+        : [`docker service update --force ${service}   # return to the data${goBack}`]),
+      ...(isUp
+        ? [`enxame volume move ${volume} --from ${node} --to ${standIn} --replace   # bring the data here`]
+        : []),
+      `enxame volume forget ${volume}   # keep the new volume on ${standIn}`,
+    );
+    return [{ ...found, service }];
   });
 }

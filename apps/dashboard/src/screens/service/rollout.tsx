@@ -42,7 +42,8 @@ export function RolloutCard({
   history: readonly HistoryEntry[];
 }) {
   const rollout = useLive('getRollout', { params: { service: service.id } }, { everySeconds: 1 }).data;
-  if (rollout === undefined || rollout.state === 'completed') return null;
+  // The first deployment has no old version to compare with.
+  if (rollout === undefined || rollout.state === 'completed' || rollout.number === 1) return null;
   const { state, message, strategy, steps, startedAt, stepEndsAt } = rollout;
   const isOver = state === 'rolled-back';
   if (isOver && nowMs() - Date.parse(startedAt ?? '') > rollbackShownMs) return null;
