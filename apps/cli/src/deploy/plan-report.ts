@@ -136,30 +136,27 @@ export function planDocument(report: Report): object {
   };
 }
 
-/** A secret may also be in a variable or a command. Only whole words are hidden, or a secret "db" would garble the plan. */
+/** A secret's value may also be in a variable, a command or a label. */
 function withoutSecrets(report: Report): Report {
   const secrets = report.stack.payloads
     .filter(({ kind }) => kind === 'secret')
     .map(({ spec }) => Buffer.from(spec.Data, 'base64').toString().trim())
-    .filter((secret) => secret.length >= 4);
-  if (secrets.length === 0) return report;
-  const hide = (text: string): string =>
-    secrets.reduce((rest, secret) => {
-      const parts = rest.split(secret);
-      const isWord = (index: number): boolean =>
-        !/[\w/.-]$/.test(parts[index - 1] ?? '') && !/^[\w/-]/.test(parts[index] ?? '');
-      return parts.reduce(
-        (joined, part, index) => joined + (isWord(index) || secret.length >= 16 ? '<hidden>' : secret) + part,
-      );
-    }, text);
-  const hidden = <T>(value: T): T =>
-    JSON.parse(JSON.stringify(value), (key, member: unknown) =>
-      typeof member === 'string' && !/^(Image|Name|Target)$/.test(key) ? hide(member) : member,
-    ) as T;
+    .filter((secret) => secret !== '');
+  const hide = (key: string, member: unknown): unknown =>
+    typeof member === 'string' && !/^(Name|Image|Target|UID|GID|field|change)$/.test(key)
+      ? secrets.reduce(withoutSecret, member)
+      : member;
+  const hidden = <T>(value: T): T => JSON.parse(JSON.stringify(value), hide) as T;
   const services = report.plan.services.map((each) => ({
     ...each,
     spec: hidden(each.spec),
     differences: hidden(each.differences),
   }));
   return { ...report, plan: { ...report.plan, services } };
+}
+
+/** A secret that is a plain word, such as "postgres", is hidden only as a whole value: otherwise it would garble paths and names. */
+function withoutSecret(text: string, secret: string): string {
+  if (!/^([a-z]{1,15}|\w{1,5})$/i.test(secret)) return text.replaceAll(secret, '<hidden>');
+  return text.replace(new RegExp(`(?<=^|[=:"\\s])${secret}(?=$|[@"\\s])`, 'g'), '<hidden>');
 }

@@ -209,6 +209,8 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ['depends_on: {db: {condition: service_healthy}}', 'service "db" is not defined'],
       ['build: {ssh: [default]}', 'services.web.build.ssh: not supported'],
     ];
+    const built = stackOf({ 'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]'), ...large });
+    expect(warningsOf(built)[0]).to.include('./site is too large to send and is part of the build');
     for (const [keys, message] of cases)
       expect(() => stackOf({ 'compose.yaml': withWeb(keys), ...large }))
         .to.throw(ComposeError, message)

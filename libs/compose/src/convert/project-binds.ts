@@ -70,6 +70,12 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   const looksLikeData =
     dataTarget.test(target) || [basename(source), posix.basename(target)].some((name) => dataName.test(name));
   const files = facts === undefined || (looksLikeData && !isReadOnly) ? [] : filesIn(bind, resources);
+  if (files === undefined && buildContext !== undefined && isWithin(source, buildContext)) {
+    field.ignore(
+      `${shown} is too large to send and is part of the build, so the container uses the files in its image`,
+    );
+    return { configs: [] };
+  }
   const isData =
     files === undefined || files.every(({ path }) => /^\.(git)?(keep|ignore)$/.test(basename(path)));
   if (isData && !isReadOnly && context.bindsAsVolumes) {

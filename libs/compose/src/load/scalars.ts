@@ -6,14 +6,15 @@ import type { Value } from './value.js';
 
 const integer = /^([-+]?)(0x[\da-f]+|0o?[0-7]+|0b[01]+|0|[1-9]\d*)$/i;
 const float = /^[-+]?(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?$/i;
+const utcTime = /^(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))(?:T(\d\d:\d\d:\d\d)Z)?$/;
 const numberLengthMax = 100;
 
 export function plainScalar(text: string): Pick<Value, 'data' | 'isNumber'> {
   if (/^(|~|null|Null|NULL)$/.test(text)) return { data: null };
   if (/^(true|True|TRUE|false|False|FALSE)$/.test(text)) return { data: text.toLowerCase() };
   if (text.length > numberLengthMax || !/^[-+.\d]/.test(text)) return { data: text };
-  if (/^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])$/.test(text))
-    return { data: `${text} 00:00:00 +0000 UTC` };
+  const [, date, time = '00:00:00'] = utcTime.exec(text) ?? [];
+  if (date !== undefined) return { data: `${date} ${time} +0000 UTC` };
   const digits = text.replaceAll('_', '');
   const [, sign, magnitude] = integer.exec(digits) ?? [];
   if (magnitude !== undefined) {
