@@ -210,6 +210,14 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
       return { ...call, body: { ...call.body, Labels: { [`enxame.${name}`]: text } } };
     },
   ],
+  routes: [
+    ['*.a.test/api,b.test', 'Host(`a.test`) && !(PathRegexp(`^/(?P<x>[a-z]{2})+$`) || Query("a", "b"))'],
+    (text) => {
+      const call = service({});
+      const traefik = { 'traefik.enable': 'true', 'traefik.http.routers.r.rule': text };
+      return { ...call, body: { ...call.body, Labels: text.includes('(') ? traefik : { 'enxame.http': text } } };
+    },
+  ],
   'plugin configurations': [
     [
       '{"entrypoint":["/a"],"interface":{"types":["docker.volumedriver/1.0"],"socket":"a"},"env":[{"name":"A","value":"1"}]}',
@@ -230,6 +238,7 @@ describe(`mistyped input (seed ${seed})`, function () {
   before(async () => {
     await cluster.up();
     await loadBusybox(cluster, 2);
+    await cluster.api('PATCH', '/enxame/v1/gateway', { traefikLabels: true });
     started = processes();
   });
   afterEach(() => {

@@ -1,0 +1,190 @@
+/** Routes and the gateway's settings through the real controllers, and what the leader makes of them for the nodes. */
+import type { AssignmentItem, Change, Node, NodeId, ServiceId, TaskId } from '#libs/model';
+import { expect } from 'chai';
+import { stackLabel } from '../api/routing/index.js';
+import { managerId, workerId } from '../api/testing/test-api.js';
+import { Audience } from '../sessions/audience.js';
+import { TokenApi } from '../tokens/testing/token-api.js';
+import { gatewayItemKinds } from './gateway-items.js';
+import type { RouteListDto } from './gateway.dto.js';
+
+type Labels = Record<string, string>;
+
+const router = (rule: string, more: Labels = {}): Labels => ({
+  'traefik.enable': 'true',
+  'traefik.http.routers.r.rule': rule,
+  ...Object.fromEntries(Object.entries(more).map(([name, value]) => [`traefik.http.${name}`, value])),
+});
+const ownHost = 'Host(`shop.test`)';
+
+describe('the gateway on a manager', function () {
+  this.timeout(120_000);
+  let api: TokenApi;
+  let tokens: Record<'admin' | 'deployer' | 'shop', string>;
+  let taskCount = 0;
+  const view = () => api.local.store.view();
+  const idOf = (name: string) => view().serviceByName(name)?.id as ServiceId;
+  const propose = (...changes: Change[]) => api.local.store.propose(changes);
+
+  /** Creates or updates a service. */
+  async function deploy(Name: string, Labels: Labels, token = tokens.admin, more: object = {}) {
+    const known = view().serviceByName(Name);
+    const path = known ? `${known.id}/update?version=${known.version}` : 'create';
+    const spec = { Name, Labels, TaskTemplate: { ContainerSpec: { Image: 'demo:1' } }, ...more };
+    const { status, text } = await api.call(token, `POST /v1.50/services/${path}`, spec);
+    return { status, ...(JSON.parse(text) as { Warnings?: string[] | null; message?: string }) };
+  }
+
+  const routes = async (token = tokens.admin) => JSON.parse((await api.call(token, 'GET /enxame/v1/routes')).text) as RouteListDto;
+  const states = async () => (await routes()).items.map(({ service, rule, state }) => `${service} ${rule} ${state}`);
+  const configure = (change: object) => api.call(tokens.admin, 'PATCH /enxame/v1/gateway', change);
+
+  function changeNode(id: NodeId, description: Partial<Node['description']>): Promise<unknown> {
+    const node = view().nodes.get(id) as Node;
+    return propose({ op: 'patch', table: 'nodes', id, fields: { description: { ...node.description, ...description } } });
+  }
+
+  function runTask(service: string, exposedPorts: number[]): Promise<unknown> {
+    const { id: serviceId, revisionId } = view().serviceByName(service) ?? ({} as never);
+    const status = { state: 'running', atMs: 0, message: '', container: { id: 'c' as never, pid: 1, exposedPorts } } as const;
+    const networks = [{ networkId: 'n' as never, address: '10.0.0.9' }];
+    const task = { id: `task${++taskCount}` as TaskId, serviceId, revisionId, slot: 1, nodeId: workerId, networks, status };
+    return propose({ op: 'put', table: 'tasks', object: { ...task, desiredState: 'running', cause: 'create' } });
+  }
+
+  before(async () => {
+    api = await new TokenApi().start();
+    const [admin, deployer] = [await api.token('admin'), await api.token('deployer')];
+    tokens = { admin, deployer, shop: await api.token('deployer', { stacks: ['shop'] }) };
+    for (const id of [managerId, workerId]) await changeNode(id, { features: ['api-tokens', 'gateway'] });
+  });
+  after(() => api.close());
+  afterEach(async () => {
+    await propose(...Array.from(view().services.all(), ({ id }): Change => ({ op: 'delete', table: 'services', id })));
+    await configure({ enabled: true, traefikLabels: false });
+  });
+
+  it('leaves a name with the service that had it first, also against an older service', async () => {
+    await deploy('old', {});
+    await deploy('first', { 'enxame.http': 'a.test' });
+    const taken = ['a.test is taken: service first had it first'];
+    expect((await deploy('second', { 'enxame.http': 'a.test' })).Warnings).to.deep.equal(taken);
+    expect((await deploy('old', { 'enxame.http': 'a.test' })).Warnings).to.deep.equal(taken);
+    await propose({ op: 'delete', table: 'services', id: idOf('first') });
+    expect(await states()).to.deep.equal(['old a.test refused', 'second a.test no-tasks']);
+  });
+
+  it('says when it cannot tell the port, and what the nodes report', async () => {
+    await deploy('web', { 'enxame.http': 'a.test' });
+    await runTask('web', [80, 443]);
+    for (const id of [managerId, workerId]) await changeNode(id, { gateway: { ports: [], errors: ['port 80 is in use'] } });
+    const { items, problems } = await routes();
+    expect(items[0]).to.deep.include({
+      urls: ['https://a.test'],
+      state: 'no-tasks',
+      errors: ['the image exposes several ports (80, 443). Set the label enxame.http.port'],
+    });
+    expect(problems).to.deep.equal([{ message: 'port 80 is in use', nodes: ['node-1', 'node-2'] }]);
+    await deploy('web', { 'enxame.http': 'a.test', 'enxame.http.port': '80' });
+    expect((await routes()).items[0]).to.deep.include({ state: 'active', tasks: 1, errors: [] });
+    expect(await routes(tokens.shop)).to.deep.include({ items: [], problems: [] });
+  });
+
+  it('warns both sides when a service publishes a port of the gateway', async () => {
+    const publishing = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] } };
+    const conflict = ['service traefik publishes port 80, so the gateway cannot serve routes there'];
+    expect((await deploy('traefik', {}, tokens.admin, publishing)).Warnings).to.equal(null);
+    expect((await deploy('web', { 'enxame.http': 'a.test' })).Warnings).to.deep.equal(conflict);
+    expect((await deploy('traefik', { x: 'y' }, tokens.admin, publishing)).Warnings).to.deep.equal(conflict);
+  });
+
+  it('refuses settings that cannot work', async () => {
+    expect((await configure({ trustedPeers: ['10.0.0.0/33'] })).text).to.include('is not an IP address');
+    expect((await configure({ proxyProtocol: true })).text).to.include('only from trusted peers');
+  });
+
+  it("sends items only while a route is served, and Traefik's only when told to", async () => {
+    const items = new Map<string, AssignmentItem>();
+    const kinds = gatewayItemKinds();
+    const build = (kind: (typeof kinds)[number], id: string): void => {
+      const item = kind.build(view(), id);
+      if (item) items.set(`${kind.kind} ${id}`, item);
+      else items.delete(`${kind.kind} ${id}`);
+    };
+    for (const kind of kinds) for (const id of kind.ids(view())) build(kind, id);
+    const stop = api.local.store.watch(({ changes }) => {
+      for (const change of changes) for (const kind of kinds) kind.onChange?.(change, view(), (id) => build(kind, id));
+    });
+    expect((await deploy('web', router('Host(`a.test`)'))).Warnings).to.equal(null);
+    expect([items.size, (await routes()).ignoredTraefikServices]).to.deep.equal([0, 1]);
+    await configure({ traefikLabels: true });
+    await runTask('web', [8080]);
+    const id = idOf('web');
+    expect([...items.keys()]).to.deep.equal(['gateway/settings settings', `gateway/routes ${id}`, `gateway/endpoints ${id}`]);
+    expect(items.get(`gateway/endpoints ${id}`)).to.have.nested.property('endpoints[0].exposedPort', 8080);
+    await configure({ enabled: false });
+    expect(items.size).to.equal(0);
+    await configure({ enabled: true });
+    expect(items.size).to.equal(3);
+    await propose({ op: 'delete', table: 'services', id });
+    expect(items.size).to.equal(0);
+    stop();
+  });
+
+  it('makes only the labelled nodes gateways, if there are any', () => {
+    const audience = new Audience(gatewayItemKinds()[0] as never);
+    const label = (id: NodeId, value: string) =>
+      audience.update(id, { ...(view().nodes.get(id) as Node), spec: { Labels: { 'enxame.gateway': value } } as never });
+    const members = () => [managerId, workerId].filter((id) => audience.has(id));
+    for (const id of [managerId, workerId]) audience.update(id, view().nodes.get(id));
+    expect(members()).to.deep.equal([managerId, workerId]);
+    expect(label(workerId, 'true')).to.have.members([managerId, workerId]);
+    expect(members()).to.deep.equal([workerId]);
+    label(workerId, 'false');
+    expect(members()).to.deep.equal([managerId]);
+  });
+
+  describe('for tokens', () => {
+    const auth = (address: string) => router(ownHost, { 'middlewares.a.forwardauth.address': address });
+    const refusals: [Labels, string][] = [
+      [{ 'enxame.http': 'Bank.test/login' }, 'route bank.test: a service outside its stacks has that name'],
+      [{ 'enxame.http': 'x.bank.test' }, 'route x.bank.test'],
+      [{ 'enxame.http': 'x.cdn.test' }, 'route x.cdn.test'],
+      [{ 'enxame.http': '*.test' }, 'route the wildcard'],
+      [router('Host(`shop.test`) || PathPrefix(`/login`)'), 'matches any host'],
+      [router('!Host(`shop.test`)'), 'matches any host'],
+      [router('HostRegexp(`.+`)'), 'matches any host'],
+      [router(ownHost, { 'routers.r.tls.domains[0].main': 'bank.test' }), 'route bank.test'],
+      [router(ownHost, { 'routers.r.service': 'bank' }), 'not defined in the same labels'],
+      [router(ownHost, { 'middlewares.guard.compress': 'true' }), 'define the Traefik middleware guard'],
+      [auth('http://bank_web/private'), 'give the full name of a service of its own stacks'],
+      [auth('http://localhost:9323/'), 'it needs the role admin'],
+    ];
+
+    beforeEach(async () => {
+      await configure({ traefikLabels: true });
+      await deploy('bank_web', {
+        [stackLabel]: 'bank',
+        'enxame.http': 'bank.test,*.bank.test',
+        ...router('HostRegexp(`^.+\\.cdn\\.test$`) || HostRegexp(`.*`)', { 'routers.r.middlewares': 'guard' }),
+      });
+    });
+
+    it("refuses what could take another stack's requests, or reach the node", async () => {
+      for (const [labels, reason] of refusals) {
+        const { status, message } = await deploy('shop_web', labels, tokens.shop);
+        expect([status, message], reason).to.satisfy(() => status === 403 && message?.includes(reason));
+      }
+      expect((await deploy('web', auth('http://127.1/'), tokens.deployer)).status).to.equal(403);
+    });
+
+    it('allows its own names, and whatever an admin gave the service', async () => {
+      const labels = { 'enxame.http': 'www.shop.test', ...auth('http://shop_auth:9091/') };
+      expect((await deploy('shop_web', labels, tokens.shop)).status).to.equal(201);
+      const granted = { 'enxame.http': 'bank.test/shop,*.shop.test', ...auth('https://sso.test/') };
+      await deploy('shop_web', granted);
+      expect((await deploy('shop_web', { ...granted, team: 'x' }, tokens.shop)).status).to.equal(200);
+      expect((await deploy('shop_web', { ...granted, 'enxame.http': 'bank.test/more' }, tokens.shop)).status).to.equal(403);
+    });
+  });
+});
