@@ -215,7 +215,10 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
     (text) => {
       const call = service({});
       const traefik = { 'traefik.enable': 'true', 'traefik.http.routers.r.rule': text };
-      return { ...call, body: { ...call.body, Labels: text.includes('(') ? traefik : { 'enxame.http': text } } };
+      return {
+        ...call,
+        body: { ...call.body, Labels: text.includes('(') ? traefik : { 'enxame.http': text } },
+      };
     },
   ],
   'plugin configurations': [

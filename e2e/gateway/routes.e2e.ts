@@ -7,11 +7,26 @@ describe('routes', function () {
   this.timeout(180_000);
   const cluster = new TestCluster('e2e-routes', 1);
   const gateway = new GatewayClient(cluster);
-  const enxame = (...args: string[]) => run(process.execPath, [cluster.program, ...args], { env: cluster.dockerEnvironment() });
+  const enxame = (...args: string[]) =>
+    run(process.execPath, [cluster.program, ...args], { env: cluster.dockerEnvironment() });
   const create = (name: string, ...labels: string[]) =>
-    cluster.tryDocker(['service', 'create', '-d', '--no-resolve-image', '--name', name, ...labels.flatMap((label) => ['-l', label]), 'enxame/demo:1']);
+    cluster.tryDocker([
+      'service',
+      'create',
+      '-d',
+      '--no-resolve-image',
+      '--name',
+      name,
+      ...labels.flatMap((label) => ['-l', label]),
+      'enxame/demo:1',
+    ]);
   const isClosed = (node: number) =>
-    eventually(`node ${node} to stop listening`, 30_000, () => gateway.send('http://a.localhost/', { node }).then(() => false, () => true));
+    eventually(`node ${node} to stop listening`, 30_000, () =>
+      gateway.send('http://a.localhost/', { node }).then(
+        () => false,
+        () => true,
+      ),
+    );
 
   before(async () => {
     await cluster.up();
@@ -20,10 +35,16 @@ describe('routes', function () {
   after(() => cluster.end());
 
   it("count Traefik's labels only once the cluster is told so", async () => {
-    await create('legacy', 'traefik.enable=true', 'traefik.http.routers.legacy.rule=Host(`legacy.localhost`)');
+    await create(
+      'legacy',
+      'traefik.enable=true',
+      'traefik.http.routers.legacy.rule=Host(`legacy.localhost`)',
+    );
     expect((await enxame('routes')).stdout).to.include('The Traefik labels of 1 service are ignored');
     await isClosed(1);
-    expect((await enxame('gateway', 'enable', '--traefik-labels')).stdout).to.include('Host(`legacy.localhost`)');
+    expect((await enxame('gateway', 'enable', '--traefik-labels')).stdout).to.include(
+      'Host(`legacy.localhost`)',
+    );
     await gateway.until('http://legacy.localhost/');
   });
 
@@ -35,10 +56,11 @@ describe('routes', function () {
     expect(bad.stderr).to.include('expected a value in backticks');
     await gateway.until('https://a.localhost/');
     const { stdout } = await enxame('routes');
-    expect(stdout).to.match(/^a\.localhost +first +active \(1 task\) +cluster, expires \d{4}-/m).and.include(taken);
+    expect(stdout)
+      .to.match(/^a\.localhost +first +active \(1 task\) +cluster, expires \d{4}-/m)
+      .and.include(taken);
     const status = await enxame('status');
     expect([status.code, status.stdout.replace(/\s+/g, ' ').includes(taken)]).to.deep.equal([1, true]);
-    console.log(stdout, status.stdout);
   });
 
   it('are served only by the labelled nodes, and by none while the gateway is disabled', async () => {

@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { WebSocket, WebSocketServer } from 'ws';
-import { renderGateway } from './index.js';
+import { renderGateway, type DesiredState } from './index.js';
 import { TestGateway, type Answer, type Sent } from './testing/test-gateway.js';
 
 const web = { 'enxame.http': 'a.test' };
@@ -228,6 +228,18 @@ describe('traffic through a real HAProxy', () => {
       );
       expect(moved.structure).not.to.equal(before.structure);
     });
+  });
+
+  it('renders the same with a previous state as without', () => {
+    const input = gateway.inputOf({
+      services: { web, wild: { 'enxame.http': '*.test/x' }, api: { 'enxame.http': 'a.test/y' } },
+    });
+    let state: DesiredState | undefined;
+    for (const picked of [[0], [0, 1], [2, 1, 0], [2], []]) {
+      const next = { ...input, routes: picked.flatMap((index) => input.routes[index] ?? []) };
+      state = renderGateway(next, state);
+      expect(state).to.deep.equal(renderGateway(next));
+    }
   });
 
   it("hands the CA's challenges to the agent, before any redirect", async () => {

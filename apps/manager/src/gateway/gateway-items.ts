@@ -1,5 +1,5 @@
 /** On the leader: what gateways are told. The route table follows the store change by change. */
-import type { EndpointsItem, GatewayItem, RoutesItem, RouteTable } from '#libs/gateway';
+import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 import type { ItemKind } from '../sessions/index.js';
@@ -7,6 +7,8 @@ import { newRouteTable } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable } from './gateway-settings.js';
+
+const servicesPerPart = 100;
 
 /** The order matters: the dispatcher asks each kind in turn, and the first one keeps the table up to date for the others. */
 export function gatewayItemKinds(): ItemKind[] {
@@ -28,9 +30,15 @@ export function gatewayItemKinds(): ItemKind[] {
   const settings: ItemKind = {
     kind: 'gateway/settings',
     ...gatewayAudience,
-    ids(view) {
-      table = newRouteTable(view);
-      return [settingsId];
+    // A new leader pauses between the IDs that it gets, so the table is built in parts.
+    *ids(view) {
+      table = new RouteTable(gatewaySettings(view));
+      for (const service of view.services.all()) {
+        table.set(service.id, service);
+        table.settle();
+        if (table.serviceCount % servicesPerPart === 0) yield settingsId;
+      }
+      yield settingsId;
     },
     build(view): GatewayItem | undefined {
       const { isEnabled, trustedPeers, expectsProxyProtocol, writesAccessLog } = gatewaySettings(view);

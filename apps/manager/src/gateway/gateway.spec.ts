@@ -35,21 +35,45 @@ describe('the gateway on a manager', function () {
     return { status, ...(JSON.parse(text) as { Warnings?: string[] | null; message?: string }) };
   }
 
-  const routes = async (token = tokens.admin) => JSON.parse((await api.call(token, 'GET /enxame/v1/routes')).text) as RouteListDto;
-  const states = async () => (await routes()).items.map(({ service, rule, state }) => `${service} ${rule} ${state}`);
+  const routes = async (token = tokens.admin) =>
+    JSON.parse((await api.call(token, 'GET /enxame/v1/routes')).text) as RouteListDto;
+  const states = async () =>
+    (await routes()).items.map(({ service, rule, state }) => `${service} ${rule} ${state}`);
   const configure = (change: object) => api.call(tokens.admin, 'PATCH /enxame/v1/gateway', change);
 
   function changeNode(id: NodeId, description: Partial<Node['description']>): Promise<unknown> {
     const node = view().nodes.get(id) as Node;
-    return propose({ op: 'patch', table: 'nodes', id, fields: { description: { ...node.description, ...description } } });
+    return propose({
+      op: 'patch',
+      table: 'nodes',
+      id,
+      fields: { description: { ...node.description, ...description } },
+    });
   }
 
   function runTask(service: string, exposedPorts: number[]): Promise<unknown> {
     const { id: serviceId, revisionId } = view().serviceByName(service) ?? ({} as never);
-    const status = { state: 'running', atMs: 0, message: '', container: { id: 'c' as never, pid: 1, exposedPorts } } as const;
+    const status = {
+      state: 'running',
+      atMs: 0,
+      message: '',
+      container: { id: 'c' as never, pid: 1, exposedPorts },
+    } as const;
     const networks = [{ networkId: 'n' as never, address: '10.0.0.9' }];
-    const task = { id: `task${++taskCount}` as TaskId, serviceId, revisionId, slot: 1, nodeId: workerId, networks, status };
-    return propose({ op: 'put', table: 'tasks', object: { ...task, desiredState: 'running', cause: 'create' } });
+    const task = {
+      id: `task${++taskCount}` as TaskId,
+      serviceId,
+      revisionId,
+      slot: 1,
+      nodeId: workerId,
+      networks,
+      status,
+    };
+    return propose({
+      op: 'put',
+      table: 'tasks',
+      object: { ...task, desiredState: 'running', cause: 'create' },
+    });
   }
 
   before(async () => {
@@ -60,7 +84,9 @@ describe('the gateway on a manager', function () {
   });
   after(() => api.close());
   afterEach(async () => {
-    await propose(...Array.from(view().services.all(), ({ id }): Change => ({ op: 'delete', table: 'services', id })));
+    await propose(
+      ...Array.from(view().services.all(), ({ id }): Change => ({ op: 'delete', table: 'services', id })),
+    );
     await configure({ enabled: true, traefikLabels: false });
   });
 
@@ -77,7 +103,8 @@ describe('the gateway on a manager', function () {
   it('says when it cannot tell the port, and what the nodes report', async () => {
     await deploy('web', { 'enxame.http': 'a.test' });
     await runTask('web', [80, 443]);
-    for (const id of [managerId, workerId]) await changeNode(id, { gateway: { ports: [], errors: ['port 80 is in use'] } });
+    for (const id of [managerId, workerId])
+      await changeNode(id, { gateway: { ports: [], errors: ['port 80 is in use'] } });
     const { items, problems } = await routes();
     expect(items[0]).to.deep.include({
       urls: ['https://a.test'],
@@ -113,14 +140,19 @@ describe('the gateway on a manager', function () {
     };
     for (const kind of kinds) for (const id of kind.ids(view())) build(kind, id);
     const stop = api.local.store.watch(({ changes }) => {
-      for (const change of changes) for (const kind of kinds) kind.onChange?.(change, view(), (id) => build(kind, id));
+      for (const change of changes)
+        for (const kind of kinds) kind.onChange?.(change, view(), (id) => build(kind, id));
     });
     expect((await deploy('web', router('Host(`a.test`)'))).Warnings).to.equal(null);
     expect([items.size, (await routes()).ignoredTraefikServices]).to.deep.equal([0, 1]);
     await configure({ traefikLabels: true });
     await runTask('web', [8080]);
     const id = idOf('web');
-    expect([...items.keys()]).to.deep.equal(['gateway/settings settings', `gateway/routes ${id}`, `gateway/endpoints ${id}`]);
+    expect([...items.keys()]).to.deep.equal([
+      'gateway/settings settings',
+      `gateway/routes ${id}`,
+      `gateway/endpoints ${id}`,
+    ]);
     expect(items.get(`gateway/endpoints ${id}`)).to.have.nested.property('endpoints[0].exposedPort', 8080);
     await configure({ enabled: false });
     expect(items.size).to.equal(0);
@@ -134,7 +166,10 @@ describe('the gateway on a manager', function () {
   it('makes only the labelled nodes gateways, if there are any', () => {
     const audience = new Audience(gatewayItemKinds()[0] as never);
     const label = (id: NodeId, value: string) =>
-      audience.update(id, { ...(view().nodes.get(id) as Node), spec: { Labels: { 'enxame.gateway': value } } as never });
+      audience.update(id, {
+        ...(view().nodes.get(id) as Node),
+        spec: { Labels: { 'enxame.gateway': value } } as never,
+      });
     const members = () => [managerId, workerId].filter((id) => audience.has(id));
     for (const id of [managerId, workerId]) audience.update(id, view().nodes.get(id));
     expect(members()).to.deep.equal([managerId, workerId]);
@@ -166,7 +201,9 @@ describe('the gateway on a manager', function () {
       await deploy('bank_web', {
         [stackLabel]: 'bank',
         'enxame.http': 'bank.test,*.bank.test',
-        ...router('HostRegexp(`^.+\\.cdn\\.test$`) || HostRegexp(`.*`)', { 'routers.r.middlewares': 'guard' }),
+        ...router('HostRegexp(`^.+\\.cdn\\.test$`) || HostRegexp(`.*`)', {
+          'routers.r.middlewares': 'guard',
+        }),
       });
     });
 
@@ -184,7 +221,9 @@ describe('the gateway on a manager', function () {
       const granted = { 'enxame.http': 'bank.test/shop,*.shop.test', ...auth('https://sso.test/') };
       await deploy('shop_web', granted);
       expect((await deploy('shop_web', { ...granted, team: 'x' }, tokens.shop)).status).to.equal(200);
-      expect((await deploy('shop_web', { ...granted, 'enxame.http': 'bank.test/more' }, tokens.shop)).status).to.equal(403);
+      expect(
+        (await deploy('shop_web', { ...granted, 'enxame.http': 'bank.test/more' }, tokens.shop)).status,
+      ).to.equal(403);
     });
   });
 });

@@ -1,17 +1,19 @@
 /** From routes and endpoints to the desired state of a gateway's HAProxy. */
+import { extended } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Backend, DesiredState, EndpointsItem, GatewayInput, MapEntries, Route } from '../contract.js';
 import { luaScript } from './ask.js';
 import { renderRoute, type RenderedRoute } from './backends.js';
 import { badGatewayResponse, fixedSections, routeDefaults } from './frontends.js';
 import { backendName, gatewayFiles, mapFiles } from './names.js';
-import { routeMapOf } from './route-map.js';
+import { routeMapOf, type RouteMap } from './route-map.js';
 import { digest } from './text.js';
 
 /** All that depends on the routes and settings, but not on tasks or certificates. */
 interface Layout extends Pick<GatewayInput, 'host' | 'settings' | 'routes'>, Pick<DesiredState, 'checks'> {
   /** The routes that have a backend. */
   open: Route[];
+  map: RouteMap;
   head: string;
   maps: [string, MapEntries][];
 }
@@ -26,7 +28,7 @@ const memories = new WeakMap<DesiredState, Memory>();
 /** The result does not depend on `previous`, which only saves work and keeps unchanged parts identical. */
 export function renderGateway(input: GatewayInput, previous?: DesiredState): DesiredState {
   const before = previous && memories.get(previous);
-  const layout = before && fits(before.layout, input) ? before.layout : layoutOf(input);
+  const layout = before && fits(before.layout, input) ? before.layout : layoutOf(input, before?.layout);
   const reusable = before?.layout.host.source === input.host.source ? before?.rendered : undefined;
   const rendered: Memory['rendered'] = new Map();
   const backends = new Map<string, Backend>();
@@ -35,7 +37,7 @@ export function renderGateway(input: GatewayInput, previous?: DesiredState): Des
     const from = route.target && input.endpoints.get(route.target.serviceId);
     const known = reusable?.get(route);
     const each =
-      known && known.from === from ? known : { ...renderRoute(route, from, input.host.source), from };
+      known && known.from === from ? known : extended(renderRoute(route, from, input.host.source), { from });
     rendered.set(route, each);
     for (const [name, backend] of each.backends) backends.set(name, backend);
     for (const [key, value] of each.splits ?? []) splits.set(key, value);
@@ -69,11 +71,11 @@ function fits(layout: Layout, { host, settings, routes }: GatewayInput): boolean
   );
 }
 
-function layoutOf({ host, settings, routes: items }: GatewayInput): Layout {
+function layoutOf({ host, settings, routes: items }: GatewayInput, previous: Layout | undefined): Layout {
   // Sorted, so that the order in which items arrived causes no reload.
   const routes = items.flatMap((item) => item.routes).sort((a, b) => (a.name < b.name ? -1 : 1));
   const open = routes.filter(({ isClosed }) => !isClosed);
-  const map = routeMapOf(routes);
+  const map = routeMapOf(routes, previous?.map);
   const marked = (has: (route: Route) => unknown): MapEntries =>
     new Map(open.filter(has).map((route) => [backendName(route), '1']));
   const checks = open
@@ -84,6 +86,7 @@ function layoutOf({ host, settings, routes: items }: GatewayInput): Layout {
     settings,
     routes: [...items],
     open,
+    map,
     // The comment makes a new script or source address cause a reload.
     head: `# ${digest([luaScript, host.source])}\n${fixedSections({ host, settings }, map.choices)}${routeDefaults(settings)}`,
     maps: [

@@ -29,9 +29,19 @@ export interface RouteMap {
   sites: Map<string, 'open' | 'guarded'>;
   /** By mark, in order of priority. */
   choices: Map<string, Choice[]>;
+  /** By name. The next map reuses the sites whose candidates are the same. */
+  settled: Map<string, Site>;
 }
 
-interface Candidate extends Rule {
+interface Site {
+  key: string;
+  candidates: Candidate[];
+  isGuarded: boolean;
+  entries: [key: string, value: string][];
+  choices: [mark: string, choices: Choice[]][];
+}
+
+interface Candidate extends Omit<Rule, 'text'> {
   route: Route;
   backend: string;
   hosts: string[];
@@ -43,7 +53,8 @@ interface Candidate extends Rule {
 
 const candidatesOf = remembered((route: Route): Candidate[] =>
   route.rules.map((rule) => ({
-    ...rule,
+    match: rule.match,
+    priority: rule.priority,
     route,
     backend: backendName(route),
     hosts: hostsOf(rule.match),
@@ -57,31 +68,42 @@ function keyPath({ kind, path }: Extract<Match, { path: string }>): string {
   return kind === 'path' ? `${path}?` : path;
 }
 
-export function routeMapOf(routes: readonly Route[]): RouteMap {
+export function routeMapOf(routes: readonly Route[], previous?: RouteMap): RouteMap {
   const everywhere: Candidate[] = [];
   const bySite = new Map<string, Candidate[]>([[anySite, []]]);
   for (const candidate of routes.flatMap(candidatesOf)) {
     if (!candidate.needsHost) everywhere.push(candidate);
     for (const host of candidate.hosts) append(bySite, host, candidate);
   }
-  const map: RouteMap = { routes: new Map(), sites: new Map(), choices: new Map() };
-  for (const [site, own] of bySite) {
-    const candidates = [...new Set([...own, ...(bySite.get(wildcardOf(site)) ?? []), ...everywhere])];
-    const siteKey = hex(site);
-    const isGuarded = candidates.some(
-      ({ route, needsPath }) => isGuard(route) && (needsPath || candidates[1]),
-    );
-    map.sites.set(siteKey, isGuarded ? 'guarded' : 'open');
-    for (const scheme of ['http', 'https'] as const) {
-      const serving = candidates.filter(({ route }) => route.schemes.includes(scheme));
-      for (const [path, contenders] of contendersByPath(serving))
-        map.routes.set(
-          siteKey + schemeLetters[scheme] + hex(path),
-          settle(contenders, { site, scheme, path }, map.choices),
-        );
-    }
+  const map: RouteMap = { routes: new Map(), sites: new Map(), choices: new Map(), settled: new Map() };
+  for (const [name, own] of bySite) {
+    const candidates = own.concat(bySite.get(wildcardOf(name)) ?? [], everywhere);
+    const known = previous?.settled.get(name);
+    const isSame =
+      known?.candidates.length === candidates.length &&
+      candidates.every((each, index) => each === known.candidates[index]);
+    const site = isSame ? known : settleSite(name, candidates);
+    map.settled.set(name, site);
+    map.sites.set(site.key, site.isGuarded ? 'guarded' : 'open');
+    for (const [key, value] of site.entries) map.routes.set(key, value);
+    for (const [mark, choices] of site.choices) map.choices.set(mark, choices);
   }
   return map;
+}
+
+/** A candidate may be listed twice. */
+function settleSite(name: string, candidates: Candidate[]): Site {
+  const hasSeveral = new Set(candidates).size > 1;
+  const isGuarded = candidates.some(({ route, needsPath }) => isGuard(route) && (needsPath || hasSeveral));
+  const site: Site = { key: hex(name), candidates, isGuarded, entries: [], choices: [] };
+  for (const scheme of ['http', 'https'] as const) {
+    const serving = candidates.filter(({ route }) => route.schemes.includes(scheme));
+    for (const [path, contenders] of contendersByPath(serving)) {
+      const value = settle(contenders, { site: name, scheme, path }, site.choices);
+      site.entries.push([site.key + schemeLetters[scheme] + hex(path), value]);
+    }
+  }
+  return site;
 }
 
 function isGuard({ isClosed, middlewares }: Route): boolean {
@@ -109,7 +131,7 @@ function byPriority(a: Candidate, b: Candidate): number {
 function settle(
   contenders: readonly Candidate[],
   { site, scheme, path }: { site: string; scheme: Scheme; path: string },
-  choices: RouteMap['choices'],
+  choices: Site['choices'],
 ): string {
   const open: Choice[] = [];
   const winner = contenders.find(({ match, backend }) => {
@@ -123,7 +145,7 @@ function settle(
   const backend = winner?.backend ?? notFoundBackend;
   if (open.length > 0) {
     const mark = digest(open);
-    choices.set(mark, open);
+    choices.push([mark, open]);
     return `@${mark}/${backend}`;
   }
   const { target, redirectsToHttps } = winner?.route ?? {};

@@ -50,10 +50,14 @@ describe('the route table', () => {
     [labelsOf('web', a, { 'm.forwardauth.address': 'http://sso' }), 'there is no service sso'],
     [labelsOf('web', a, { 'm.compress': 'true', 'm.addprefix.prefix': '/x' }), 'it has several types'],
     [{ ...labelsOf('web', a), 'traefik.http.services.b.loadbalancer.server.port': '1' }, 'several services'],
-    [{ ...labelsOf('web', a), 'traefik.http.services.web.loadbalancer.server.url': 'http://x' }, 'server.url'],
+    [
+      { ...labelsOf('web', a), 'traefik.http.services.web.loadbalancer.server.url': 'http://x' },
+      'server.url',
+    ],
   ];
   it('says why a Traefik router is not served', () => {
-    for (const [web, reason] of errors) expect(tableOf({ web }).get('web')?.statuses[0]?.error).to.include(reason);
+    for (const [web, reason] of errors)
+      expect(tableOf({ web }).get('web')?.statuses[0]?.error).to.include(reason);
   });
 
   it('warns of Traefik labels that have no effect', () => {
@@ -76,8 +80,10 @@ describe('the route table', () => {
 
   it("takes a middleware from the router's own stack first, and closes the route where that leaves a choice", () => {
     const inStack = (stack: string, labels: Labels) => ({ ...labels, 'com.docker.stack.namespace': stack });
-    const defining = (stack: string) => inStack(stack, labelsOf(stack, `Host(\`${stack}\`)`, { 'm.addprefix.prefix': `/${stack}` }));
-    const using = (stack: string) => inStack(stack, labelsOf(`${stack}2`, `Host(\`${stack}2\`)`, {}, { middlewares: 'm' }));
+    const defining = (stack: string) =>
+      inStack(stack, labelsOf(stack, `Host(\`${stack}\`)`, { 'm.addprefix.prefix': `/${stack}` }));
+    const using = (stack: string) =>
+      inStack(stack, labelsOf(`${stack}2`, `Host(\`${stack}2\`)`, {}, { middlewares: 'm' }));
     const table = tableOf({ x: defining('x'), y: defining('y'), y2: using('y'), z2: using('z') });
     expect(table.get('y2')?.routes[0]?.middlewares).to.deep.equal([{ kind: 'add-prefix', prefix: '/y' }]);
     expect(table.get('z2')?.statuses[0]).to.include({
@@ -100,23 +106,26 @@ describe('the route table', () => {
     const ids = ['s0', 's1', 's2', 's3'];
     const shown = (table: RouteTable) =>
       ids.map((id) => JSON.stringify([table.get(id)?.routes, table.get(id)?.statuses, table.isReached(id)]));
-    const property = fc.property(fc.array(fc.tuple(fc.nat(3), fc.constantFrom(...variants)), { minLength: 12 }), (steps) => {
-      const table = new RouteTable({ readsTraefikLabels: true });
-      const current = new Map<ServiceId, RoutedService | undefined>();
-      for (const [index, labels] of steps) {
-        const id = ids[index] as ServiceId;
-        const before = shown(table);
-        current.set(id, labels && service(id, labels, index));
-        table.set(id, current.get(id));
-        const changed = [...table.settle()];
-        const fresh = new RouteTable({ readsTraefikLabels: true });
-        for (const entry of current) fresh.set(...entry);
-        fresh.settle();
-        const after = shown(table);
-        expect([after, table.hasRoutes]).to.deep.equal([shown(fresh), fresh.hasRoutes]);
-        expect(changed).to.include.members(ids.filter((_, each) => before[each] !== after[each]));
-      }
-    });
+    const property = fc.property(
+      fc.array(fc.tuple(fc.nat(3), fc.constantFrom(...variants)), { minLength: 12 }),
+      (steps) => {
+        const table = new RouteTable({ readsTraefikLabels: true });
+        const current = new Map<ServiceId, RoutedService | undefined>();
+        for (const [index, labels] of steps) {
+          const id = ids[index] as ServiceId;
+          const before = shown(table);
+          current.set(id, labels && service(id, labels, index));
+          table.set(id, current.get(id));
+          const changed = [...table.settle()];
+          const fresh = new RouteTable({ readsTraefikLabels: true });
+          for (const entry of current) fresh.set(...entry);
+          fresh.settle();
+          const after = shown(table);
+          expect([after, table.hasRoutes]).to.deep.equal([shown(fresh), fresh.hasRoutes]);
+          expect(changed).to.include.members(ids.filter((_, each) => before[each] !== after[each]));
+        }
+      },
+    );
     fc.assert(property, { seed: 24, numRuns: 25 });
   });
 
@@ -125,7 +134,10 @@ describe('the route table', () => {
     const many = Array.from({ length: 200 }, (_, index) => [`s${index}`, using(`s${index}`)]);
     const table = tableOf({ lib: labelsOf('lib', a, { 'm.compress': 'true' }), ...Object.fromEntries(many) });
     table.set('more' as ServiceId, service('more', using('more')));
-    table.set('lib' as ServiceId, service('lib', { ...labelsOf('lib', a, { 'm.compress': 'true' }), team: 'x' }));
+    table.set(
+      'lib' as ServiceId,
+      service('lib', { ...labelsOf('lib', a, { 'm.compress': 'true' }), team: 'x' }),
+    );
     expect([...table.settle()]).to.deep.equal(['more']);
   });
 });

@@ -1,5 +1,5 @@
 /** The routes of all services. A change of one service costs work only for the services that it affects. */
-import type { ServiceId } from '#libs/model';
+import { extended, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Route } from '../contract.js';
 import { offersOf, resolveService, type ServiceRoutes } from './resolve.js';
@@ -139,7 +139,7 @@ export class RouteTable {
         return all.sort((a, b) => a.createdAtMs - b.createdAtMs || (a.id < b.id ? -1 : 1));
       },
     });
-    return { ...resolved, keys };
+    return extended(resolved, { keys });
   }
 
   #enter(facts: ServiceFacts): void {

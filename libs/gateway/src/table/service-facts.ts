@@ -1,5 +1,5 @@
 /** All that the route table needs to know of a service. While it stays equal, no route can change. */
-import { canScaleToZero, type Service, type ServiceId, type ServiceSpec } from '#libs/model';
+import { canScaleToZero, extended, type Service, type ServiceId, type ServiceSpec } from '#libs/model';
 import type { Rule, Scheme } from '../contract.js';
 import { digest } from '../haproxy/text.js';
 import type { Declaration, DeclaredRoute } from '../labels/declaration.js';
@@ -36,8 +36,7 @@ export function declarationOf(
 
 export function factsOf(service: RoutedService, readsTraefikLabels: boolean): ServiceFacts {
   const { id, spec, createdAtMs, routeClaims, traffic } = service;
-  return {
-    ...declarationOf(spec, readsTraefikLabels),
+  return extended(declarationOf(spec, readsTraefikLabels), {
     id,
     name: spec.Name,
     stack: spec.Labels?.['com.docker.stack.namespace'],
@@ -50,7 +49,7 @@ export function factsOf(service: RoutedService, readsTraefikLabels: boolean): Se
     holds: canScaleToZero(spec),
     // By the label too, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || spec.Labels?.['enxame.rollout'] !== undefined,
-  };
+  });
 }
 
 /** What only one service can have. Rules that differ in priority do not conflict, because one of them wins. */
