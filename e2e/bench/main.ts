@@ -1,6 +1,7 @@
 /** `npm run bench -- NAME...`: figures, always beside a peer in the same run. */
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { benchAutoscale } from './autoscale.js';
 import { benchBalance } from './balance.js';
 import { benchBuild } from './build.js';
 import { benchContainers } from './containers.js';
@@ -25,6 +26,7 @@ import { benchStart } from './start.js';
 const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
   start: benchStart,
+  autoscale: () => benchAutoscale(isQuick),
   containers: benchContainers,
   dashboard: () => benchDashboard(isQuick),
   failover: benchFailover,
