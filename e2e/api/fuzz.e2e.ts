@@ -203,7 +203,7 @@ const targets: Record<string, [examples: string[], call: (text: string) => Call]
     },
   ],
   'autoscaling and start order': [
-    ['1..5', 'http://localhost:8080/queue', '1m30s', 'db:healthy,migrate:completed'],
+    ['0..5', 'http://localhost:8080/queue', '1m30s', 'db:healthy,migrate:completed'],
     (text) => {
       const call = service({});
       const name = ['scale', 'scale.url', 'scale.idle', 'depends-on'][text.length % 4]!;

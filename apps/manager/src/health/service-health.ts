@@ -147,7 +147,8 @@ export function troubleOf(
   task: Readonly<Task>,
   nowMs: number,
 ): TaskTrouble {
-  const { state, atMs, error, container } = task.status;
+  const { state, atMs, container } = task.status;
+  const error = task.status.error ?? (isWanted(task) ? task.waitsFor : undefined);
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
   const refusals = candidates.flatMap((candidate) => {

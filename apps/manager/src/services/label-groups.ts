@@ -1,8 +1,9 @@
 /** Every feature's service labels, in the order of `docs/labels.md`. */
 import { gatewayLabels } from '#libs/gateway';
 import { stackLabels, type LabelGroup } from '#libs/model';
-import { cronLabels, dependencyLabels, rolloutLabels, scaleLabels, volumeLabels } from '#libs/orchestrator';
+import { cronLabels, dependencyLabels, rolloutLabels, volumeLabels } from '#libs/orchestrator';
 import { placementLabels } from '#libs/scheduler';
+import { autoscalingLabels } from '../autoscaling/label-rules.js';
 import { certificateLabels } from '../certificates/own-certificate.js';
 import { routeWarnings } from '../gateway/route-warnings.js';
 
@@ -10,7 +11,7 @@ export const labelGroups: readonly LabelGroup[] = [
   { ...gatewayLabels, warnings: routeWarnings },
   certificateLabels,
   rolloutLabels,
-  scaleLabels,
+  autoscalingLabels,
   dependencyLabels,
   cronLabels,
   placementLabels,

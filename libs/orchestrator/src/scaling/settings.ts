@@ -122,15 +122,6 @@ function check(spec: ServiceSpec): void {
     );
   if (settings.url && spec.TaskTemplate.Networks?.some(({ Target }) => Target === hostNetwork))
     refuse(label.url, 'tasks on the host network have no address of their own to ask');
-  const hasRoute = Object.keys(labels).some((name) => /^(enxame\.http$|traefik\.http\.)/i.test(name));
-  if (hasRoute) return;
-  if (settings.range.min === 0)
-    refuse(
-      scaleLabel,
-      'only a request through the gateway starts a service that was scaled to zero. Add the label enxame.http, or use a minimum of 1',
-    );
-  if (settings.targets.requests !== undefined)
-    refuse(label.requests, 'requests are counted by the gateway. Add the label enxame.http');
 }
 
 export const scaleLabels: LabelGroup = {

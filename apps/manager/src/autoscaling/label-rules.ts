@@ -1,0 +1,24 @@
+/** The rules of `enxame.scale` that depend on the gateway. Pure. */
+import { hasTraefikLabels, httpLabel } from '#libs/gateway';
+import { canScaleToZero, invalidLabel, scaleLabel, type LabelGroup } from '#libs/model';
+import { scaleLabels } from '#libs/orchestrator';
+import { gatewaySettings } from '../gateway/gateway-settings.js';
+
+const requestsLabel = `${scaleLabel}.requests`;
+
+export const autoscalingLabels: LabelGroup = {
+  ...scaleLabels,
+  check(spec, view) {
+    scaleLabels.check(spec, view);
+    const labels = spec.Labels ?? {};
+    const [range, requests] = [labels[scaleLabel], labels[requestsLabel]];
+    if (range === undefined || labels[httpLabel] !== undefined) return;
+    if (hasTraefikLabels(labels) && gatewaySettings(view).readsTraefikLabels) return;
+    const advice = hasTraefikLabels(labels)
+      ? 'Run "enxame gateway enable --traefik-labels" first'
+      : `Add the label ${httpLabel}`;
+    if (canScaleToZero(spec))
+      throw invalidLabel(scaleLabel, range, `only a request through the gateway starts a service from zero. ${advice}, or use a minimum of 1`);
+    if (requests !== undefined) throw invalidLabel(requestsLabel, requests, `requests are counted by the gateway. ${advice}`);
+  },
+};
