@@ -1,9 +1,12 @@
 /** `npm run bench -- autoscale`: starting from zero, a jump in load and a steady load, with the demo image on three nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { autoscalingOf, createDemo, untilScaled } from '../harness/autoscaled.js';
+import { autoscalingOf, createDemo } from '../harness/autoscaled.js';
 import { eventually, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 import { machineLoad, spread, summarize } from './figures.js';
+
+/** For the count to reach the new load. */
+const settleMs = 12_000;
 
 export async function benchAutoscale(isQuick: boolean): Promise<void> {
   const cluster = new TestCluster('bench-autoscale');
@@ -30,7 +33,12 @@ async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: numb
     await sleep(300);
   };
   // With a replica on every node at first, each has the image, as after any deployment that has run there.
-  await createDemo(cluster, 'sleepy', ['enxame.http=sleepy.localhost', 'enxame.scale=0..3', 'enxame.scale.idle=1s'], '--replicas=3');
+  await createDemo(
+    cluster,
+    'sleepy',
+    ['enxame.http=sleepy.localhost', 'enxame.scale=0..3', 'enxame.scale.idle=1s'],
+    '--replicas=3',
+  );
   await gateway.until(url);
   const times: number[] = [];
   for (let run = 0; run < runs; run++) {
@@ -40,18 +48,28 @@ async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: numb
     times.push(performance.now() - startedAt);
     if (status !== 200) throw new Error(`the request that started the service got status ${status}`);
   }
-  console.log(`from zero tasks to the answer, with the TLS handshake, ${runs} runs: ${spread(summarize(times))} ms (aim: median under 150)`);
+  console.log(
+    `from zero tasks to the answer, with the TLS handshake, ${runs} runs: ${spread(summarize(times))} ms (aim: median under 150)`,
+  );
 
   await untilAsleep();
-  const answers = await Promise.allSettled(Array.from({ length: 500 }, (_, turn) => gateway.send(url, nodeOf(turn))));
+  const answers = await Promise.allSettled(
+    Array.from({ length: 500 }, (_, turn) => gateway.send(url, nodeOf(turn))),
+  );
   const failed = answers.filter((answer) => answer.status === 'rejected' || answer.value.status !== 200);
   console.log(`500 requests at once to zero tasks: ${failed.length} failed (aim: 0)`);
 }
 
 async function underLoad(cluster: TestCluster, gateway: GatewayClient, steadyMs: number): Promise<void> {
-  const url = 'https://web.localhost/?delay=700';
+  // Slow answers keep the requests open, instead of the clients busy with handshakes.
+  const url = 'https://web.localhost/?delay=2500';
   // A short window, so that any flapping shows within the run.
-  const labels = ['enxame.http=web.localhost', 'enxame.scale=1..20', 'enxame.scale.requests=10', 'enxame.scale.down-after=10s'];
+  const labels = [
+    'enxame.http=web.localhost',
+    'enxame.scale=1..20',
+    'enxame.scale.requests=10',
+    'enxame.scale.down-after=10s',
+  ];
   await createDemo(cluster, 'web', labels);
   await gateway.until(url);
   const counts = { sent: 0, failed: 0, isOver: false };
@@ -68,16 +86,22 @@ async function underLoad(cluster: TestCluster, gateway: GatewayClient, steadyMs:
     await sleep(10_000);
     const startedAt = performance.now();
     clients.push(...Array.from({ length: 54 }, client));
-    await eventually('a second running task', 60_000, async () => (await autoscalingOf(cluster, 'web')).runningTasks > 1);
+    await eventually(
+      'a second running task',
+      60_000,
+      async () => (await autoscalingOf(cluster, 'web')).runningTasks > 1,
+    );
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
     console.log(`from 6 to 60 open requests: another task runs after ${seconds} s (aim: 3)`);
 
-    await untilScaled(cluster, 'web', 6);
+    await sleep(settleMs);
     const steadyFromMs = Date.now();
     await sleep(steadyMs);
-    const { decisions } = await autoscalingOf(cluster, 'web');
+    const { decisions, replicas } = await autoscalingOf(cluster, 'web');
     const changes = decisions.filter(({ time }) => Date.parse(time) > steadyFromMs);
-    console.log(`60 open requests for ${steadyMs / 1000} s: ${changes.length} changes of the count (aim: 0)`);
+    console.log(
+      `60 open requests for ${steadyMs / 1000} s: ${changes.length} changes of the count, which is ${replicas} (aim: 0 changes)`,
+    );
     for (const { from, to, reason } of changes.reverse()) console.log(`  ${from} -> ${to}: ${reason}`);
   } finally {
     counts.isOver = true;

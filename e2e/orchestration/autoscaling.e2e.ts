@@ -10,18 +10,30 @@ describe('autoscaling and start order', function () {
   const cluster = new TestCluster('e2e-autoscaling', 1);
   const gateway = new GatewayClient(cluster);
   const since = String(Math.floor(Date.now() / 1000));
-  const inspect = (name: string, format: string) => cluster.docker(['service', 'inspect', '--format', format, name]);
+  const inspect = (name: string, format: string) =>
+    cluster.docker(['service', 'inspect', '--format', format, name]);
 
   before(async () => {
     await cluster.up();
     await cluster.loadDemo();
     const queue = ['enxame.scale=1..5', 'enxame.scale.url=:8080/number', 'enxame.scale.url.target=100'];
-    const web = ['enxame.http=web.localhost', 'enxame.scale=0..3', 'enxame.scale.requests=2', 'enxame.scale.idle=3s'];
+    const web = [
+      'enxame.http=web.localhost',
+      'enxame.scale=0..3',
+      'enxame.scale.requests=2',
+      'enxame.scale.idle=3s',
+    ];
     await Promise.all([
       createDemo(cluster, 'web', web),
       createDemo(cluster, 'queue', queue, '--env=DEMO_NUMBER=250'),
       createDemo(cluster, 'busy', ['enxame.scale=1..2'], '--env=DEMO_BUSY=3', '--reserve-cpu=0.005'),
-      createDemo(cluster, 'large', ['enxame.scale=1..2', 'enxame.scale.memory=50'], '--env=DEMO_EAT_MIB=16', '--reserve-memory=16m'),
+      createDemo(
+        cluster,
+        'large',
+        ['enxame.scale=1..2', 'enxame.scale.memory=50'],
+        '--env=DEMO_EAT_MIB=16',
+        '--reserve-memory=16m',
+      ),
     ]);
   });
   after(() => cluster.end());
@@ -29,7 +41,9 @@ describe('autoscaling and start order', function () {
   it('stops an idle service, starts it for held requests, and follows the open ones', async () => {
     await untilScaled(cluster, 'web', 0);
     const answers = await Promise.all(
-      Array.from({ length: 20 }, (_, at) => gateway.send('https://web.localhost/', { node: 1 + (at % 2), waitMs: 60_000 })),
+      Array.from({ length: 20 }, (_, at) =>
+        gateway.send('https://web.localhost/', { node: 1 + (at % 2), waitMs: 60_000 }),
+      ),
     );
     expect(answers.filter(({ status }) => status !== 200)).to.deep.equal([]);
 
@@ -37,7 +51,11 @@ describe('autoscaling and start order', function () {
     try {
       await untilScaled(cluster, 'web', 3);
       await eventually('the open requests in the stats', 30_000, async () => {
-        const { body } = await cluster.ask<Operations['getStats']['response']>(1, 'GET', '/enxame/v1/stats?id=web');
+        const { body } = await cluster.ask<Operations['getStats']['response']>(
+          1,
+          'GET',
+          '/enxame/v1/stats?id=web',
+        );
         return body.items[0]?.traffic?.openRequests === sockets.length;
       });
     } finally {
@@ -46,27 +64,55 @@ describe('autoscaling and start order', function () {
     const { decisions } = await untilScaled(cluster, 'web', 0);
     expect(decisions[0]).to.include({ from: 3, to: 0, reason: 'no requests for 3s' });
     const metrics = await (await fetch(`http://${cluster.addressOf(2)}:9323/metrics`)).text();
-    expect(metrics).to.match(/^traefik_service_requests_total\{code="200",method="GET",.*service="web@swarm"\} \d+$/m);
+    expect(metrics).to.match(
+      /^traefik_service_requests_total\{code="200",method="GET",.*service="web@swarm"\} \d+$/m,
+    );
   });
 
   it('follows CPU, memory and a reported number, and says why', async () => {
-    expect((await untilScaled(cluster, 'busy', 2)).decisions[0]?.reason).to.match(/^cpu at \d+% \(target 70%\)$/);
-    expect((await untilScaled(cluster, 'large', 2)).decisions[0]?.reason).to.match(/^memory at 1\d\d% \(target 50%\)$/);
+    expect((await untilScaled(cluster, 'busy', 2)).decisions[0]?.reason).to.match(
+      /^cpu at \d+% \(target 70%\)$/,
+    );
+    expect((await untilScaled(cluster, 'large', 2)).decisions[0]?.reason).to.match(
+      /^memory at 1\d\d% \(target 50%\)$/,
+    );
     await untilScaled(cluster, 'queue', 3);
     const reason = 'the service reports 250 (target 100 per task)';
-    const shown = await run(process.execPath, [enxameMain, 'autoscale', 'queue'], { env: cluster.dockerEnvironment() });
-    expect(shown.stdout).to.match(/^queue +3\/3 +1\.\.5 +url /m).and.include(`1 -> 3   ${reason}`);
+    const shown = await run(process.execPath, [enxameMain, 'autoscale', 'queue'], {
+      env: cluster.dockerEnvironment(),
+    });
+    expect(shown.stdout)
+      .to.match(/^queue +3\/3 +1\.\.5 +url /m)
+      .and.include(`1 -> 3   ${reason}`);
     const until = String(Math.ceil(Date.now() / 1000));
-    const events = await cluster.docker(['events', '--since', since, '--until', until, '--filter', 'type=service']);
+    const events = await cluster.docker([
+      'events',
+      '--since',
+      since,
+      '--until',
+      until,
+      '--filter',
+      'type=service',
+    ]);
     expect(events).to.include(`replicas.new=3, replicas.old=1, scale.reason=${reason}`);
   });
 
   it('keeps the count through an update and a rollback, and the rollback target through scaling', async () => {
     await untilScaled(cluster, 'queue', 3);
-    await cluster.docker(['service', 'update', '--detach', '--no-resolve-image', '--label-add', 'team=a', 'queue']);
+    await cluster.docker([
+      'service',
+      'update',
+      '--detach',
+      '--no-resolve-image',
+      '--label-add',
+      'team=a',
+      'queue',
+    ]);
     await cluster.docker(['service', 'scale', '--detach', 'queue=4']);
     await cluster.docker(['service', 'rollback', '--detach', 'queue']);
-    expect(await inspect('queue', '{{.Spec.Mode.Replicated.Replicas}} [{{index .Spec.Labels "team"}}]')).to.equal('4 []');
+    expect(
+      await inspect('queue', '{{.Spec.Mode.Replicated.Replicas}} [{{index .Spec.Labels "team"}}]'),
+    ).to.equal('4 []');
     expect((await autoscalingOf(cluster, 'queue')).decisions[0]?.reason).to.equal('set by hand');
   });
 
@@ -75,7 +121,9 @@ describe('autoscaling and start order', function () {
       const tasks = await cluster.allRunning(name, 1, 90_000);
       const container = tasks[0]!.Status.ContainerStatus!.ContainerID;
       const node = name === 'db' ? 2 : 1;
-      return Date.parse(await cluster.docker(['inspect', '--format', '{{.State.StartedAt}}', container], { node }));
+      return Date.parse(
+        await cluster.docker(['inspect', '--format', '{{.State.StartedAt}}', container], { node }),
+      );
     };
     const on = (node: number) => [`--constraint=node.hostname==node-${node}`, '--restart-delay=0s'];
     await cluster.docker(['service', 'rm', 'web', 'queue', 'busy', 'large']);
@@ -84,7 +132,14 @@ describe('autoscaling and start order', function () {
       const shown = await cluster.docker(['service', 'ps', '--no-trunc', 'app']);
       return /Ready .*waiting for service db to be healthy: it does not exist/.test(shown);
     });
-    await createDemo(cluster, 'migrate', ['enxame.depends-on=db'], '--mode=replicated-job', '--env=DEMO_EXIT_AFTER=300', '--env=DEMO_EXIT_CODE=0');
+    await createDemo(
+      cluster,
+      'migrate',
+      ['enxame.depends-on=db'],
+      '--mode=replicated-job',
+      '--env=DEMO_EXIT_AFTER=300',
+      '--env=DEMO_EXIT_CODE=0',
+    );
     // Alone, db would come back two seconds after app.
     await createDemo(cluster, 'db', [], ...on(2), '--restart-delay=2s');
     expect((await startedAt('app')) - (await startedAt('db'))).to.be.above(300);

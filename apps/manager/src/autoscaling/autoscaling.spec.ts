@@ -87,7 +87,18 @@ describe('autoscaling in the API', () => {
     ['enxame.scale', '1..99999', 'expected MIN..MAX'],
     ['enxame.scale', '1..2', 'replicated mode', { Mode: { Global: {} } }],
     ['enxame.scale', '0..2', 'Add the label enxame.http'],
-    ['enxame.scale', '0..2', '--traefik-labels', { Labels: { 'enxame.scale': '0..2', 'traefik.enable': 'true', 'traefik.http.routers.a.rule': 'Host(`a`)' } }],
+    [
+      'enxame.scale',
+      '0..2',
+      '--traefik-labels',
+      {
+        Labels: {
+          'enxame.scale': '0..2',
+          'traefik.enable': 'true',
+          'traefik.http.routers.a.rule': 'Host(`a`)',
+        },
+      },
+    ],
     ['enxame.scale.cpu', '0', 'a percentage'],
     ['enxame.scale.memory', '80%', '--reserve-memory'],
     ['enxame.scale.requests', '10', 'Add the label enxame.http'],

@@ -18,7 +18,12 @@ export const autoscalingLabels: LabelGroup = {
       ? 'Run "enxame gateway enable --traefik-labels" first'
       : `Add the label ${httpLabel}`;
     if (canScaleToZero(spec))
-      throw invalidLabel(scaleLabel, range, `only a request through the gateway starts a service from zero. ${advice}, or use a minimum of 1`);
-    if (requests !== undefined) throw invalidLabel(requestsLabel, requests, `requests are counted by the gateway. ${advice}`);
+      throw invalidLabel(
+        scaleLabel,
+        range,
+        `only a request through the gateway starts a service from zero. ${advice}, or use a minimum of 1`,
+      );
+    if (requests !== undefined)
+      throw invalidLabel(requestsLabel, requests, `requests are counted by the gateway. ${advice}`);
   },
 };

@@ -239,7 +239,10 @@ describe('what a token may write', function () {
       ['secret shop_eu_key is outside', spec({ Secrets: [{ SecretID, SecretName: 'shop_mine', File }] })],
       ['config shop_eu_key is outside', spec({ Configs: [{ ConfigID, ConfigName: 'shop_mine', File }] })],
       ['network shop_eu_net is outside', spec({}, { Networks: [{ Target: 'shop_eu_net' }] })],
-      ['service shop_eu_db is outside', spec({}, {}, { Labels: { [stackLabel]: 'shop', 'enxame.depends-on': 'eu_db' } })],
+      [
+        'service shop_eu_db is outside',
+        spec({}, {}, { Labels: { [stackLabel]: 'shop', 'enxame.depends-on': 'eu_db' } }),
+      ],
       ['belongs to stack shop_eu', volume('shop_eu_data')],
       ['does not start with', volume('data')],
       ['a service outside its stacks uses it', volume('shop_shared')],
