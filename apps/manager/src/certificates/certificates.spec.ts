@@ -98,7 +98,7 @@ describe('certificates in the manager', function () {
       blog_later: 403,
       shop_of_blog: 403,
       'shop_tls,blog_tls': 403,
-      'a/b': 400,
+      'shop_a/b': 400,
       shop_tls: 201,
     };
     for (const [secret, status] of Object.entries(statuses)) {
