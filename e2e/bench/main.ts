@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { benchAutoscale } from './autoscale.js';
 import { benchBalance } from './balance.js';
 import { benchBuild } from './build.js';
+import { benchCanary } from './canary.js';
 import { benchContainers } from './containers.js';
 import { benchCron } from './cron.js';
 import { benchDeploy } from './deploy.js';
@@ -36,6 +37,7 @@ const benches: Record<string, () => Promise<void>> = {
   build: benchBuild,
   balance: benchBalance,
   rollout: benchRollout,
+  canary: () => benchCanary(isQuick),
   plan: async () => benchPlan(),
   place: benchPlace,
   cron: () => benchCron(isQuick),

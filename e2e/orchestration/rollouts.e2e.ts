@@ -1,14 +1,13 @@
 /** Canary and blue-green rollouts, the history, and a stack's changing configs and secrets, with the stock docker CLI. */
-import type { Operations } from '#libs/api-client';
 import { expect } from 'chai';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
+import { CanaryService, rolloutReaches, type Rollout } from '../harness/canary-rollouts.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { GatewayClient } from '../harness/gateway.js';
 import { LoadClient } from '../harness/load.js';
-
-type Rollout = Operations['getRollout']['response'];
 
 describe('rollouts', function () {
   this.timeout(180_000);
@@ -30,11 +29,7 @@ describe('rollouts', function () {
   const labels = (flag: string, ...settings: string[]): string[] =>
     settings.flatMap((setting) => [flag, `enxame.${setting}`]);
   const update = (...args: string[]) => cluster.docker(['service', 'update', '--no-resolve-image', ...args]);
-  const reaches = (service: string, state: Rollout['state']): Promise<Rollout> =>
-    eventually(`the rollout of ${service} is ${state}`, 60_000, async () => {
-      const { body } = await cluster.ask<Rollout>(1, 'GET', `/enxame/v1/services/${service}/rollout`);
-      return body.state === state ? body : undefined;
-    });
+  const reaches = (service: string, state: Rollout['state']) => rolloutReaches(cluster, service, state);
 
   /** The share of version 2 among at least 600 new connections. */
   async function shareAt(port: number): Promise<number> {
@@ -45,6 +40,55 @@ describe('rollouts', function () {
     expect(failures).to.deep.equal([]);
     return (versions.get('2') ?? 0) / sent;
   }
+
+  it('roll back a version that fails or is slow, and no client sees a failed GET', async () => {
+    const since = String(Math.floor(Date.now() / 1000));
+    const shop = await new CanaryService(cluster, 'store', {
+      replicas: 2,
+      settings: { steps: '30' },
+    }).create();
+    const stop = shop.load(100);
+    await shop.update('DEMO_FAIL_PERCENT=100');
+    const watched = await enxame('rollout', 'status', '--watch', 'store');
+    await shop.update('DEMO_DELAY_MS=2000');
+    const slow = await shop.ended();
+    expect(await stop()).to.include({ failed: 0 });
+    expect(watched.code).to.equal(1);
+    expect(watched.stdout).to.match(
+      /a high error rate: (\d+) of \1 requests \(100%\) failed on the new version, 0 of/,
+    );
+    expect(slow.message).to.include('Cause: slow responses');
+    const until = String(Math.ceil(Date.now() / 1000));
+    expect(await cluster.docker(['events', '--since', since, '--until', until, '--filter', 'type=service']))
+      .to.include('rollout.message=canary step 1 of 1: 30% of traffic')
+      .and.include('rollout.message=update rolled back due to a high error rate');
+  });
+
+  it('send blue-green traffic to the new version only on request, until the switch', async () => {
+    const options = {
+      replicas: 1,
+      settings: { promote: 'manual', 'step-time': '1s' },
+      strategy: 'blue-green',
+    };
+    const blog = await new CanaryService(cluster, 'blog', options).create();
+    const versionFor = async (headers: Record<string, string> = {}): Promise<string> => {
+      const { body } = await new GatewayClient(cluster).send(`http://${blog.host}/json`, { headers });
+      return String((JSON.parse(body) as { version: unknown }).version);
+    };
+    await blog.update();
+    await reaches('blog', 'waiting');
+    await eventually(
+      'the new version',
+      30_000,
+      async () => (await versionFor({ 'Enxame-Version': 'new' })) === '1',
+    );
+    for (let request = 0; request < 20; request++) expect(await versionFor()).to.equal('0');
+    const stop = blog.load(50);
+    await enxame('rollout', 'promote', 'blog');
+    expect((await blog.ended()).state).to.equal('completed');
+    await eventually('the switch', 30_000, async () => (await versionFor()) === '1');
+    expect(await stop()).to.include({ failed: 0 });
+  });
 
   it('split the connections of a service without a route, and wait for a promotion', async () => {
     const port = 18_431;

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { diffPrograms, readGeneration, removalScript } from './index.js';
+import { buildIpv6Ruleset, diffPrograms, diffRulesets, readGeneration, removalScript } from './index.js';
 import type { BalancerProgram } from './index.js';
 
 const base: BalancerProgram = {
@@ -229,6 +229,32 @@ describe('the kernel takes every script', function () {
       run(removalScript('spec'));
     });
   }
+
+  it('gives some backends a share of the connections, over IPv4 and IPv6', () => {
+    const split = (address: string, backends: string[]) => [
+      {
+        serviceId: 'web',
+        networkId: 'front',
+        address,
+        backends,
+        share: { percent: 10, backends: backends.slice(1) },
+      },
+    ];
+    run(diffPrograms(undefined, { ...base, virtualAddresses: split('10.0.0.9', ['10.0.1.5', '10.0.2.5']) }));
+    const ipv6 = {
+      ...base,
+      containerPrefix: 'e1234-',
+      bridgePrefix: 'e1234-b-',
+      networks: [{ subnet: 'fd00::/64', internal: false }],
+      publishedPorts: [],
+    };
+    const virtualAddresses = split('fd00::9', ['fd00::1', 'fd00::2']);
+    run(diffRulesets(undefined, buildIpv6Ruleset({ ...ipv6, virtualAddresses, localBackends: [] })!));
+    const rules = (family: string): string => nft('list', 'chain', family, 'enxame_spec', 'vip_web_front');
+    expect(rules('ip')).to.match(/random mod 100 < 10 dnat .*\{ 0 : 10.0.2.5 \}\s+dnat to 10.0.1.5/);
+    expect(rules('ip6')).to.match(/random mod 100 < 10 dnat .*\{ 0 : fd00::2 \}\s+dnat to fd00::1/);
+    run(removalScript('spec') + removalScript('spec', 'ip6'));
+  });
 
   it('takes a large program', () => {
     const backends = Array.from({ length: 1000 }, (_, index) => `10.0.${1 + (index >> 8)}.${index & 255}`);

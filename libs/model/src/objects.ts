@@ -344,7 +344,7 @@ export interface Network extends ObjectMeta {
   blocks: Record<NodeId, string[]>;
 }
 
-/** Data that services give their tasks as a file. Only the labels ever change. */
+/** Data that services give their tasks as a file. The data never changes: new content of a stack's object is a new object. */
 export interface Secret extends ObjectMeta {
   id: SecretId;
   /** Writer: user. */

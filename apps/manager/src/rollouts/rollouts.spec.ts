@@ -108,6 +108,21 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     expect([image(), stored().spec.Mode]).to.deep.equal(['web:1', { Replicated: { Replicas: 4 } }]);
   });
 
+  it('streams each step of a rollout as a change', async () => {
+    const token = await api.token('viewer');
+    await deploy(specOf('web:2'), 'updating');
+    const since = api.local.store.view().index;
+    const { revisionId, updateStatus } = stored();
+    await patch({
+      traffic: { revisionId, percent: 50 },
+      updateStatus: { ...updateStatus!, message: 'step 2' },
+    });
+    let lines = '';
+    for await (const chunk of await api.open(token, `GET /enxame/v1/changes?type=rollout&since=${since}`))
+      if ((lines += String(chunk)).includes('"rollout"')) break;
+    expect(lines).to.include('"state":"updating","message":"step 2","percent":50');
+  });
+
   it("counts the gateways' reports by version", async () => {
     await deploy(specOf('web:2'), 'updating');
     const { id, revisionId, previousRevisionId } = stored();
