@@ -27,7 +27,7 @@ export async function benchCron(isQuick: boolean): Promise<void> {
     await cluster.up();
     await loadBusybox(cluster);
     // Every task stays, so that they can be counted against the records.
-    await cluster.docker(['swarm', 'update', '--task-history-limit', '-1']);
+    await cluster.docker(['swarm', 'update', '--task-history-limit', '1000']);
     const label = ['--label', 'enxame.cron=* * * * * *'];
     await cluster.docker([
       'service',

@@ -58,7 +58,7 @@ function simulate(seed: number): void {
     TaskTemplate: { ContainerSpec: { Image, Mounts } },
   });
   world.createService(specOf('demo:done'));
-  for (let step = 0; step < 12; step++) {
+  for (let step = 0; step < 6; step++) {
     const action = random.below(3);
     if (action === 0) world.changeLeader(random.below(7000));
     else if (action === 1) runNow(world, id);

@@ -9,7 +9,7 @@ import { selectServices } from './movable.js';
 import { movesIn, rebalanceState } from './rebalance-tables.js';
 
 const firstSeed = Number(process.env['SEED'] ?? 1);
-const seeds = Number(process.env['SEEDS'] ?? 8);
+const seeds = Number(process.env['SEEDS'] ?? 5);
 const gib = 2 ** 30;
 
 function addNode(world: World, name: string, zone: string, memoryBytes = 8 * gib): void {

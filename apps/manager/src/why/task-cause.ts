@@ -1,6 +1,7 @@
 /** What went wrong with one task, and what to try. Pure. */
 import { isTerminal, type ClusterView, type Service, type Task, type TaskTrouble } from '#libs/model';
 import { dataPlacementOf } from '#libs/orchestrator';
+import { taskState } from '#libs/status';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
@@ -18,6 +19,8 @@ interface Case extends Suspect {
   subject: string;
   /** ` on node-1`, or nothing. */
   where: string;
+  /** The task's state in the words of `enxame status`. */
+  message: string;
 }
 
 /** Docker's text for a container that ended. */
@@ -29,15 +32,16 @@ export function taskCause(view: ClusterView, service: Readonly<Service>, suspect
   const { name, node, state } = suspect.trouble;
   const subject = `Task ${name}`;
   const where = node === undefined ? '' : ` on ${node.hostname}`;
-  const facts: Case = { ...suspect, view, service: service.spec.Name, subject, where };
+  const message = `${subject} ${taskState(suspect.trouble)}`;
+  const facts: Case = { ...suspect, view, service: service.spec.Name, subject, where, message };
   const found = isTerminal(state) ? ended(facts) : state === 'pending' ? unplaced(facts) : notStarted(facts);
   return { ...found, task: name, ...(node && { node: node.hostname }), logLines: suspect.logLines };
 }
 
 function ended(facts: Case): CauseDto {
-  const { service, subject, where, trouble } = facts;
+  const { service, subject, where, message, trouble } = facts;
   if (trouble.state === 'complete') {
-    return cause('exit', `${subject} exited with code 0${where}. A service's command must keep running.`, {
+    return cause('exit', message, {
       suggestions: [
         suggest('Run the program in the foreground, not as a daemon'),
         suggest('If it is meant to run once, create the service with --mode replicated-job'),
@@ -46,8 +50,7 @@ function ended(facts: Case): CauseDto {
   }
   const [, code, reason] = exitPattern.exec(trouble.error ?? '') ?? [];
   if (code === undefined) return couldNotStart(facts);
-  if (reason === 'dockerexec: unhealthy container')
-    return unhealthy(facts, `${subject} was stopped${where} because it was unhealthy.`);
+  if (reason === 'dockerexec: unhealthy container') return unhealthy(facts, message);
   if (reason?.includes('out of memory')) {
     return cause('out-of-memory', `${subject} ran out of memory${where} and was killed.`, {
       suggestions: [
@@ -56,7 +59,7 @@ function ended(facts: Case): CauseDto {
     });
   }
   const isBadCommand = code === '126' || code === '127';
-  return cause('exit', `${subject} exited with code ${code}${where}${reason ? `: ${reason}` : '.'}`, {
+  return cause('exit', message, {
     suggestions: [...(isBadCommand ? [checkCommand(service)] : []), readLogs(service)],
   });
 }
@@ -110,9 +113,8 @@ function unhealthy({ trouble: { healthCheck }, service }: Case, message: string)
 }
 
 function unplaced(facts: Case): CauseDto {
-  const { view, task, trouble, subject } = facts;
+  const { view, task, trouble, message } = facts;
   if (!trouble.error) return notStarted(facts);
-  const message = `${subject} cannot be scheduled: ${trouble.error}`;
   // The scheduler's message says what to do about a volume.
   const data = dataPlacementOf(view, task);
   if (data !== undefined && trouble.error.startsWith(data.waitsFor))

@@ -65,7 +65,7 @@ describe('why a service is not as declared', () => {
       {},
       ['image: Task shop_web.1 could not get the image shop:2 on node-1: No such image: shop:2'],
     ],
-    ['a crash', [exit(3)], {}, ['exit: Task shop_web.1 exited with code 3 on node-1.']],
+    ['a crash', [exit(3)], {}, ['exit: Task shop_web.1 exited with code 3 on node-1 2 seconds ago.']],
     [
       'too little memory',
       [exit(137, ': killed by the kernel: out of memory')],
@@ -77,7 +77,7 @@ describe('why a service is not as declared', () => {
       [exit(0, ': dockerexec: unhealthy container')],
       { healthLog },
       [
-        'unhealthy: Task shop_web.1 was stopped on node-1 because it was unhealthy.',
+        'unhealthy: Task shop_web.1 was stopped on node-1 2 seconds ago because it was unhealthy.',
         'The health check exited with code 7: connection refused',
       ],
     ],
@@ -142,7 +142,10 @@ describe('why a service is not as declared', () => {
       'an update that was rolled back',
       [{ ...exit(1), revisionId: 'abandoned' }, task('running')],
       { service: rolledBack },
-      ['exit: Task shop_web.1 exited with code 1 on node-1.', 'rollout: The last update was rolled back.'],
+      [
+        'exit: Task shop_web.1 exited with code 1 on node-1 2 seconds ago.',
+        'rollout: The last update was rolled back.',
+      ],
     ],
     ['a rollback on request', [task('running')], { service: rolledBack }, []],
   ];
