@@ -18,6 +18,10 @@ import { gatewayUserId, type GatewayFolder } from './gateway-folder.js';
 export const challengeSockets = { http: 'http-challenge.sock', tls: 'tls-challenge.sock' } as const;
 /** Twice what HAProxy accepts as a request's head. */
 const questionBytesMax = 64 * 1024;
+/** Waking up for every log line would cost more than HAProxy spends on the request. */
+const logPauseMs = 50;
+/** A read of this size means that more is waiting. */
+const backlogBytesMin = 32 * 1024;
 const failed: Verdict = { isAllowed: false, status: 500 };
 
 export interface HaproxyCallbacksOptions {
@@ -66,7 +70,8 @@ export class HaproxyCallbacks {
 
   #server(serve: (socket: Socket) => void): Server {
     const { faults } = this.#options;
-    return createServer((socket) => {
+    // Without a buffer of its own, a paused socket really stops reading.
+    return createServer({ highWaterMark: 1 }, (socket) => {
       this.#sockets.add(socket);
       socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
       const domain = {
@@ -110,6 +115,9 @@ export class HaproxyCallbacks {
         const record = parseLogLine(line);
         if (record !== undefined) this.#options.finished(record);
       }
+      if (chunk.length >= backlogBytesMin) return;
+      socket.pause();
+      setTimeout(() => socket.resume(), logPauseMs).unref();
     });
   }
 }
