@@ -71,11 +71,15 @@ export async function startTraefik({
     return undefined;
   }
   const port = 9443;
-  const each = (value: (host: string, name: string) => object): object =>
-    Object.fromEntries(hosts.map((host, index) => [`r${index}`, value(host, `r${index}`)]));
+  const each = (value: (host: string, name: string, index: number) => object): object =>
+    Object.fromEntries(hosts.map((host, index) => [`r${index}`, value(host, `r${index}`, index)]));
   const config = {
     http: {
-      routers: each((host, service) => ({ rule: `Host(\`${host}\`)`, service, tls: {} })),
+      // Traefik tries its routers in order of priority. The first host, which is measured, gets the middle one.
+      routers: each((host, service, index) => {
+        const priority = index === 0 ? Math.ceil(hosts.length / 2) : index;
+        return { rule: `Host(\`${host}\`)`, service, priority, tls: {} };
+      }),
       services: each(() => ({ loadBalancer: { servers: [{ url: `http://${target}` }] } })),
     },
     tls: { stores: { default: { defaultCertificate: { certFile: 'certificate.pem', keyFile: 'key.pem' } } } },

@@ -17,6 +17,8 @@ const host = 'web.localhost';
 const routesPerService = 100;
 const protocols = { 'HTTP/1.1': ['--h1', '-c', '64'], 'HTTP/2': ['-c', '8', '-m', '8'] };
 const aims: Record<string, number> = { 'plain HAProxy': 0.9, Traefik: 3 };
+const warmUpRequests = 3_000;
+const runMs = 4_000;
 /** Of `/proc/PID/stat`. */
 const ticksPerSecond = 100;
 
@@ -107,16 +109,25 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
   ];
   const rows: Row[] = [];
   for (const [protocol, options] of Object.entries(protocols)) {
-    const send = (port: number, size: string[]): Promise<number> =>
-      h2load([...options, ...size], `${address}:${port}`);
-    for (const { port } of proxies)
-      await eventually(`port ${port}`, 120_000, () => send(port, ['-n', '2000']));
+    const send = (port: number, count: number): Promise<number> =>
+      h2load([...options, '-n', String(count)], `${address}:${port}`);
+    // By count, because h2load sometimes hangs at the end of a timed run.
+    const counts: number[] = [];
+    for (const { port } of proxies) {
+      await eventually(`port ${port}`, 120_000, () => send(port, 64));
+      const startedAtMs = performance.now();
+      await send(port, warmUpRequests);
+      counts.push(
+        Math.max(warmUpRequests, Math.round((warmUpRequests * runMs) / (performance.now() - startedAtMs))),
+      );
+    }
     const rates = proxies.map((): number[] => []);
     for (let round = 0; round < (isQuick ? 1 : 3); round++) {
       for (const [index, { port, pids }] of proxies.entries()) {
         const before = cpuSeconds(pids);
-        const requests = await send(port, ['-D', '3']);
-        await sleep(100);
+        const requests = await send(port, counts[index]!);
+        // The agent reads the last log lines.
+        await sleep(200);
         rates[index]!.push(requests / (cpuSeconds(pids) - before));
       }
     }
