@@ -68,9 +68,10 @@ export function planOrchestration(
 function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefined {
   const service = input.view.services.get(id);
   if (service === undefined) return undefined;
-  const own = input.view.tasksOfService(id).filter(({ run }) => run === undefined);
+  const tasks = input.view.tasksOfService(id);
+  const own = tasks.filter(({ run }) => run === undefined);
   const board = new ServiceBoard(input, service, own);
-  if (planCron(board) || planTrial(board)) return board;
+  if (planCron(board, tasks) || planTrial(board)) return board;
   for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);
   return board;
 }

@@ -102,7 +102,7 @@ describe('manual', () => {
     expect(paths).to.not.include('enxame installed').and.not.include('enxame cluster');
     const page = manPage(program);
     for (const path of paths.slice(1)) {
-      expect(page).to.contain(`.SS ${path}\n`);
+      expect(page).to.contain(`.SS ${path.replaceAll('-', '\\-')}\n`);
       for (const shell of shells) expect(completion(program, shell)).to.contain(`'${path}'`);
     }
   });

@@ -32,10 +32,10 @@ import { formatInstant, latestTime, nextTime } from './times.js';
 const reasonLengthMax = 300;
 
 /** False for a service without a schedule: its own tasks are for the other planners. */
-export function planCron(board: ServiceBoard): boolean {
+export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[]): boolean {
   const { input, service } = board;
   const { job } = readCron(input.view, service.spec);
-  const boards = new RunBoards(board);
+  const boards = new RunBoards(board, allTasks);
   if (job === undefined) {
     board.write(forgetRuns(input.view, service.id));
     for (const run of boards.all()) for (const task of run.tasks()) run.desire(task, 'remove');
@@ -163,11 +163,11 @@ class RunBoards {
   readonly #parent: ServiceBoard;
   readonly #byNumber = new Map<number, ServiceBoard>();
 
-  constructor(parent: ServiceBoard) {
+  constructor(parent: ServiceBoard, allTasks: readonly Readonly<Task>[]) {
     this.#parent = parent;
     const { input, service } = parent;
     const tasksByRun = new Map<number, Readonly<Task>[]>();
-    for (const task of input.view.tasksOfService(service.id)) {
+    for (const task of allTasks) {
       if (task.run === undefined) continue;
       const tasks = tasksByRun.get(task.run) ?? [];
       tasksByRun.set(task.run, tasks);
