@@ -174,6 +174,8 @@ describe('loading a Compose project', () => {
         withWeb('enviroment: []'),
         'compose.yaml:4: unknown key "enviroment" in services.web (did you mean environment?)',
       ],
+      [withWeb('user:\u00a0a\ntty: true'), 'compose.yaml:4: a non-breaking space follows'],
+      [`name: 店\n${withWeb('')}`, 'invalid project name "店"'],
       [withWeb('ports: 80'), 'compose.yaml:4: services.web.ports must be a list'],
       [
         withWeb('environment:\n  - A: 1'),

@@ -129,10 +129,11 @@ function projectName(
       .replace(/[^a-z0-9_-]/g, '')
       .replace(/^[_-]+/, '');
   // Capitals are allowed here because the names of existing stacks may have them.
-  const name = given || normalized(written() || basename(directory));
+  const source = given || written() || basename(directory);
+  const name = given || normalized(source);
   if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return name;
-  const rule = 'it may contain only letters, digits, "-" and "_". Set one with -p';
-  throw new ComposeError(undefined, `invalid project name ${quoted(given || basename(directory))}: ${rule}`);
+  const rule = 'it may contain only a-z, digits, "-" and "_". Set one with -p';
+  throw new ComposeError(undefined, `invalid project name ${quoted(source)}: ${rule}`);
 }
 
 function isActive(service: Value, profiles: readonly string[]): boolean {

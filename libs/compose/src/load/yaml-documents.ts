@@ -43,6 +43,8 @@ function syntaxError({ code, message }: YAMLError, text: string, at: Origin): Co
     const cause = indentation.includes('\t') ? 'a tab' : /[^ \r]/.test(indentation) && 'a non-breaking space';
     if (cause) return new ComposeError({ ...at, line }, `the line is indented with ${cause}: use spaces`);
   }
+  if (/[:-]\u00a0/.test(lines[at.line - 1] ?? ''))
+    return new ComposeError(at, 'a non-breaking space follows ":" or "-": use a plain space');
   if (code === 'RESOURCE_EXHAUSTION') return new ComposeError(at, 'values are nested too deeply');
   return new ComposeError(at, `invalid YAML: ${message.slice(0, 200)}`);
 }
