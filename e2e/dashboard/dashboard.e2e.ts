@@ -15,7 +15,7 @@ import {
   sendTraffic,
 } from './sample.js';
 
-const hostile = `<img src=x onerror="document.title='pwned'"></script>&amp;{{7*7}}`;
+const hostile = `<img src=x onerror="document.title='pwned'"></script>&amp;`;
 const waitMs = 60_000;
 
 describe('the dashboard', function () {

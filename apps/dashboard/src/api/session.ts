@@ -8,6 +8,9 @@ export type Role = Identity['role'];
 const keyItem = 'enxame-session-key';
 export const sessionKey = (): string | null => localStorage.getItem(keyItem);
 
+// All tabs share one session, so they follow when another tab logs in or out.
+addEventListener('storage', ({ key }) => key === keyItem && location.reload());
+
 export const session = signal<{ state: 'starting' | 'in' } | { state: 'out'; reason?: string }>({
   state: 'starting',
 });
