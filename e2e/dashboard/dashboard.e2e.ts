@@ -163,7 +163,7 @@ describe('the dashboard', function () {
     await button('Change image').click();
     await page.getByLabel('Image', { exact: true }).fill(hostile);
     await page.keyboard.press('Enter');
-    await shows(/reference/i, page.getByRole('alert'));
+    await shows('is not a valid repository/tag', page.getByRole('alert'));
     await answer('Deploy', 'enxame/demo:2');
     await shows('25%', page.locator('.versions'));
     await checkAccessibility();

@@ -35,8 +35,11 @@ export async function readEvidence(client: Client, { node, containerId }: TaskTr
     const { status, body } = await client.call(node.id, 'GET', `${path}/json`, undefined, signal);
     if (status !== 200) return evidence;
     const { Config, State } = body as Inspected;
-    const check = State.Health?.Log?.at(-1);
-    if (check !== undefined && check.ExitCode !== 0)
+    const checks = State.Health?.Log ?? [];
+    // A check that ran while the container was being stopped was killed or never started, and hides the cause.
+    const failing = checks.slice(checks.findLastIndex(({ ExitCode }) => ExitCode === 0) + 1);
+    const check = failing.findLast(({ ExitCode }) => ExitCode > 0 && ExitCode < 128) ?? failing[0];
+    if (check !== undefined)
       evidence.healthCheck = {
         exitCode: check.ExitCode,
         output: lastLines(check.Output).at(-1)?.trim() ?? '',
