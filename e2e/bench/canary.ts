@@ -35,10 +35,11 @@ async function failEverything(cluster: TestCluster, runs: number): Promise<void>
     await service.update('DEMO_FAIL_PERCENT=100');
     if ((await service.ended()).state === 'rolled-back') seconds.push((performance.now() - startMs) / 1000);
   }
-  const { sent, failed } = await stop();
+  const { sent, failures } = await stop();
   console.log(`every request fails: ${seconds.length} of ${runs} rolled back`);
   console.log(`  seconds from the update to the rollback: ${spread(summarize(seconds))}, aim 5`);
-  console.log(`  clients saw ${failed} of ${sent} GETs fail`);
+  console.log(`  clients saw ${failures.length} of ${sent} GETs fail`);
+  for (const failure of failures.slice(0, 3)) console.log(`  ${failure}`);
 }
 
 async function failSome(cluster: TestCluster, runs: number): Promise<void> {
@@ -51,8 +52,9 @@ async function failSome(cluster: TestCluster, runs: number): Promise<void> {
     const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
     console.log(`5% fail: ${state} in step ${steps.length} after ${seconds} s (${steps.at(-1)?.reason})`);
   }
-  const { sent, failed } = await stop();
-  console.log(`5% fail: clients saw ${failed} of ${sent} GETs fail`);
+  const { sent, failures } = await stop();
+  console.log(`5% fail: clients saw ${failures.length} of ${sent} GETs fail`);
+  for (const failure of failures.slice(0, 3)) console.log(`  ${failure}`);
 }
 
 async function quietService(cluster: TestCluster, stepTime: string): Promise<void> {

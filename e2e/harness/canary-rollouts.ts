@@ -53,18 +53,22 @@ export class CanaryService {
   }
 
   /** Sends requests to all nodes in turn, without cookies, until the returned function is called. A random share asks for a 500. */
-  load(requestsPerSecond: number, errorShare = 0): () => Promise<{ sent: number; failed: number }> {
+  load(requestsPerSecond: number, errorShare = 0): () => Promise<{ sent: number; failures: string[] }> {
     const addresses = new GatewayClient(this.cluster).nodes.map((node) => this.cluster.addressOf(node));
     const agent = new Agent({ keepAlive: true });
-    const answers: Promise<boolean>[] = [];
+    const answers: Promise<string | undefined>[] = [];
     const stop = new AbortController();
     const send = (host: string | undefined) =>
-      new Promise<boolean>((resolve) => {
+      new Promise<string | undefined>((resolve) => {
+        const fail = (why: string): void => resolve(`${new Date().toISOString()} ${host}: ${why}`);
         const path = Math.random() < errorShare ? '/json?status=500' : '/json';
         const options = { host, path, headers: { host: this.host }, agent };
         get({ ...options, signal: AbortSignal.timeout(30_000) }, (response) =>
-          response.resume().on('close', () => resolve(response.complete && response.statusCode === 200)),
-        ).on('error', () => resolve(false));
+          response.resume().on('close', () => {
+            if (response.complete && response.statusCode === 200) resolve(undefined);
+            else fail(`status ${response.statusCode}`);
+          }),
+        ).on('error', (error) => fail(error.message));
       });
     const sending = (async () => {
       for (const startMs = performance.now(); !stop.signal.aborted; await sleep(10)) {
@@ -77,7 +81,7 @@ export class CanaryService {
       await sending;
       const results = await Promise.all(answers);
       agent.destroy();
-      return { sent: results.length, failed: results.filter((isOk) => !isOk).length };
+      return { sent: results.length, failures: results.flatMap((failure) => failure ?? []) };
     };
   }
 

@@ -52,7 +52,7 @@ describe('rollouts', function () {
     const watched = await enxame('rollout', 'status', '--watch', 'store');
     await shop.update('DEMO_DELAY_MS=2000');
     const slow = await shop.ended();
-    expect(await stop()).to.include({ failed: 0 });
+    expect((await stop()).failures).to.deep.equal([]);
     expect(watched.code).to.equal(1);
     expect(watched.stdout).to.match(
       /a high error rate: (\d+) of \1 requests \(100%\) failed on the new version, 0 of/,
@@ -87,7 +87,7 @@ describe('rollouts', function () {
     await enxame('rollout', 'promote', 'blog');
     expect((await blog.ended()).state).to.equal('completed');
     await eventually('the switch', 30_000, async () => (await versionFor()) === '1');
-    expect(await stop()).to.include({ failed: 0 });
+    expect((await stop()).failures).to.deep.equal([]);
   });
 
   it('split the connections of a service without a route, and wait for a promotion', async () => {
