@@ -61,6 +61,8 @@ function stickyLine({ sticky }: Target): string | undefined {
 
 function newSideLines({ sticky }: Target): string[] {
   return [
+    // With leastconn, HAProxy 3.0 hangs after a server of weight 0 was added, used and deleted at run time.
+    'balance roundrobin',
     'retries 1',
     'retry-on conn-failure empty-response junk-response 500 501 502 503 504',
     // A tester who asks for the new version wants to see its errors.
