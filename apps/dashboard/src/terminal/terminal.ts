@@ -15,17 +15,19 @@ export interface ShellOptions {
 
 const command = ['sh', '-c', 'if command -v bash >/dev/null; then exec bash; else exec sh; fi'];
 
-/** xterm.js creates style elements, which the content security policy allows only with the page's nonce. */
-function documentWithNonce(): Document {
+/**
+ * xterm.js creates style elements when it opens, which the content security policy allows only with the page's nonce. It
+ * has no option for one, and its `documentOverride` misses the scrollbar's styles.
+ */
+function withNonce(open: () => void): void {
   const nonce = document.querySelector('script')?.nonce;
-  const createElement = (tag: string): HTMLElement =>
-    Object.assign(document.createElement(tag), tag === 'style' && { nonce });
-  return new Proxy(document, {
-    get(target, name) {
-      const member: unknown = name === 'createElement' ? createElement : Reflect.get(target, name);
-      return typeof member === 'function' ? member.bind(target) : member;
-    },
-  });
+  const create = document.createElement.bind(document);
+  document.createElement = (tag: string) => Object.assign(create(tag), tag === 'style' && { nonce });
+  try {
+    open();
+  } finally {
+    Reflect.deleteProperty(document, 'createElement');
+  }
 }
 
 /** Returns the function that closes the shell. */
@@ -36,13 +38,12 @@ export function openShell({ element, containerId, api, openChannel, ended }: She
     fontSize: 13,
     lineHeight: 1.25,
     theme: { background, foreground },
-    documentOverride: documentWithNonce(),
   });
   const fit = new FitAddon();
   terminal.loadAddon(fit);
   // Tab belongs to the shell, so the keyboard needs another way out.
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === 'Tab' && shiftKey));
-  terminal.open(element);
+  withNonce(() => terminal.open(element));
   fit.fit();
   terminal.focus();
   const observer = new ResizeObserver(() => fit.fit());

@@ -1,5 +1,6 @@
 /** Login links, sessions and the live connection, over the real HTTPS port. */
 import {
+  liveFrame,
   livePath,
   liveProtocol,
   sessionKeyHeader,
@@ -183,6 +184,18 @@ describe('the dashboard on the HTTPS port', () => {
         () => responses.some(({ body }) => body?.includes('"live"')) && state.streamed.includes('"live"'),
       );
       expect(responses.filter(({ id }) => id === 2)).to.have.length(1);
+      socket.close();
+    });
+
+    it("carries a shell's input and output", async () => {
+      api.echoUpgrades();
+      const { socket, responses, state, send } = open(await sessionOf('admin'));
+      await once(socket, 'open');
+      send({ type: 'stream', id: 1, method: 'POST', path: '/exec/x/start', body: '{}', upgrade: true });
+      await until('the upgrade', () => responses[0]?.status === 101);
+      const input = ['ls\n', 'x'.repeat(200_000), 'exit\n'];
+      for (const part of input) socket.send(liveFrame(1, Buffer.from(part)));
+      await until('the echo', () => state.streamed.endsWith(input.join('')));
       socket.close();
     });
 

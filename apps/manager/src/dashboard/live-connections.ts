@@ -6,7 +6,7 @@ import { liveProtocol } from '#libs/api-client';
 import { createApiServer, type Exchange } from '#libs/docker-api';
 import { Inject, Injectable } from '@nestjs/common';
 import { createServer } from 'node:http';
-import { duplexPair, type Duplex } from 'node:stream';
+import { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { TokenGate } from '../tokens/https/token-gate.js';
@@ -47,11 +47,34 @@ export class LiveConnections {
   }
 
   #connect(remoteAddress: string | undefined): Duplex {
-    const [client, server] = duplexPair();
+    const [client, server] = connectedPair();
     // The halves of a pair do not close each other. What was written before must still be read.
     client.once('close', () => server.destroy());
     server.once('close', () => client.push(null));
     this.#inner.emit('connection', Object.assign(server, { remoteAddress }));
     return client;
   }
+}
+
+/** Node's own `duplexPair` stalls for good when one half reads during the other's write, as an upgrade's body is read. */
+function connectedPair(): [Duplex, Duplex] {
+  const resumes: ((() => void) | undefined)[] = [];
+  const half = (own: 0 | 1, other: 0 | 1): Duplex =>
+    new Duplex({
+      read() {
+        const resume = resumes[own];
+        resumes[own] = undefined;
+        resume?.();
+      },
+      write(chunk, _encoding, done) {
+        if (pair[other].push(chunk)) done();
+        else resumes[other] = done;
+      },
+      final(done) {
+        pair[other].push(null);
+        done();
+      },
+    });
+  const pair: [Duplex, Duplex] = [half(0, 1), half(1, 0)];
+  return pair;
 }

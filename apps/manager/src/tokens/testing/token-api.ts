@@ -51,6 +51,14 @@ export class TokenApi {
     return this;
   }
 
+  /** From now on the agent accepts upgrades, as for an exec, and echoes what follows the request's head. */
+  echoUpgrades(): void {
+    this.#agent.on('upgrade', (_request, socket) => {
+      socket.write('HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n');
+      socket.on('error', () => socket.destroy()).pipe(socket);
+    });
+  }
+
   async close(): Promise<void> {
     await this.local.close();
     this.#agent.close().closeAllConnections();
