@@ -6,7 +6,7 @@ import { DockerdPeer } from './dockerd.js';
 import { printTable, summarize } from './figures.js';
 import { freshLayers, generateLayers } from './generated-image.js';
 
-const runs = 3;
+const runs = 5;
 /** Of the plain bytes; one base, a few steps on it. */
 const shares = [0.3, 0.25, 0.15, 0.12, 0.1, 0.05, 0.03];
 const plainBytesDefault = 1_060_000_000;

@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- start`: how long until a container runs, how long until a service's replicas all run, and what
- * an idle container costs, beside dockerd and crun in the same run.
+ * an idle container costs, beside dockerd and crun in the same run. `START=1,10` selects the replica counts.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { machineIsIdle } from './idle-machine.js';
 import { idleMemory, isContainerdShim, isOurShim } from './memory.js';
 
 const runs = 20;
-const replicaCounts = [1, 10, 100];
+const replicaCounts = (process.env['START'] ?? '1,10,100').split(',').map(Number);
 const servicesMsMax = 120_000;
 
 export async function benchStart(): Promise<void> {
