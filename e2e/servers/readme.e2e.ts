@@ -1,4 +1,4 @@
-/** Runs the commands in the README's code blocks as they are written: in a fresh clone, and then on bare servers. */
+/** Runs the commands of the README and the tutorial as they are written: in a fresh clone, and then on bare servers. */
 import { expect } from 'chai';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,9 +14,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { eventually, run } from '../harness/cluster.js';
+import { eventually, run, type CommandResult } from '../harness/cluster.js';
 import { MachineCluster } from '../machines/cluster.js';
 import { Laptop } from '../machines/laptop.js';
+import { followTutorialLocally, followTutorialOnServers } from './tutorial.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const readme = readFileSync(join(repository, 'README.md'), 'utf8');
@@ -58,14 +59,13 @@ describe('the commands of the README', function () {
   const servers = MachineCluster.ofThisRun('readme');
   let laptop: Laptop | undefined;
 
+  function trySh(script: string, prefix: string[] = []): Promise<CommandResult> {
+    const [program = '', ...args] = [...prefix, 'sh', '-c', `cd ${directory}; cd enxame 2> /dev/null; ${script}`];
+    return run(program, args, { timeoutMs: 1_200_000 });
+  }
+
   async function sh(script: string, prefix: string[] = []): Promise<string> {
-    const [program = '', ...args] = [
-      ...prefix,
-      'sh',
-      '-c',
-      `cd ${directory}; cd enxame 2> /dev/null; ${script}`,
-    ];
-    const { code, stdout, stderr } = await run(program, args, { timeoutMs: 1_200_000 });
+    const { code, stdout, stderr } = await trySh(script, prefix);
     expect(code, `${script}\n${stdout}${stderr}`).to.equal(0);
     return stdout;
   }
@@ -123,8 +123,8 @@ describe('the commands of the README', function () {
       );
       const exportHost = /export DOCKER_HOST=\S+/.exec(screen)?.[0];
       expect(exportHost, screen).to.be.a('string');
-      const inside = (script: string): Promise<string> =>
-        sh(`${exportHost}; ${script}`, ['nsenter', '--mount', '--net', '--target', `${start.pid}`]);
+      const enter = ['nsenter', '--mount', '--net', '--target', `${start.pid}`];
+      const inside = (script: string): Promise<string> => sh(`${exportHost}; ${script}`, enter);
       writeFileSync(
         join(clone, 'compose.yml'),
         'version: "3.8"\nservices:\n  web:\n    image: enxame/demo:1\n',
@@ -133,6 +133,7 @@ describe('the commands of the README', function () {
       await inside(`${command('create')} && ${command('update')} && ${command('deploy')}`);
       expect(await inside('curl -s localhost:8081')).to.contain('version 2');
       await eventually('a healthy cluster', 120_000, () => inside(`npx ${command('status')}`));
+      await followTutorialLocally((script) => trySh(script, enter), [...all('clone'), ...all('start')]);
     } finally {
       if (start.exitCode === null) process.kill(-start.pid!, 'SIGINT');
       await exited;
@@ -154,16 +155,18 @@ describe('the commands of the README', function () {
     const first = await servers.bootWithout(3);
     laptop = new Laptop(servers.segment);
     for (const number of [1, 2, 3]) await laptop.authorize(servers.machine(number));
-    for (const name of readdirSync(packages).filter((file) => /amd64\.deb$|\.tgz$/.test(file))) {
-      copyFileSync(join(packages, name), join(laptop.home, name));
+    await servers.machine(2).sh('ufw default deny incoming && ufw allow 22/tcp && ufw --force enable');
+    for (const name of readdirSync(packages).filter((file) => file.endsWith('amd64.deb')))
       copyFileSync(join(packages, name), join(first.rootPath, 'root', name));
-    }
     expect(await first.sh(`cd /root; ${command('apt')} < /dev/null`, 600_000)).to.contain('Self-test passed');
     await first.sh(command('init'));
-    const output = await laptop.sh(`${command('client')} && ${command('up')} --yes`);
+    const output = await laptop.sh(`cd ${packages} && ${command('client')} && ${command('up')} --yes`);
     expect(output).to.contain('3 machines, 3 managers');
-    expect(
-      (await laptop.sh(`docker context use enxame; ${command('nodes')}`)).match(/Ready/g),
-    ).to.have.length(3);
+    const nodes = await laptop.sh(`DOCKER_CONTEXT=enxame ${command('nodes')}`);
+    expect(nodes.match(/Ready/g)).to.have.length(3);
+  });
+
+  it('take the tutorial to HTTPS on those servers', async () => {
+    await followTutorialOnServers(servers, laptop!, clone, [...all('package'), ...all('client'), ...all('up')]);
   });
 });
