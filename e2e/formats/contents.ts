@@ -1,4 +1,4 @@
-/** What the cluster of a stored state has, and how it is looked at: the same questions before it was stored and after. */
+/** Fills the cluster of a format's fixture, and reads it back in the same way before it is stored and after it is opened. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually, type ApiTask, type TestCluster } from '../harness/cluster.js';
@@ -114,9 +114,29 @@ export async function fill(cluster: TestCluster, folder: string): Promise<void> 
   await docker('wait', 'ended');
   await docker('cp', note, 'ended:/data/note.txt');
   await docker('create', '--name', 'created', '--hostname', 'new', '--memory', '32m', 'enxame/demo:2');
-  const token = { name: 'ci', role: 'deployer', stacks: ['shop'] };
-  const { status } = await cluster.api('POST', '/enxame/v1/tokens', token);
-  if (status !== 201) throw new Error(`creating a token failed with status ${status}`);
+  await fillFeatures(cluster);
+}
+
+/** What Swarm does not have: a token, a route with its certificate, an autoscaler's count and a scheduled run. */
+async function fillFeatures(cluster: TestCluster): Promise<void> {
+  const post = async (route: string, body?: object): Promise<void> => {
+    const { status } = await cluster.api('POST', `/enxame/v1/${route}`, body);
+    if (status >= 300) throw new Error(`POST ${route} failed with status ${status}`);
+  };
+  const create = (name: string, ...options: string[]): Promise<string> =>
+    cluster.docker(['service', 'create', '-d', '--no-resolve-image', '--name', name, ...options, 'enxame/demo:1']);
+  await post('tokens', { name: 'ci', role: 'deployer', stacks: ['shop'] });
+  await create('site', '-l', 'enxame.http=site.internal', '-l', 'enxame.scale=1..3', '-l', 'enxame.scale.down-after=1h');
+  await cluster.docker(['service', 'scale', '-d', 'site=2']);
+  await cluster.allRunning('site', 2);
+  await create('leap-day', '-l', 'enxame.cron=0 0 29 2 *', '-e', 'DEMO_EXIT_AFTER=1', '-e', 'DEMO_EXIT_CODE=0');
+  await post('cron/leap-day/runs');
+  await eventually('the scheduled run', 60_000, async () => (await firstRun(cluster))?.state === 'succeeded');
+}
+
+async function firstRun(cluster: TestCluster): Promise<Thing | undefined> {
+  const { body } = await cluster.ask<{ items?: Thing[] }>(1, 'GET', '/enxame/v1/cron/leap-day/runs');
+  return body.items?.find(({ trigger }) => trigger === 'manual');
 }
 
 async function updated(cluster: TestCluster, service: string): Promise<void> {
@@ -148,6 +168,11 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
     (await cluster.ask<{ items: Thing[] }>(1, 'GET', `/enxame/v1/${route}`)).body.items;
   return {
     tokens: await items('tokens'),
+    history: await items('services/web/history'),
+    routes: (await items('routes')).map((each) => pick(each, 'name', 'rule', 'service')),
+    gatewayCa: (await cluster.ask(1, 'GET', '/enxame/v1/gateway/ca')).body,
+    autoscaling: (await items('autoscaling')).map((each) => pick(each, 'name', 'replicas', 'decisions')),
+    run: await firstRun(cluster),
     volumeLocations: (await cluster.ask(1, 'GET', '/enxame/v1/volume-locations')).body,
     services: sorted(
       services.map((each) => pick(each, 'ID', 'CreatedAt', 'Spec', 'PreviousSpec', 'Endpoint')),
