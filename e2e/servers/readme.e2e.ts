@@ -131,7 +131,8 @@ describe('the commands of the README', function () {
       );
       expect(await inside(command('nodes'))).to.contain('node-3');
       await inside(`${command('create')} && ${command('update')} && ${command('deploy')}`);
-      expect(await inside('curl -s localhost:8081')).to.contain('version 2');
+      expect(await inside('curl -sk https://web.localhost')).to.contain('version 2');
+      expect(await inside('curl -sk https://demo.localhost')).to.contain('version 1');
       await eventually('a healthy cluster', 120_000, () => inside(`npx ${command('status')}`));
       await followTutorialLocally((script) => trySh(script, enter), [...all('clone'), ...all('start')]);
     } finally {
