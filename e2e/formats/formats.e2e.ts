@@ -20,6 +20,7 @@ describe('the state of', function () {
   for (const [format, commit] of [
     [1, 'e70ca73'],
     [2, 'f05ca888'],
+    [3, 'e36edd82'],
   ] as const) {
     it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
       await cluster.purge();
