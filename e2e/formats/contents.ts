@@ -124,12 +124,37 @@ async function fillFeatures(cluster: TestCluster): Promise<void> {
     if (status >= 300) throw new Error(`POST ${route} failed with status ${status}`);
   };
   const create = (name: string, ...options: string[]): Promise<string> =>
-    cluster.docker(['service', 'create', '-d', '--no-resolve-image', '--name', name, ...options, 'enxame/demo:1']);
+    cluster.docker([
+      'service',
+      'create',
+      '-d',
+      '--no-resolve-image',
+      '--name',
+      name,
+      ...options,
+      'enxame/demo:1',
+    ]);
   await post('tokens', { name: 'ci', role: 'deployer', stacks: ['shop'] });
-  await create('site', '-l', 'enxame.http=site.internal', '-l', 'enxame.scale=1..3', '-l', 'enxame.scale.down-after=1h');
+  await create(
+    'site',
+    '-l',
+    'enxame.http=site.internal',
+    '-l',
+    'enxame.scale=1..3',
+    '-l',
+    'enxame.scale.down-after=1h',
+  );
   await cluster.docker(['service', 'scale', '-d', 'site=2']);
   await cluster.allRunning('site', 2);
-  await create('leap-day', '-l', 'enxame.cron=0 0 29 2 *', '-e', 'DEMO_EXIT_AFTER=1', '-e', 'DEMO_EXIT_CODE=0');
+  await create(
+    'leap-day',
+    '-l',
+    'enxame.cron=0 0 29 2 *',
+    '-e',
+    'DEMO_EXIT_AFTER=1',
+    '-e',
+    'DEMO_EXIT_CODE=0',
+  );
   await post('cron/leap-day/runs');
   await eventually('the scheduled run', 60_000, async () => (await firstRun(cluster))?.state === 'succeeded');
 }

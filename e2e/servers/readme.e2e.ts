@@ -60,7 +60,12 @@ describe('the commands of the README', function () {
   let laptop: Laptop | undefined;
 
   function trySh(script: string, prefix: string[] = []): Promise<CommandResult> {
-    const [program = '', ...args] = [...prefix, 'sh', '-c', `cd ${directory}; cd enxame 2> /dev/null; ${script}`];
+    const [program = '', ...args] = [
+      ...prefix,
+      'sh',
+      '-c',
+      `cd ${directory}; cd enxame 2> /dev/null; ${script}`,
+    ];
     return run(program, args, { timeoutMs: 1_200_000 });
   }
 
@@ -168,6 +173,10 @@ describe('the commands of the README', function () {
   });
 
   it('take the tutorial to HTTPS on those servers', async () => {
-    await followTutorialOnServers(servers, laptop!, clone, [...all('package'), ...all('client'), ...all('up')]);
+    await followTutorialOnServers(servers, laptop!, clone, [
+      ...all('package'),
+      ...all('client'),
+      ...all('up'),
+    ]);
   });
 });

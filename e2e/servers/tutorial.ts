@@ -41,7 +41,10 @@ export async function followTutorialOnServers(
   try {
     const [line] = (await once(ca.stdout, 'data', { signal: AbortSignal.timeout(120_000) })) as [Buffer];
     const { options, issuerFile } = JSON.parse(line.toString()) as { options: string; issuerFile: string };
-    writeFileSync(join(laptop.home, '.curlrc'), `resolve = ${publicName}:443:${gateway}\ncacert = ${issuerFile}\n`);
+    writeFileSync(
+      join(laptop.home, '.curlrc'),
+      `resolve = ${publicName}:443:${gateway}\ncacert = ${issuerFile}\n`,
+    );
     const prepare = async (command: string): Promise<string> => {
       if (command === 'enxame routes')
         await eventually('the certificate', 60_000, () => laptop.sh(`curl -fsS https://${publicName}`));
