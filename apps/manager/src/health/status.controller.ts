@@ -5,7 +5,8 @@ import { Controller, Get, Inject } from '@nestjs/common';
 import { get, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { configToken } from '../api/edge/providers.js';
-import { Operation, Permission } from '../api/routing/index.js';
+import { Caller, Operation, Permission, type Access, type Role } from '../api/routing/index.js';
+import { withPermittedLogs } from './permitted-logs.js';
 import { StatusDto, type FindingDto } from './status.dto.js';
 
 const answerWaitMs = 30_000;
@@ -14,8 +15,8 @@ const checkIntervalMs = 60_000;
 
 @Controller('enxame/v1/status')
 export class StatusController {
-  /** Shared by the requests that arrive while it runs, because it asks every node. */
-  #reading: Promise<StatusDto> | undefined;
+  /** Shared by the requests of one role that arrive while it runs, because it asks every node. */
+  readonly #readings = new Map<Role, Promise<StatusDto>>();
   #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(@Inject(configToken) private readonly config: NodeConfig) {}
@@ -23,12 +24,14 @@ export class StatusController {
   @Get()
   @Permission('viewer')
   @Operation({ summary: "List the cluster's problems with their causes and fixes", response: StatusDto })
-  getStatus(): Promise<StatusDto> {
-    this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
-    return this.#reading;
+  getStatus(@Caller() access: Access): Promise<StatusDto> {
+    const { role } = access;
+    const reading = this.#readings.get(role) ?? this.#read(access).finally(() => this.#readings.delete(role));
+    this.#readings.set(role, reading);
+    return reading;
   }
 
-  async #read(): Promise<StatusDto> {
+  async #read(access: Access): Promise<StatusDto> {
     const [info, health] = await Promise.all([
       this.#ask<Info>('/info'),
       this.#ask<ClusterHealth>(clusterHealth),
@@ -38,7 +41,7 @@ export class StatusController {
         'unavailable',
         `cannot read the status: the agent on ${this.config.nodeName} is not responding`,
       );
-    return present(await readCluster((path) => this.#ask(path), info, health, false));
+    return present(await readCluster((path) => this.#ask(path), info, withPermittedLogs(access, health), false));
   }
 
   async #ask<T>(path: string): Promise<T | undefined> {

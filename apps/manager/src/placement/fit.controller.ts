@@ -5,6 +5,7 @@ import {
   type IdSource,
   type ServiceSpec,
 } from '#libs/model';
+import { placementRules } from '#libs/scheduler';
 import { Body, Controller, HttpCode, Inject, Post } from '@nestjs/common';
 import { documentOf } from '../api/edge/body.js';
 import { clockToken, idSourceToken, storeToken } from '../api/edge/providers.js';
@@ -40,7 +41,11 @@ export class FitController {
     const repeated = names.find((name, index) => names.indexOf(name) < index);
     if (repeated !== undefined) throw invalidArgument(`services: ${repeated} is listed twice`);
     const existing = [...names, ...remove].flatMap((name) => view.serviceByName(name)?.spec ?? []);
-    for (const spec of [...specs, ...existing]) requireInScope(access, 'service', spec);
+    const neighbours = specs.flatMap((spec) => {
+      const { near, apart } = placementRules(view, spec);
+      return [...near, ...apart].flatMap(({ service }) => service?.spec ?? []);
+    });
+    for (const spec of [...specs, ...existing, ...neighbours]) requireInScope(access, 'service', spec);
     return checkFit({ view, nowMs: this.clock.nowMs(), newId: this.newId }, specs, remove);
   }
 }

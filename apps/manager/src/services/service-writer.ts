@@ -182,9 +182,9 @@ export class ServiceWriter {
     access: Access,
     view: ClusterView,
     service: Readonly<Service>,
-    { spec, action }: Restoration,
+    { spec: chosen, action }: Restoration,
   ): Change[] {
-    access.policy?.checkService(view, spec);
+    const spec = access.policy?.admitRestore(view, chosen, service.spec) ?? chosen;
     checkServiceSpec(view, spec, service.id);
     const kept = [service.previousRevisionId, service.revisionId]
       .flatMap((id) => (id && view.revisions.get(id)) ?? [])

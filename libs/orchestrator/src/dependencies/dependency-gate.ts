@@ -104,7 +104,8 @@ function whyIncomplete(board: ServiceBoard): string | undefined {
     .flatMap(({ tasks }) => tasks.findLast((task) => task.desiredState !== 'remove') ?? []);
   const ofRun = newest.filter(isCurrent);
   const failed = ofRun.find((task) => !isWanted(task) && ['failed', 'rejected'].includes(task.status.state));
-  if (failed !== undefined) return `it failed (${failed.status.error ?? failed.status.state})`;
+  // Without the error: the dependency may belong to another stack.
+  if (failed !== undefined) return 'it failed';
   const job = spec.Mode?.ReplicatedJob;
   const total = Math.max(
     1,

@@ -34,8 +34,8 @@ export interface WritePolicy {
   admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec;
   /** Returns the spec to store: `before` scaled or restarted, if that is all the caller may do. */
   admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec;
-  /** For the spec that a rollback returns to. */
-  checkService(view: ClusterView, spec: ServiceSpec): void;
+  /** Returns the spec that a rollback from `current` stores. */
+  admitRestore(view: ClusterView, spec: ServiceSpec, current: ServiceSpec): ServiceSpec;
   checkNetwork(view: ClusterView, spec: NetworkSpec): void;
   /** The name and stack of a new object. */
   checkNew(view: ClusterView, noun: string, spec: Named): void;

@@ -9,6 +9,7 @@ import {
   managerLoops,
   nodeHealth,
   EnxameError,
+  type ClusterHealth,
   type ClusterStore,
   type NodeConfig,
   type NodeId,
@@ -32,12 +33,14 @@ import {
   type Access,
   type Role,
 } from '../../api/routing/index.js';
+import { withPermittedLogs } from '../../health/permitted-logs.js';
 import { confinedBuildQuery } from '../policy/build-rules.js';
 import { Ownership } from '../policy/ownership.js';
 import { templateRefusal } from '../policy/spec-allowlist.js';
 
 type Handling =
   | 'pass'
+  | 'readHealth'
   | 'listContainers'
   | 'listVolumes'
   | 'inspectContainer'
@@ -69,7 +72,7 @@ export const nodeRoutes: readonly NodeRoute[] = [
   route('GET', '/version', 'viewer', 'pass'),
   route('GET', '/info', 'viewer', 'pass'),
   // For `enxame status`, `check` and `debug loops`.
-  route('GET', clusterHealth, 'viewer', 'pass', false),
+  route('GET', clusterHealth, 'viewer', 'readHealth', false),
   route('GET', nodeHealth, 'viewer', 'pass', false),
   route('GET', managerLoops, 'viewer', 'pass', false),
   route('GET', '/images/json', 'viewer', 'pass', false),
@@ -116,6 +119,8 @@ export class NodeRoutes {
 
   readonly #handlers: Record<Handling, (call: Call) => Promise<void>> = {
     pass: ({ exchange }) => this.passToAgent(exchange),
+    readHealth: ({ exchange, access }) =>
+      this.#readFromAgent<ClusterHealth>(exchange, (health) => withPermittedLogs(access, health)),
     listContainers: (call) => this.#listContainers(call),
     listVolumes: (call) => this.#listVolumes(call),
     inspectContainer: (call) => this.#inspectContainer(call),

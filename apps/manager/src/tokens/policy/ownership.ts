@@ -11,6 +11,7 @@ import {
   type ServiceSpec,
   type StackScope,
 } from '#libs/model';
+import { pastSpecs } from '#libs/orchestrator';
 import { describeStacks, forbidden, inScope, stackLabel, type Access } from '../../api/routing/index.js';
 import type { RouteScope } from '../../gateway/route-policy.js';
 import { tokenTable } from '../token-table.js';
@@ -89,10 +90,11 @@ export class Ownership {
     );
   }
 
-  /** Refuses what a service uses that the token could not have deployed, now or after a rollback. */
+  /** Refuses what a service uses that the token could not have deployed, now or after a rollback to any spec in its history. */
   #requireUnshared(action: string, uses: (spec: ServiceSpec) => boolean): void {
     for (const service of this.#view.services.all()) {
-      const specs = [service.spec, service.previousSpec ?? []].flat().filter(uses);
+      const past = pastSpecs.where(this.#view, 'service', service.id).map(({ spec }) => spec);
+      const specs = [service.spec, service.previousSpec ?? [], past].flat().filter(uses);
       if (specs.length === 0) continue;
       if (!inScope(this.#access, service.spec))
         throw forbidden(this.#access, `may not ${action}: a service outside its stacks uses it`);

@@ -1,5 +1,5 @@
 /** What operators, deployers and tokens of one stack may read and write, through the real controllers. */
-import { plainVolumeLabel, type ServiceSpec } from '#libs/model';
+import { clusterHealth, plainVolumeLabel, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { stackLabel } from '../../api/routing/index.js';
 import { TokenApi, type Reply } from '../testing/token-api.js';
@@ -234,6 +234,9 @@ describe('what a token may write', function () {
       await api.call(ofShop, 'POST /services/shop_eu_db/update?version=1', spec()),
       'is outside it',
     );
+    expectRefusal(await api.call(ofShop, 'GET /enxame/v1/stats?of=cluster'), 'covers the whole cluster');
+    const near = spec({}, {}, { Labels: { [stackLabel]: 'shop', 'enxame.near': 'shop_eu_db' } });
+    expectRefusal(await api.call(ofShop, 'POST /enxame/v1/placement/check', { services: [near] }), 'shop_eu_db is outside it');
     const File = { Name: 'f' };
     for (const [reason, body] of [
       ['secret shop_eu_key is outside', spec({ Secrets: [{ SecretID, SecretName: 'shop_mine', File }] })],
@@ -275,6 +278,26 @@ describe('what a token may write', function () {
         await api.call(deployer, `POST /containers/container-of-proxy/${verb}`),
         'a container with a bind mount',
       );
+  });
+
+  it('protects what older specs in the history use, because an undo can bring them back', async () => {
+    await asRoot('/services/create', spec({ Image: 'tools:1', ...bindMounts }));
+    for (const Image of ['other:1', 'other:2']) await asRoot(updatePath(), spec({ Image, ...bindMounts }));
+    expectRefusal(await api.call(deployer, 'POST /build?t=tools:1'), 'service shop_web uses it');
+  });
+
+  it('has the node check a volume that a rollback mounts again', async () => {
+    await asRoot('/services/create', volume('shop_host'));
+    await asRoot(updatePath(), spec());
+    expect((await update(deployer, spec(), '&rollback=previous')).status).to.equal(200);
+    const [mount] = stored().TaskTemplate.ContainerSpec?.Mounts ?? [];
+    expect(mount?.VolumeOptions?.Labels).to.have.property(plainVolumeLabel);
+  });
+
+  it("shows a failed task's last log line to operators, but not to viewers", async () => {
+    const healthFor = async (token: string) => (await api.call(token, `GET ${clusterHealth}`)).text;
+    expect(await healthFor(await api.token('operator'))).to.include('hunter2');
+    expect(await healthFor(await api.token('viewer'))).to.equal('{"services":[{"tasks":[{}]}]}');
   });
 
   it('allows only plain overlay networks', async () => {

@@ -45,7 +45,7 @@ class TokenPolicy implements WritePolicy {
 
   admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec {
     this.checkNew(view, 'service', spec);
-    this.checkService(view, spec);
+    this.#checkService(view, spec);
     return withPlainVolumes(spec);
   }
 
@@ -64,7 +64,7 @@ class TokenPolicy implements WritePolicy {
     }
     if (isDeepStrictEqual(wanted, permitted)) return scaled;
     try {
-      this.checkService(view, spec);
+      this.#checkService(view, spec);
     } catch (refusal) {
       if (!onlyScales) throw refusal;
       delete this.#access.audit.refusal;
@@ -73,7 +73,14 @@ class TokenPolicy implements WritePolicy {
     return withPlainVolumes(spec);
   }
 
-  checkService(view: ClusterView, spec: ServiceSpec): void {
+  admitRestore(view: ClusterView, spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
+    this.#checkService(view, spec);
+    // An admin may have removed a mount to revoke access to that volume.
+    const mounted = namedVolumes(current).map(({ Source }) => Source);
+    return namedVolumes(spec).every(({ Source }) => mounted.includes(Source)) ? spec : withPlainVolumes(spec);
+  }
+
+  #checkService(view: ClusterView, spec: ServiceSpec): void {
     const access = this.#access;
     requireInScope(access, 'service', spec);
     this.#refuse(serviceRefusal(view, spec));

@@ -1,5 +1,5 @@
 /** The real API with its HTTPS port open on loopback. The node's agent is a server that records what reaches it. */
-import { EnxameError, type NodeConfig } from '#libs/model';
+import { clusterHealth, EnxameError, type NodeConfig } from '#libs/model';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -23,6 +23,7 @@ export class TokenApi {
   readonly #directory = mkdtempSync(join(tmpdir(), 'enxame-tokens-'));
   readonly #agent = createServer(({ method, url = '', headers }, response) => {
     this.atAgent.push(`${method} ${url} ${headers.authorization ?? ''}`.trim());
+    if (url.endsWith(clusterHealth)) return void response.end('{"services":[{"tasks":[{"lastLogLine":"hunter2"}]}]}');
     response.end(url.includes('/volumes') ? '{"Volumes":[{"Options":{"o":"password=hunter2"}}]}' : '[]');
   });
   local!: TestApi;
