@@ -41,6 +41,7 @@ export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
 /** They take minutes and start first, so that none of them is the last one running. */
 export const longFiles = [
   'readme',
+  'dashboard',
   'volumes',
   'shutdown',
   'machines',
@@ -51,6 +52,9 @@ export const longFiles = [
   'buildkit',
   'engine',
   'package',
+  'example-shop',
+  'gateway',
+  'https',
 ];
 
 /** They exist to find lost requests and lost data, which may show only once. */
@@ -66,7 +70,15 @@ const neverRepeated = [
 ];
 
 /** They check for lost requests or data among other things: only a failure that is not a failed assertion is repeated. */
-const repeatedUnlessAsserted = ['connections', 'machines', 'migrate', 'stock-server', 'up', 'upgrade'];
+const repeatedUnlessAsserted = [
+  'connections',
+  'gateway',
+  'machines',
+  'migrate',
+  'stock-server',
+  'up',
+  'upgrade',
+];
 
 /** More failing files than this are no accident of a slow machine. */
 const repeatedFilesMax = 3;

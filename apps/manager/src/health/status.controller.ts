@@ -41,7 +41,9 @@ export class StatusController {
         'unavailable',
         `cannot read the status: the agent on ${this.config.nodeName} is not responding`,
       );
-    return present(await readCluster((path) => this.#ask(path), info, withPermittedLogs(access, health), false));
+    return present(
+      await readCluster((path) => this.#ask(path), info, withPermittedLogs(access, health), false),
+    );
   }
 
   async #ask<T>(path: string): Promise<T | undefined> {

@@ -1,6 +1,14 @@
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { LeaderClient } from '../api/engine/leader-client.js';
-import { Caller, describeStacks, forbidden, stacksWithin, Operation, Permission, type Access } from '../api/routing/index.js';
+import {
+  Caller,
+  describeStacks,
+  forbidden,
+  stacksWithin,
+  Operation,
+  Permission,
+  type Access,
+} from '../api/routing/index.js';
 import { StatsPageDto, StatsQueryDto } from './stats.dto.js';
 import { StatsService } from './stats.service.js';
 
@@ -19,7 +27,10 @@ export class StatsController {
   })
   getStats(@Query() query: StatsQueryDto, @Caller() access: Access): Promise<StatsPageDto> {
     if (query.of === 'cluster' && access.stacks !== undefined)
-      throw forbidden(access, `is limited to ${describeStacks(access)}, and of=cluster covers the whole cluster`);
+      throw forbidden(
+        access,
+        `is limited to ${describeStacks(access)}, and of=cluster covers the whole cluster`,
+      );
     const scoped = { ...query, stack: stacksWithin(access, query.stack) };
     return this.leader.get('/enxame/v1/stats', scoped, () => this.stats.page(scoped));
   }

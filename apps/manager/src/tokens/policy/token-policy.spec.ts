@@ -236,7 +236,10 @@ describe('what a token may write', function () {
     );
     expectRefusal(await api.call(ofShop, 'GET /enxame/v1/stats?of=cluster'), 'covers the whole cluster');
     const near = spec({}, {}, { Labels: { [stackLabel]: 'shop', 'enxame.near': 'shop_eu_db' } });
-    expectRefusal(await api.call(ofShop, 'POST /enxame/v1/placement/check', { services: [near] }), 'shop_eu_db is outside it');
+    expectRefusal(
+      await api.call(ofShop, 'POST /enxame/v1/placement/check', { services: [near] }),
+      'shop_eu_db is outside it',
+    );
     const File = { Name: 'f' };
     for (const [reason, body] of [
       ['secret shop_eu_key is outside', spec({ Secrets: [{ SecretID, SecretName: 'shop_mine', File }] })],

@@ -23,7 +23,8 @@ export class TokenApi {
   readonly #directory = mkdtempSync(join(tmpdir(), 'enxame-tokens-'));
   readonly #agent = createServer(({ method, url = '', headers }, response) => {
     this.atAgent.push(`${method} ${url} ${headers.authorization ?? ''}`.trim());
-    if (url.endsWith(clusterHealth)) return void response.end('{"services":[{"tasks":[{"lastLogLine":"hunter2"}]}]}');
+    if (url.endsWith(clusterHealth))
+      return void response.end('{"services":[{"tasks":[{"lastLogLine":"hunter2"}]}]}');
     response.end(url.includes('/volumes') ? '{"Volumes":[{"Options":{"o":"password=hunter2"}}]}' : '[]');
   });
   local!: TestApi;
