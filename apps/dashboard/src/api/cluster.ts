@@ -32,7 +32,7 @@ export function useCronJobs(): Map<string, CronJob> {
   return useMemo(() => new Map(data?.items.map((job) => [job.serviceId, job])), [data]);
 }
 
-/** Status, events and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
+/** Status, total traffic, events and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
 export const seesWholeCluster = (): boolean =>
   identity.value !== undefined && identity.value.stacks === undefined;
 

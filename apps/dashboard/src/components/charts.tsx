@@ -1,12 +1,15 @@
 /** The charts of a cluster, node, service or task. */
 import type { Stats } from '#libs/api-client';
+import { seesWholeCluster } from '../api/cluster.js';
 import { measured, useLive } from '../api/live.js';
 import { bytes, latency, number, percent } from '../format.js';
 import { Chart, historyRange, type Mark } from './chart.js';
 import { Choice } from './parts.js';
 
 export function useHistory(of: 'cluster' | 'nodes' | 'services' | 'tasks', id?: string): Stats | undefined {
-  return useLive('getStats', { query: { of, id, history: historyRange() } }, measured).data?.items[0];
+  const isAllowed = of !== 'cluster' || seesWholeCluster();
+  const query = { of, id, history: historyRange() };
+  return useLive('getStats', isAllowed && { query }, measured).data?.items[0];
 }
 
 export const RangeChoice = () => (
