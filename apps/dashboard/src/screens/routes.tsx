@@ -47,6 +47,9 @@ export function RouteLink({
   );
 }
 
+/** A rule that is only a host name would repeat the link above it. */
+const ruleOf = ({ rule, hosts }: Route): string | undefined => (rule === hosts[0] ? undefined : rule);
+
 function Certificate({ route }: { route: Route }) {
   // The one that needs attention first.
   const [first] = route.certificates.toSorted(
@@ -80,7 +83,7 @@ export function RoutesScreen() {
     {
       title: 'Route',
       cell: (route) => (
-        <TwoLines note={route.errors[0] ?? route.warnings[0] ?? route.rule} isBad={route.errors.length > 0}>
+        <TwoLines note={route.errors[0] ?? route.warnings[0] ?? ruleOf(route)} isBad={route.errors.length > 0}>
           <RouteLink route={route} />
         </TwoLines>
       ),

@@ -1,4 +1,5 @@
 /** The search that `/` opens: pages, services, nodes, routes and tasks. */
+import type { ServiceSummary } from '#libs/api-client';
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { useNodeNames, useNodes, useServices } from '../api/cluster.js';
@@ -54,19 +55,15 @@ function useResults(text: string): Result[] {
   if (search === '') return pages;
   const labelsOf = (labels: Record<string, string>): string[] =>
     Object.entries(labels).map((pair) => pair.join('='));
+  const isNamed = ({ name, id }: ServiceSummary): boolean => matches(search, name) || id === search;
+  const ofService = ({ name, image }: ServiceSummary): Result => ({
+    icon: 'service',
+    title: name,
+    note: `Service · ${shortImage(image)}`,
+    to: href('services', name),
+  });
   const kinds: Result[][] = [
-    // Names first: an image or a label is a weaker match.
-    [
-      ...new Set([
-        ...services.filter(({ name, id }) => matches(search, name) || id === search),
-        ...services.filter(({ image, labels }) => matches(search, shortImage(image), ...labelsOf(labels))),
-      ]),
-    ].map(({ name, image }) => ({
-      icon: 'service',
-      title: name,
-      note: `Service · ${shortImage(image)}`,
-      to: href('services', name),
-    })),
+    services.filter(isNamed).map(ofService),
     nodes
       .filter(({ name, address, labels }) => matches(search, name, address, ...labelsOf(labels)))
       .map(({ id, name, address }) => ({
@@ -84,6 +81,10 @@ function useResults(text: string): Result[] {
         to: href('services', service),
       })),
     pages,
+    // An image or a label is a weaker match than a name or a host.
+    services
+      .filter((each) => !isNamed(each) && matches(search, shortImage(each.image), ...labelsOf(each.labels)))
+      .map(ofService),
     tasks.map(({ id, name, nodeId, state }) => ({
       icon: 'task',
       title: shortTaskName(name),
