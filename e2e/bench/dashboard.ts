@@ -14,17 +14,22 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - startedAtMs;
 }
 
+/** For scripts in the page: `evaluate` has no time limit of its own. */
+const giveUp = (what: string): string =>
+  `setTimeout(fail, 120_000, new Error(${JSON.stringify(`not within two minutes: ${what}`)}))`;
+
 /** Checked in every frame: a locator's own waiting backs off to half a second. */
 function untilShown(page: Page, selector: string, text: string): Promise<unknown> {
   const isShown = `[...document.querySelectorAll('${selector}')].some((each) => each.textContent.includes('${text}'))`;
   return page.evaluate(
-    `new Promise((done) => { const check = () => (${isShown} ? done() : requestAnimationFrame(check)); check(); })`,
+    `new Promise((done, fail) => { ${giveUp(`${selector} shows ${text}`)}; const check = () => (${isShown} ? done() : requestAnimationFrame(check)); check(); })`,
   );
 }
 
 /** Milliseconds between frames while the script runs once per frame, until it returns true. */
 function frameTimes(page: Page, script: string): Promise<number[]> {
-  return page.evaluate(`new Promise((done) => {
+  return page.evaluate(`new Promise((done, fail) => {
+    ${giveUp(script)};
     const times = [];
     let last = performance.now();
     const frame = () => {
@@ -50,7 +55,7 @@ export async function benchDashboard(isQuick: boolean): Promise<void> {
     await cluster.up(patientHeartbeat);
     await loadImages(cluster);
     await createService(cluster, 'talker', {
-      script: `seq -f 'line %g of a log that is about as wide as those of a web server' ${lines}; echo done; exec sleep 9999`,
+      script: `seq ${lines} | sed 's/.*/line & of a log that is about as wide as those of a web server/'; echo done; exec sleep 9999`,
     });
     await cluster.allRunning('talker', 1, 60_000);
     const template = { Placement: { Constraints: ['node.hostname==none'] } };

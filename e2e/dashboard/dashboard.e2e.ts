@@ -54,7 +54,10 @@ describe('the dashboard', function () {
     page = await openPage(link);
   });
 
-  afterEach(async () => {
+  afterEach(async function () {
+    if (this.currentTest?.state === 'failed')
+      for (const open of browser.contexts().flatMap((context) => context.pages()))
+        console.log(`${open.url()} shows:\n${await open.locator('body').innerText()}`);
     const injected = await page.locator('img[src="x"]').count();
     await page.keyboard.press('Escape');
     expect([injected, ...faults.splice(0)]).to.deep.equal([0]);
@@ -360,6 +363,8 @@ describe('the dashboard', function () {
       await cluster.ask<{ token: string; url: string }>(2, 'POST', '/enxame/v1/tokens', { body })
     ).body;
     const other = await openPage(`${url}/dashboard/services`);
+    let sent = '';
+    other.on('websocket', (socket) => socket.on('framesent', ({ payload }) => (sent += String(payload))));
     await other.getByLabel('Paste an API token').fill(hostile);
     await button('Log in', other).click();
     await shows('This is not an API token', other);
@@ -373,6 +378,10 @@ describe('the dashboard', function () {
     await button('Restart: shop_db', other).click();
     await button('Restart', other).click();
     await shows('Restarting shop_db', other);
+    await other.getByRole('link', { name: 'Overview' }).click();
+    await shows('Your stacks', other);
+    await shows(/ \d+ tasks?$/, other.locator('.node-card'));
+    expect(sent).to.include('of=services').and.not.include('of=cluster');
     await button('Log out', other).click();
     await shows('Log in to Enxame', other);
     await other.close();
@@ -390,9 +399,12 @@ describe('the dashboard', function () {
       for (const pid of managers) process.kill(pid, 'SIGCONT');
     }
     await page.getByRole('alert').waitFor({ state: 'detached' });
-    await eventually('a new service', waitMs, () =>
-      createService(cluster, 'later', { replicas: 0 }).then(() => true),
-    );
+    // A write that fails while the managers elect a leader may still be stored.
+    await eventually('a new service', waitMs, async () => {
+      if ((await cluster.ask(1, 'GET', '/services/later')).status !== 200)
+        await createService(cluster, 'later', { replicas: 0 });
+      return true;
+    });
     await shows('Stopped', row('later'));
   });
 });

@@ -83,7 +83,10 @@ export function RoutesScreen() {
     {
       title: 'Route',
       cell: (route) => (
-        <TwoLines note={route.errors[0] ?? route.warnings[0] ?? ruleOf(route)} isBad={route.errors.length > 0}>
+        <TwoLines
+          note={route.errors[0] ?? route.warnings[0] ?? ruleOf(route)}
+          isBad={route.errors.length > 0}
+        >
           <RouteLink route={route} />
         </TwoLines>
       ),
