@@ -1,5 +1,5 @@
 /** What operators, deployers and tokens of one stack may read and write, through the real controllers. */
-import { clusterHealth, plainVolumeLabel, type ServiceSpec } from '#libs/model';
+import { clusterHealth, plainVolumeLabel, supportedFeatures, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { stackLabel } from '../../api/routing/index.js';
 import { TokenApi, type Reply } from '../testing/token-api.js';
@@ -284,6 +284,9 @@ describe('what a token may write', function () {
   });
 
   it('protects what older specs in the history use, because an undo can bring them back', async () => {
+    const { id, description } = api.local.store.view().managers()[0]!;
+    const fields = { description: { ...description, features: [...supportedFeatures] } };
+    await api.local.store.propose([{ op: 'patch', table: 'nodes', id, fields }]);
     await asRoot('/services/create', spec({ Image: 'tools:1', ...bindMounts }));
     for (const Image of ['other:1', 'other:2']) await asRoot(updatePath(), spec({ Image, ...bindMounts }));
     expectRefusal(await api.call(deployer, 'POST /build?t=tools:1'), 'service shop_web uses it');
@@ -300,7 +303,7 @@ describe('what a token may write', function () {
   it("shows a failed task's last log line to operators, but not to viewers", async () => {
     const healthFor = async (token: string) => (await api.call(token, `GET ${clusterHealth}`)).text;
     expect(await healthFor(await api.token('operator'))).to.include('hunter2');
-    expect(await healthFor(await api.token('viewer'))).to.equal('{"services":[{"tasks":[{}]}]}');
+    expect(await healthFor(await api.token('viewer'))).to.equal('{"services":[{"tasks":[{}]}]}\n');
   });
 
   it('allows only plain overlay networks', async () => {
