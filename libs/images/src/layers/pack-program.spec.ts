@@ -146,10 +146,12 @@ describe('a folder as a layer', function () {
       const { spawn } = require('node:child_process');
       const child = spawn(process.argv[1], ['layer', process.argv[2], '1000'], { stdio: ['pipe', 'ignore', 'ignore'] });
       const folder = '/proc/' + child.pid + '/fd/';
+      // The dynamic linker closes descriptors while we list them.
+      const targetOf = (name) => { try { return readlinkSync(folder + name); } catch { return ''; } };
       const look = () => {
         const names = readdirSync(folder);
         // The folder it writes to is the sign that it has begun.
-        if (!names.some((name) => readlinkSync(folder + name).endsWith('/fs'))) return setTimeout(look, 5);
+        if (!names.some((name) => targetOf(name).endsWith('/fs'))) return setTimeout(look, 5);
         console.log(names.includes('${inherited}') ? 'inherited' : 'clean');
         child.kill('SIGKILL');
       };
