@@ -15,12 +15,12 @@ export const stackLabels: LabelGroup = {
   labels: [
     {
       name: aliasesLabel,
-      summary: 'Further DNS names of the service on all its networks. Set from `container_name` and `links`.',
+      summary: 'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links`.',
       example: 'postgres,database',
     },
     {
       name: buildLabel,
-      summary: 'Set by `enxame deploy`: a hash of the sources, and the digest of the image built from them.',
+      summary: 'A hash of the build sources and the digest of the resulting image. Set by `enxame deploy`.',
       example: 'HASH@sha256:DIGEST',
     },
   ],

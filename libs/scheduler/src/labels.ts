@@ -75,12 +75,12 @@ export const placementLabels: LabelGroup = {
     },
     {
       name: nearLabel,
-      summary: 'Places tasks only on nodes that have a task of each of these services.',
+      summary: 'Place tasks only on nodes that have a task from every listed service.',
       example: 'cache',
     },
     {
       name: apartLabel,
-      summary: 'Places tasks only on nodes that have no task of these services.',
+      summary: 'Place tasks only on nodes that have no task from any listed service.',
       example: 'db,search',
     },
   ],

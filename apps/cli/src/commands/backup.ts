@@ -15,17 +15,17 @@ function addTo(parent: CliCommand): void {
   parent
     .command('backup')
     .description("Back up the cluster's state, including its keys. Run it on a manager")
-    .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH that keeps the newest backups')
-    .option('--keep <count>', 'Number of backups to keep at the destination', wholeNumber, 7)
+    .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
+    .option('--keep <count>', 'Number of recent backups to keep at the destination', wholeNumber, 7)
     .option('--daily', 'Have the leader repeat this backup every day')
     .option('--no-daily', 'Disable daily backups')
     .addOption(
       new Option(
         '--output <file>',
-        'Write one backup to this file. Without --to or --output, it goes to standard output',
+        'Write one backup to this file. Without --to or --output, the backup is written to standard output',
       ).conflicts('to'),
     )
-    .option('--manager-socket <path>', "A manager's private socket (default: this machine's node)")
+    .option('--manager-socket <path>', "A manager's private socket (default: the socket of this machine's node)")
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')
     .action((options: BackupOptions) => backup(options));
@@ -33,16 +33,16 @@ function addTo(parent: CliCommand): void {
   parent
     .command('restore')
     .description("Restore a cluster from a backup, with this machine's node as its only manager")
-    .argument('<backup>', 'A backup file, or a directory or ssh://USER@HOST/PATH to take the newest from')
+    .argument('<backup>', 'Backup file, directory or ssh://USER@HOST/PATH. For a directory, the newest backup is used')
     .option('--drill', 'Only test that the backup can be restored; change nothing', false)
-    .option('--state-dir <directory>', "State directory to restore into (default: this machine's node)")
+    .option('--state-dir <directory>', "State directory to restore into (default: the state directory of this machine's node)")
     .option(
       '--config <file>',
       "The node's configuration (default: config.json in the state directory, or /etc/enxame/config.json)",
     )
     .option(
       '--take-over',
-      'Restore even if the original cluster is still running; its nodes follow this one',
+      'Restore even if the original cluster is still running. Its nodes switch to the restored cluster',
       false,
     )
     .example('sudo enxame restore --drill /mnt/backups')

@@ -10,7 +10,7 @@ export function addCronCommands(program: CliCommand): void {
 
   cron
     .command('ls')
-    .description('List scheduled services with their last and next run')
+    .description('List scheduled services with their last and next runs')
     .option('--json', 'Print JSON', false)
     .example('enxame cron ls')
     .action(listJobs);
@@ -26,7 +26,7 @@ export function addCronCommands(program: CliCommand): void {
 
   cron
     .command('history')
-    .description('List the runs and skipped times of a scheduled service, newest first')
+    .description("List a scheduled service's runs, including skipped runs, newest first")
     .argument('<service>', 'Service name or ID')
     .option('--json', 'Print JSON', false)
     .example('enxame cron history backup')
@@ -34,9 +34,9 @@ export function addCronCommands(program: CliCommand): void {
 
   cron
     .command('next')
-    .description('Print the next times of a cron expression in UTC. Needs no cluster')
+    .description('Print the next times that match a cron expression, in UTC. Works without a cluster')
     .argument('<expression>', 'Cron expression, in quotes')
-    .option('--from <instant>', 'Print times after this one, in ISO 8601 (default: now)')
+    .option('--from <instant>', 'Start after this ISO 8601 time (default: now)')
     .option('--count <number>', 'Number of times to print', wholeNumber, 5)
     .option('--timezone <zone>', 'Time zone of the expression (default: UTC)')
     .option('--json', 'Print JSON', false)
@@ -46,10 +46,10 @@ export function addCronCommands(program: CliCommand): void {
   cron
     .command('swarm-cronjob')
     .description(
-      "Read the labels of swarm-cronjob (swarm.cronjob.*). Remove swarm-cronjob's own service first",
+      "Turn support for swarm-cronjob's labels (swarm.cronjob.*) on or off. Remove the swarm-cronjob service before you turn it on",
     )
     .addArgument(new Argument('<setting>', 'on or off').choices(['on', 'off']))
-    .option('--timezone <zone>', "The TZ variable of swarm-cronjob's service, if it had one")
+    .option('--timezone <zone>', 'Value of TZ in the swarm-cronjob service, if it was set')
     .option('--json', 'Print JSON', false)
     .example('enxame cron swarm-cronjob on --timezone Europe/Paris')
     .action(setSwarmCronjob);

@@ -17,7 +17,7 @@ export function addDebugCommands(program: CliCommand): void {
     .command('raft')
     .description("Inspect a manager's Raft log")
     .command('inspect')
-    .description('Show the contents of a Raft data directory. The manager may be running')
+    .description('Show the contents of a Raft data directory. Works even while the manager is running')
     .argument('<directory>', "The manager's Raft data directory")
     .option('--key <file>', 'Storage keys (default: storage-keys.json next to the directory)')
     .option('--entries [from-to]', 'Also print the log entries, or a range of them')

@@ -12,37 +12,37 @@ export function addDeployCommand(program: CliCommand): void {
     .description('Build and deploy a Compose project, and wait for the result. Exits 1 if it fails')
     .option(
       '-f, --file <file>',
-      'Compose file; repeat it to merge several (default: compose.yaml and its override)',
+      'Compose file; repeat to merge several files (default: compose.yaml and its override file)',
       repeated,
     )
-    .option('-p, --project-name <name>', 'Name of the stack (default: name in the file, or the directory)')
+    .option('-p, --project-name <name>', "Name of the stack (default: the name in the Compose file, or the directory's name)")
     .option(
       '--project-directory <directory>',
-      'Where relative paths start (default: the directory of the first file)',
+      'Base directory for relative paths (default: the directory of the first Compose file)',
     )
     .option('--env-file <file>', 'Read variables from this file instead of .env; repeatable', repeated)
     .option('--profile <name>', 'Also deploy the services of this profile; repeatable', repeated)
     .option(
       '--dry-run',
-      'Show the differences by field and whether the tasks would fit; change nothing',
+      'Show which fields would change and whether the tasks would fit on the nodes; change nothing',
       false,
     )
     .option('--json', 'Print the plan and the resolved specs as JSON. Deploys only with --yes', false)
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .option(
       '--prune',
-      'Remove services, networks, secrets and configs that left the project; never volumes',
+      'Remove services, networks, secrets and configs that are no longer in the project. Volumes are never removed',
       false,
     )
     .option('--build', 'Build images even if their sources are unchanged')
     .option('--no-build', 'Use existing images for services with a build section')
-    .option('--binds-as-volumes', 'Turn writable data directories of the project into named volumes', false)
+    .option('--binds-as-volumes', "Replace bind mounts of the project's writable data directories with empty named volumes", false)
     .addOption(
-      new Option('--resolve-image <when>', 'Look up the digest of image tags')
+      new Option('--resolve-image <when>', 'When to resolve image tags to digests')
         .choices(['always', 'changed', 'never'])
         .default('always'),
     )
-    .option('--with-registry-auth', 'Send the credentials of "docker login" to the cluster', false)
+    .option('--with-registry-auth', 'Send your "docker login" credentials to the cluster', false)
     .option(
       '--timeout <duration>',
       'Stop waiting for the services after this time, such as 10m',

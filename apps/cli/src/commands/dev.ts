@@ -56,9 +56,9 @@ export function addDevCommands(program: CliCommand): void {
     .option('--telemetry <url>', telemetryHelp)
     .option(
       '--userns-remap <user>',
-      'Map container user IDs to a host range: auto (one per container), default, USER, USER:GROUP or FIRST-LAST',
+      'Map container user IDs to a host range: auto (one range per container), default, USER, USER:GROUP or FIRST-LAST',
     )
-    .option('--bare', 'Start the nodes without a cluster, to try docker swarm init and join', false)
+    .option('--bare', 'Start the nodes without forming a cluster, so that you can try docker swarm init and join', false)
     .option('--demo', 'Deploy the demo service', false)
     .option('-d, --detach', detachHelp, false)
     .example('enxame dev up --name test --managers 3 --workers 0 --detach')
@@ -68,7 +68,7 @@ export function addDevCommands(program: CliCommand): void {
     .command('down')
     .description('Stop a local cluster')
     .option('--name <name>', 'Name of the cluster', 'dev')
-    .option('--purge', 'Also delete its data', false)
+    .option('--purge', "Also delete the cluster's data", false)
     .example('enxame dev down --name test --purge')
     .action(down);
 

@@ -6,14 +6,14 @@ export function addCertificateCommands(gateway: CliCommand): void {
   gateway
     .command('acme')
     .description(
-      "Get certificates from Let's Encrypt or another ACME CA, and accept its terms. Without options, show the settings",
+      "Get certificates from Let's Encrypt or another ACME CA. This accepts the CA's terms of service. Without options, show the settings",
     )
-    .option('--email <address>', 'Contact address for the account')
+    .option('--email <address>', 'Contact address for the ACME account')
     .option('--directory <url>', "The CA's ACME directory (default: Let's Encrypt)")
-    .option('--ca <file>', "Root certificate to trust for the directory's HTTPS")
-    .option('--dns <provider>', 'Use DNS-01 with this provider of lego. Wildcards need it')
-    .option('--dns-credentials <file>', "File with the provider's variables, as NAME=VALUE lines")
-    .option('--resolver <address>', "DNS server for checking names (default: the leader's)")
+    .option('--ca <file>', 'Root certificate to trust when connecting to the ACME directory')
+    .option('--dns <provider>', 'Use the DNS-01 challenge with this lego DNS provider. Required for wildcard certificates')
+    .option('--dns-credentials <file>', "File with the DNS provider's environment variables, as NAME=VALUE lines")
+    .option('--resolver <address>', "DNS server used to check host names (default: the leader's DNS server)")
     .option('--off', 'Stop ordering and renewing certificates')
     .example('enxame gateway acme --email ops@example.com')
     .example('enxame gateway acme --email ops@example.com --dns digitalocean --dns-credentials dns.env')

@@ -7,7 +7,7 @@ export function addGatewayCommands(program: CliCommand): void {
   program
     .command('routes')
     .description("List the gateway's routes with their services, certificates and errors")
-    .argument('[service]', 'Only the routes of this service')
+    .argument('[service]', "List only this service's routes")
     .option('--json', 'Print JSON', false)
     .example('enxame routes')
     .action(listRoutes);
@@ -16,21 +16,21 @@ export function addGatewayCommands(program: CliCommand): void {
 
   gateway
     .command('enable')
-    .description('Enable the gateway and change its settings. Settings that you leave out stay as they are')
-    .option('--traefik-labels', "Serve the routes in services' Traefik labels")
+    .description('Enable the gateway and change its settings. Omitted settings keep their values')
+    .option('--traefik-labels', "Serve the routes defined by services' Traefik labels")
     .option('--no-traefik-labels', 'Ignore Traefik labels')
     .option(
       '--trusted-peers <ranges>',
-      'Believe the X-Forwarded-* headers of these addresses and CIDR ranges, separated by commas, or "none"',
+      'Trust X-Forwarded-* headers from these comma-separated addresses and CIDR ranges. Use "none" to clear the list',
       (text: string, earlier: string[] = []) => [
         ...earlier,
         ...text.split(/[\s,]+/).filter((each) => each && each !== 'none'),
       ],
     )
     .option('--proxy-protocol', 'Expect a PROXY protocol header from trusted peers')
-    .option('--no-proxy-protocol', 'Expect no PROXY protocol header')
+    .option('--no-proxy-protocol', 'Do not expect a PROXY protocol header')
     .option('--access-log', 'Log a JSON line for each request')
-    .option('--no-access-log', 'Log no requests')
+    .option('--no-access-log', 'Do not log requests')
     .option('--json', 'Print JSON', false)
     .example('enxame gateway enable --traefik-labels')
     .example('enxame gateway enable --trusted-peers 10.0.0.0/24 --proxy-protocol')

@@ -13,7 +13,7 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Install Enxame on machines over SSH and join them into one cluster')
     .argument('<hosts...>', 'All machines of the cluster, as USER@HOST')
     .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
-    .option('--package <file>', 'Package to install (default: the package of this version)')
+    .option('--package <file>', 'Package to install (default: the package for this version of Enxame)')
     .addOption(
       new Option(
         '--encryption <mode>',
@@ -27,12 +27,12 @@ export function addMachineCommands(program: CliCommand): void {
   program
     .command('upgrade')
     .description('Upgrade the cluster to this version, one node at a time. Containers keep running')
-    .argument('[hosts...]', 'SSH logins of the machines, as USER@HOST (default: found through the cluster)')
-    .option('--to <version>', 'Install this version instead; it may be an older one')
+    .argument('[hosts...]', 'SSH logins of the machines, as USER@HOST (default: discovered from the cluster)')
+    .option('--to <version>', 'Install this version instead. Older versions are allowed')
     .addOption(new Option('--package <file>', 'Install this package instead').conflicts('to'))
     .option(
       '--name <name>',
-      'Docker context of the cluster (default: the current one if it is remote, or else enxame)',
+      'Docker context of the cluster (default: the current context if it is remote, otherwise "enxame")',
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
@@ -44,12 +44,12 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Manage the machines of a cluster')
     .command('rm')
     .description('Drain a machine, remove it from its cluster and uninstall Enxame')
-    .argument('<host>', 'The machine, as USER@HOST. If it is dead, its node name or address is enough')
+    .argument('<host>', 'The machine, as USER@HOST. For a dead machine, the node name or address is enough')
     .option(
       '--name <name>',
-      'Docker context of the cluster (default: the current one if it is remote, or else enxame)',
+      'Docker context of the cluster (default: the current context if it is remote, otherwise "enxame")',
     )
-    .option('--purge', 'Also delete its images, containers and volumes', false)
+    .option('--purge', "Also delete the machine's images, containers and volumes", false)
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame machine rm root@10.0.1.13')
     .action((host: string, options: RemovalOptions) => removeMachine(host, options));

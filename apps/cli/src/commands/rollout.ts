@@ -17,16 +17,16 @@ export function addRolloutCommands(program: CliCommand): void {
     .example('enxame rollout status --watch shop')
     .action(showRollout);
 
-  command('promote', 'Accept a canary and skip its remaining steps, or make the blue-green switch').action(
+  command('promote', 'Accept a canary and skip its remaining steps, or switch a blue-green rollout to the new version').action(
     promote,
   );
 
   command('abort', 'Stop an unfinished update and roll it back').action(abort);
 
-  command('history', 'List the last ten specs with their outcomes and changes').action(showHistory);
+  command('history', "List the service's last ten specs with their outcomes and changes").action(showHistory);
 
   command('undo', 'Roll back to the last good spec')
-    .option('--to <number>', 'Roll back to this spec of the history instead', wholeNumber)
+    .option('--to <number>', 'Roll back to the spec with this number in the history instead', wholeNumber)
     .example('enxame rollout undo shop --to 7')
     .action(undo);
 }

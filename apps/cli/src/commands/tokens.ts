@@ -12,8 +12,8 @@ const roles = ['viewer', 'operator', 'deployer', 'admin'];
 export function addTokenCommands(program: CliCommand): void {
   program
     .command('dashboard')
-    .description('Print a link that logs in to the dashboard once. It expires in ten minutes')
-    .addOption(new Option('--role <role>', 'What the session may do').choices(roles).default('admin'))
+    .description('Print a single-use login link for the dashboard. The link expires in ten minutes')
+    .addOption(new Option('--role <role>', 'Role of the dashboard session').choices(roles).default('admin'))
     .option('-q, --quiet', 'Print only the link', false)
     .example('enxame dashboard')
     .example('enxame dashboard --role viewer')
@@ -23,8 +23,8 @@ export function addTokenCommands(program: CliCommand): void {
 
   token
     .command('create <name>')
-    .description('Create an API token and print it once. The first token opens port 7443 on all managers')
-    .addOption(new Option('--role <role>', 'What the token may do').choices(roles).makeOptionMandatory())
+    .description('Create an API token and print it once. Creating the first token opens port 7443 on all managers')
+    .addOption(new Option('--role <role>', 'Role of the token').choices(roles).makeOptionMandatory())
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
       ...names,
       name,
@@ -53,8 +53,8 @@ export function addTokenCommands(program: CliCommand): void {
       'Create a Docker context for a cluster and switch to it. Reads the token from ENXAME_TOKEN or stdin',
     )
     .option('--name <name>', 'Docker context name (default: enxame-HOST)')
-    .option('--fingerprint <sha256>', "Fingerprint of the cluster's CA (default: the one in the token)")
-    .addOption(new Option('--ca <file>', 'Trust this CA certificate instead').conflicts('fingerprint'))
+    .option('--fingerprint <sha256>', "Fingerprint of the cluster's CA (default: the fingerprint in the token)")
+    .addOption(new Option('--ca <file>', 'Trust this CA certificate instead of a fingerprint').conflicts('fingerprint'))
     .option('--no-use', 'Do not switch to the context')
     .example('enxame login https://manager.example.com:7443')
     .example('enxame login https://10.0.1.11:7443 --name production < token.txt')
@@ -63,8 +63,8 @@ export function addTokenCommands(program: CliCommand): void {
   program
     .command('audit')
     .description('Show who changed what and which requests were refused, oldest first')
-    .option('--token <name>', 'Only requests made with this token')
-    .option('-n, --last <count>', 'Number of entries', wholeNumber, 50)
+    .option('--token <name>', 'Show only requests made with this token')
+    .option('-n, --last <count>', 'Number of entries to show', wholeNumber, 50)
     .option('--json', 'Print JSON', false)
     .example('enxame audit --token shop-ci')
     .action(showAudit);

@@ -7,20 +7,20 @@ export function addVolumeCommands(program: CliCommand): void {
 
   volume
     .command('ls')
-    .description('List the volumes of all nodes, with their size and users')
+    .description('List the volumes on all nodes, with their sizes and what uses them')
     .option('--json', 'Print JSON', false)
     .example('enxame volume ls')
     .action(listVolumes);
 
   volume
     .command('move')
-    .description("Stop a volume's tasks, copy it to another node and start them there. The source is kept")
+    .description("Stop a volume's tasks, copy the volume to another node and start the tasks there. The source volume is kept")
     .argument('<volume...>', 'Volumes to move')
     .requiredOption('--to <node>', 'Target node')
     .option('--from <node>', 'Source node, if several nodes have the volume')
     .option(
       '--replace',
-      'If the target already has the volume with data, keep that under another name',
+      'Replace a non-empty volume of the same name on the target node. The replaced volume is kept under another name',
       false,
     )
     .example('enxame volume move shop_db --to node-2')
@@ -28,7 +28,7 @@ export function addVolumeCommands(program: CliCommand): void {
 
   volume
     .command('cancel')
-    .description('Cancel a move and start the tasks again on the source')
+    .description('Cancel a move and restart the tasks on the source node')
     .argument('<volume>', 'Volume that is being moved')
     .example('enxame volume cancel shop_db')
     .action(cancelMove);
@@ -36,7 +36,7 @@ export function addVolumeCommands(program: CliCommand): void {
   volume
     .command('forget')
     .description(
-      "Forget which node has a volume's data, so that its tasks may run elsewhere. Deletes no data",
+      "Forget which node has a volume's data, so that the volume's tasks can run elsewhere. No data is deleted",
     )
     .argument('<volume>', 'Volume name')
     .example('enxame volume forget shop_db')

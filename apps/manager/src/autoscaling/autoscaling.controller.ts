@@ -36,7 +36,7 @@ export class AutoscalingController {
   @Get()
   @Permission('viewer', { scoped: true })
   @Operation({
-    summary: 'List autoscaled services with their load and their last changes',
+    summary: 'List autoscaled services with their load and recent scaling changes',
     response: AutoscalingPageDto,
   })
   listAutoscaling(

@@ -3,19 +3,19 @@ import { Field } from '../api/routing/index.js';
 import { PageDto, PageQueryDto } from '../api/routing/page.js';
 
 export class AutoscalingQueryDto extends PageQueryDto {
-  @Field('string', { optional: true, description: 'Only the service with this name or id' }) service?: string;
-  @Field(['string'], { optional: true, description: 'Only services of these stacks' }) stack?: string[];
+  @Field('string', { optional: true, description: 'Return only the service with this name or ID' }) service?: string;
+  @Field(['string'], { optional: true, description: 'Return only services in these stacks' }) stack?: string[];
 }
 
 export class ScaleTargetDto {
   @Field('string', { values: scaleMetrics }) metric!: ScaleMetric;
-  @Field('number', { description: 'Per task. In percent for cpu and memory' }) target!: number;
-  @Field('number', { optional: true, description: 'In the unit of the target. Absent without samples' })
+  @Field('number', { description: 'The target value per task. A percentage for `cpu` and `memory`' }) target!: number;
+  @Field('number', { optional: true, description: 'The current value, in the same unit as the target. Omitted if there are no samples' })
   current?: number;
 }
 
 export class ScaleDecisionDto {
-  @Field('string', { description: 'ISO 8601' }) time!: string;
+  @Field('string', { description: 'When the replica count changed, in ISO 8601 format' }) time!: string;
   @Field('integer') from!: number;
   @Field('integer') to!: number;
   @Field('string') reason!: string;
@@ -28,9 +28,9 @@ export class AutoscalingDto {
   @Field('integer') max!: number;
   @Field('integer') replicas!: number;
   @Field('integer') runningTasks!: number;
-  @Field('string', { description: 'Why the count stays as it is, or why it is changing' }) status!: string;
+  @Field('string', { description: 'Why the replica count is or is not changing' }) status!: string;
   @Field([ScaleTargetDto]) targets!: ScaleTargetDto[];
-  @Field([ScaleDecisionDto], { description: 'The last ten changes, newest first' })
+  @Field([ScaleDecisionDto], { description: 'The last ten changes to the replica count, newest first' })
   decisions!: ScaleDecisionDto[];
 }
 

@@ -29,7 +29,7 @@ export class CertificatesController {
 
   @Get('acme')
   @Permission('viewer')
-  @Operation({ summary: 'Show whether certificates are ordered by ACME, and where', response: AcmeDto })
+  @Operation({ summary: 'Show whether certificates are ordered through ACME, and from which CA', response: AcmeDto })
   getAcme(): AcmeDto {
     const settings = acmeSettingsOf(this.store.view());
     return settings === undefined ? { enabled: false } : present(settings);

@@ -2,7 +2,7 @@ import { Matches, MaxLength } from 'class-validator';
 import { Field } from '../api/routing/index.js';
 
 export class GatewayCaDto {
-  @Field('string', { description: 'PEM' }) certificate!: string;
+  @Field('string', { description: "The gateway CA's certificate, in PEM format" }) certificate!: string;
 }
 
 export class SetAcmeDto {
@@ -10,30 +10,30 @@ export class SetAcmeDto {
   @Matches(/^[\w%+][\w%+.'-]{0,63}@[A-Za-z0-9-][A-Za-z0-9.-]{0,180}$/, {
     message: 'must be one email address, such as ops@example.com',
   })
-  @Field('string', { description: 'The contact of the account at the CA' })
+  @Field('string', { description: 'The contact address for the ACME account' })
   email!: string;
   @MaxLength(1_000)
   @Field('string', {
     optional: true,
-    description: "The URL of the CA's ACME directory. Absent: Let's Encrypt",
+    description: "The URL of the CA's ACME directory. Defaults to Let's Encrypt",
   })
   directory?: string;
   @MaxLength(1_000_000)
-  @Field('string', { optional: true, description: "PEM certificates to trust for the directory's own HTTPS" })
+  @Field('string', { optional: true, description: 'PEM certificates to trust when connecting to the ACME directory' })
   ca?: string;
   @Field('string', {
     optional: true,
-    description: "IP[:PORT] of the DNS server for checking names. Absent: the leader's",
+    description: "The DNS server used to check host names, as IP[:PORT]. Defaults to the leader's DNS server",
   })
   resolver?: string;
   @Matches(/^[a-z0-9][a-z0-9-]{0,39}$/, {
     message: 'must be the code of a provider from "lego dnshelp", such as cloudflare',
   })
-  @Field('string', { optional: true, description: "lego's code of the DNS provider, for DNS-01" })
+  @Field('string', { optional: true, description: 'The lego code for the DNS provider to use in DNS-01 challenges' })
   dnsProvider?: string;
   @Field('labels', {
     optional: true,
-    description: "The provider's environment variables. They cannot be read back",
+    description: "The DNS provider's environment variables. They cannot be read back",
   })
   dnsCredentials?: Record<string, string>;
 }
@@ -47,7 +47,7 @@ export class AcmeDto {
 }
 
 export class UpdatedAcmeDto extends AcmeDto {
-  @Field('string', { optional: true, description: 'The URL of the terms that the account has accepted' })
+  @Field('string', { optional: true, description: 'The URL of the terms of service that the account has accepted' })
   termsOfService?: string;
   @Field(['string']) warnings!: string[];
 }

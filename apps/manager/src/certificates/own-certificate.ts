@@ -64,7 +64,7 @@ export const certificateLabels: LabelGroup = {
     {
       name: label,
       summary:
-        "The secret with your own certificate and its key, as PEM, for the service's host names. If they are separate secrets, list both.",
+        "The secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, list both.",
       example: 'shop_tls',
     },
   ],

@@ -21,7 +21,7 @@ export class ChangesController {
   @Raw()
   @Permission('viewer', { scoped: true })
   @Operation({
-    summary: 'Stream the changes of services, tasks, nodes and rollouts',
+    summary: 'Stream changes to services, tasks, nodes and rollouts',
     query: ChangesQueryDto,
     response: ChangeBatchDto,
     stream: true,

@@ -54,7 +54,7 @@ export class CronController {
 
   @Get('next')
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: 'List the next times of a cron expression', response: CronTimesDto })
+  @Operation({ summary: 'List the next times that match a cron expression', response: CronTimesDto })
   listCronTimes(@Query() query: CronTimesQueryDto): CronTimesDto {
     return { times: listTimes(query, this.clock.nowMs()) };
   }
@@ -77,7 +77,7 @@ export class CronController {
 
   @Get(':service/runs')
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: "List a scheduled service's runs and skipped times", response: CronRunListDto })
+  @Operation({ summary: "List a scheduled service's runs, including skipped runs", response: CronRunListDto })
   listCronRuns(@Caller() access: Access, @Param('service') reference: string): CronRunListDto {
     const view = this.store.view();
     return {
@@ -91,7 +91,7 @@ export class CronController {
   @HttpCode(201)
   @Permission('operator', { scoped: true })
   @Operation({
-    summary: 'Run a scheduled service now. 409 if its overlap policy forbids that',
+    summary: "Run a scheduled service now. Returns 409 if the service's overlap policy forbids the run",
     response: CronRunDto,
   })
   async runCronJob(@Caller() access: Access, @Param('service') reference: string): Promise<CronRunDto> {

@@ -3,7 +3,7 @@ import { Field } from '../api/routing/index.js';
 
 export class CronRunDto {
   @Field('integer') number!: number;
-  @Field('string', { description: 'For a manual run, when it was requested' }) scheduledAt!: string;
+  @Field('string', { description: 'When the run was due. For a manual run, when it was requested' }) scheduledAt!: string;
   @Field('string', { values: runTriggers }) trigger!: (typeof runTriggers)[number];
   @Field('string', { values: runStates }) state!: (typeof runStates)[number];
   @Field('string', { optional: true }) reason?: string;
@@ -12,7 +12,7 @@ export class CronRunDto {
 }
 
 export class CronRunListDto {
-  @Field([CronRunDto], { description: 'Newest first' }) items!: CronRunDto[];
+  @Field([CronRunDto], { description: "The service's runs, newest first" }) items!: CronRunDto[];
 }
 
 export class CronJobDto {
@@ -23,9 +23,9 @@ export class CronJobDto {
   @Field('string', { optional: true }) timezone?: string;
   @Field('string', { optional: true, values: overlapPolicies }) overlap?: (typeof overlapPolicies)[number];
   @Field('string', { optional: true }) nextAt?: string;
-  @Field('integer', { description: 'Runs in progress' }) running!: number;
-  @Field(CronRunDto, { optional: true, description: 'The latest that was not skipped' }) lastRun?: CronRunDto;
-  @Field('string', { optional: true, description: 'The labels are invalid, so the service has no schedule' })
+  @Field('integer', { description: 'The number of runs in progress' }) running!: number;
+  @Field(CronRunDto, { optional: true, description: 'The latest run that was not skipped' }) lastRun?: CronRunDto;
+  @Field('string', { optional: true, description: "Why the service's labels are invalid. If this is set, the service has no schedule" })
   error?: string;
 }
 
@@ -36,18 +36,18 @@ export class CronJobListDto {
 
 export class SwarmCronjobDto {
   @Field('boolean') enabled!: boolean;
-  @Field('string', { optional: true, description: 'Of schedules that name none. Default: UTC' })
+  @Field('string', { optional: true, description: 'The time zone for schedules that do not specify one. Defaults to UTC' })
   timezone?: string;
 }
 
 export class CronTimesQueryDto {
   @Field('string') expression!: string;
   @Field('string', { optional: true }) timezone?: string;
-  @Field('string', { optional: true, description: 'ISO 8601. Default: now' }) from?: string;
-  @Field('integer', { optional: true, min: 1, max: timesListedMax, description: 'Default: 5' })
+  @Field('string', { optional: true, description: 'Start after this ISO 8601 time. Defaults to now' }) from?: string;
+  @Field('integer', { optional: true, min: 1, max: timesListedMax, description: 'The number of times to return. Defaults to 5' })
   count?: number;
 }
 
 export class CronTimesDto {
-  @Field(['string'], { description: 'In UTC' }) times!: string[];
+  @Field(['string'], { description: 'The next times that match the expression, in UTC' }) times!: string[];
 }

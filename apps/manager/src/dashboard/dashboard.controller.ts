@@ -9,10 +9,10 @@ export class CreateLoginLinkDto {
 }
 
 export class LoginLinkDto {
-  @Field('string', { description: 'Logs in once. It works on every manager' }) url!: string;
+  @Field('string', { description: 'The single-use login link. It works on any manager' }) url!: string;
   @Field('string', { description: "The name of the session's token, as the audit log shows it" })
   token!: string;
-  @Field('string', { description: 'RFC 3339' }) expiresAt!: string;
+  @Field('string', { description: 'When the link expires, in RFC 3339 format' }) expiresAt!: string;
 }
 
 @Controller('enxame/v1/login-links')
@@ -24,7 +24,7 @@ export class DashboardController {
 
   @Post()
   @Permission('admin')
-  @Operation({ summary: 'Create a link that logs in to the dashboard once', response: LoginLinkDto })
+  @Operation({ summary: 'Create a single-use login link for the dashboard', response: LoginLinkDto })
   async createLoginLink(
     @Caller() access: Access,
     @Body() { role }: CreateLoginLinkDto,

@@ -55,7 +55,7 @@ export class GatewayController {
   @Patch('gateway')
   @Permission('admin')
   @Operation({
-    summary: "Change the gateway's settings. Those left out stay as they are",
+    summary: "Change the gateway's settings. Omitted settings keep their values",
     response: GatewayDto,
   })
   async updateGateway(@Body() change: GatewayChangeDto): Promise<GatewayDto> {

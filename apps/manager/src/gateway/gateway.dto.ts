@@ -1,36 +1,36 @@
 import { Field } from '../api/routing/index.js';
 
 export class RouteQueryDto {
-  @Field('string', { optional: true, description: 'Only the routes of this service, by name or ID' })
+  @Field('string', { optional: true, description: 'Return only the routes of the service with this name or ID' })
   service?: string;
-  @Field('boolean', { optional: true, description: 'Only routes with errors' }) failing?: boolean;
+  @Field('boolean', { optional: true, description: 'Return only routes with errors' }) failing?: boolean;
 }
 
 export class RouteCertificateDto {
   @Field('string') name!: string;
-  @Field('string', { optional: true, description: 'cluster, acme or secret. Absent: there is none yet' })
+  @Field('string', { optional: true, description: "The certificate's source: `cluster`, `acme` or `secret`. Omitted if there is no certificate yet" })
   issuer?: string;
-  @Field('string', { optional: true, description: 'RFC 3339' }) expiresAt?: string;
+  @Field('string', { optional: true, description: 'When the certificate expires, in RFC 3339 format' }) expiresAt?: string;
   @Field('string', { optional: true }) error?: string;
 }
 
 export class RouteDto {
-  @Field('string', { description: 'SERVICE@enxame for enxame.http, and ROUTER@swarm for a Traefik router' })
+  @Field('string', { description: "The route's name: SERVICE@enxame for an enxame.http route, or ROUTER@swarm for a Traefik router" })
   name!: string;
-  @Field('string', { description: 'One entry of enxame.http, or a Traefik rule. Empty if it cannot be read' })
+  @Field('string', { description: 'One entry of the enxame.http label, or a Traefik rule. Empty if the rule cannot be read' })
   rule!: string;
   @Field(['string']) hosts!: string[];
   @Field(['string']) urls!: string[];
-  @Field('string', { description: 'The service that has the labels' }) service!: string;
+  @Field('string', { description: 'The service whose labels define the route' }) service!: string;
   @Field('string') serviceId!: string;
   @Field('string', { optional: true }) stack?: string;
   @Field('string', {
     values: ['active', 'no-tasks', 'closed', 'refused'],
     description:
-      'no-tasks: it answers 503 or holds requests. closed: it answers 404. refused: it is not served',
+      "The route's state. With `no-tasks`, the gateway returns 503 or holds requests. With `closed`, it returns 404. With `refused`, it does not serve the route",
   })
   state!: 'active' | 'no-tasks' | 'closed' | 'refused';
-  @Field('integer', { description: 'Tasks that can take its requests' }) tasks!: number;
+  @Field('integer', { description: "The number of tasks that can handle the route's requests" }) tasks!: number;
   @Field([RouteCertificateDto]) certificates!: RouteCertificateDto[];
   @Field(['string']) errors!: string[];
   @Field(['string']) warnings!: string[];
@@ -38,24 +38,24 @@ export class RouteDto {
 
 export class GatewayProblemDto {
   @Field('string') message!: string;
-  @Field(['string'], { description: 'Host names of the nodes that report it' }) nodes!: string[];
+  @Field(['string'], { description: 'The host names of the nodes that report the problem' }) nodes!: string[];
 }
 
 export class RouteListDto {
   @Field([RouteDto]) items!: RouteDto[];
   @Field([GatewayProblemDto], {
-    description: 'Of the gateways themselves. Empty for tokens limited to stacks',
+    description: 'Problems with the gateways themselves. Empty for tokens limited to stacks',
   })
   problems!: GatewayProblemDto[];
-  @Field('integer', { description: 'Services whose Traefik labels are not read, because that is turned off' })
+  @Field('integer', { description: 'The number of services whose Traefik labels are ignored because Traefik label support is off' })
   ignoredTraefikServices!: number;
 }
 
 const descriptions = {
-  enabled: 'False: no node listens, even if there are routes',
-  traefikLabels: "Whether services' Traefik labels count",
-  trustedPeers: 'Addresses and CIDR ranges whose X-Forwarded-* headers are believed',
-  proxyProtocol: 'Connections from trusted peers must start with a PROXY protocol header',
+  enabled: 'Whether the gateway is enabled. If false, no node listens, even if there are routes',
+  traefikLabels: "Whether the gateway serves the routes defined by services' Traefik labels",
+  trustedPeers: 'The addresses and CIDR ranges whose X-Forwarded-* headers are trusted',
+  proxyProtocol: 'Whether connections from trusted peers must start with a PROXY protocol header',
   accessLog: 'Whether each gateway logs a JSON line for each request',
 };
 
@@ -65,7 +65,7 @@ export class GatewayDto {
   @Field(['string'], { description: descriptions.trustedPeers }) trustedPeers!: string[];
   @Field('boolean', { description: descriptions.proxyProtocol }) proxyProtocol!: boolean;
   @Field('boolean', { description: descriptions.accessLog }) accessLog!: boolean;
-  @Field(['string'], { description: 'Host names of the nodes that are gateways' }) nodes!: string[];
+  @Field(['string'], { description: 'The host names of the gateway nodes' }) nodes!: string[];
 }
 
 export class GatewayChangeDto {

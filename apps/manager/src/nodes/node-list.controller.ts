@@ -14,7 +14,7 @@ export class NodeListController {
 
   @Get()
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: 'List nodes, ordered by id', response: NodePageDto })
+  @Operation({ summary: 'List nodes, ordered by ID', response: NodePageDto })
   async listNodes(@Query() query: NodeQueryDto): Promise<NodePageDto> {
     const view = this.store.view();
     const leaderId = this.leadership.leaderNode()?.id;

@@ -6,7 +6,7 @@ const nodeRoles = ['manager', 'worker'];
 const availabilities = ['active', 'pause', 'drain'];
 
 export class NodeQueryDto extends PageQueryDto {
-  @Field('string', { optional: true, description: 'Part of the host name' }) name?: string;
+  @Field('string', { optional: true, description: 'Return only nodes whose host name contains this text' }) name?: string;
   @Field('string', { optional: true, values: nodeRoles }) role?: string;
   @Field('string', { optional: true, values: nodeStates }) state?: string;
   @Field('string', { optional: true, values: availabilities }) availability?: string;
@@ -15,7 +15,7 @@ export class NodeQueryDto extends PageQueryDto {
 
 export class NodeSummaryDto {
   @Field('string') id!: string;
-  @Field('string', { description: 'The host name' }) name!: string;
+  @Field('string', { description: "The node's host name" }) name!: string;
   @Field('string') address!: string;
   @Field('string', { values: nodeRoles }) role!: string;
   @Field('boolean') leader!: boolean;

@@ -29,7 +29,7 @@ export class FitController {
   @HttpCode(200)
   @Permission('deployer', { scoped: true })
   @Operation({
-    summary: 'Check whether the tasks of some services would fit. Changes nothing',
+    summary: "Check whether the given services' tasks would fit on the nodes. Changes nothing",
     response: FitDto,
   })
   checkPlacement(@Caller() access: Access, @Body() { services, remove = [] }: FitRequestDto): FitDto {

@@ -21,7 +21,7 @@ export class RebalanceController {
 
   @Get()
   @Permission('viewer')
-  @Operation({ summary: 'Get the setting and the latest moves of rebalancing', response: RebalanceStatusDto })
+  @Operation({ summary: 'Get the automatic rebalancing setting and the latest task moves', response: RebalanceStatusDto })
   getRebalance(): RebalanceStatusDto {
     return presentStatus(this.store.view());
   }

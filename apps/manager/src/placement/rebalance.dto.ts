@@ -2,9 +2,9 @@ import { Field } from '../api/routing/index.js';
 import { moveStates } from './rebalance-tables.js';
 
 export class PlannedMoveDto {
-  @Field('string', { description: 'Such as web.2' }) task!: string;
-  @Field('string', { description: 'Hostname' }) from!: string;
-  @Field('string', { description: 'Hostname' }) to!: string;
+  @Field('string', { description: "The task's name, such as web.2" }) task!: string;
+  @Field('string', { description: 'The host name of the source node' }) from!: string;
+  @Field('string', { description: 'The host name of the target node' }) to!: string;
   @Field('string') reason!: string;
 }
 
@@ -21,8 +21,8 @@ export class SkippedServiceDto {
 }
 
 export class RebalancePlanDto {
-  @Field([PlannedMoveDto], { description: 'The first 1,000 at most' }) moves!: PlannedMoveDto[];
-  @Field([SkippedServiceDto], { description: 'Replicated services that may not move' })
+  @Field([PlannedMoveDto], { description: 'The planned moves, limited to the first 1,000' }) moves!: PlannedMoveDto[];
+  @Field([SkippedServiceDto], { description: 'Replicated services whose tasks cannot be moved' })
   skipped!: SkippedServiceDto[];
 }
 
@@ -30,10 +30,10 @@ export class RebalanceStatusDto {
   @Field('boolean') auto!: boolean;
   @Field('integer', {
     optional: true,
-    description: 'Set while a requested run lasts. Its moves have higher numbers',
+    description: 'Set while a manually requested rebalance is running. The moves of that rebalance have numbers above this value',
   })
   requestedAfter?: number;
-  @Field([TaskMoveDto], { description: 'The last 100, oldest first' }) moves!: TaskMoveDto[];
+  @Field([TaskMoveDto], { description: 'The last 100 moves, oldest first' }) moves!: TaskMoveDto[];
 }
 
 export class AutoRebalanceDto {

@@ -5,11 +5,11 @@ import { storeToken } from '../api/edge/providers.js';
 import { Caller, Field, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
 
 export class SecretContentDto {
-  @Field('string', { description: 'Base64' }) data!: string;
+  @Field('string', { description: 'The data to compare with the secret, encoded in Base64' }) data!: string;
 }
 
 export class SecretComparisonDto {
-  @Field('boolean', { description: 'The stored content is different' }) changed!: boolean;
+  @Field('boolean', { description: "Whether the data differs from the secret's stored content" }) changed!: boolean;
 }
 
 @Controller('enxame/v1/secrets')

@@ -13,7 +13,7 @@ export class ServiceListController {
 
   @Get()
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: 'List services, ordered by id', response: ServicePageDto })
+  @Operation({ summary: 'List services, ordered by ID', response: ServicePageDto })
   async listServices(@Caller() access: Access, @Query() query: ServiceQueryDto): Promise<ServicePageDto> {
     const view = this.store.view();
     const page = await pageOf(view.services.all(), query, {

@@ -27,7 +27,7 @@ export class TaskListController {
 
   @Get()
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: 'List tasks, ordered by id', response: TaskPageDto })
+  @Operation({ summary: 'List tasks, ordered by ID', response: TaskPageDto })
   async listTasks(@Caller() access: Access, @Query() query: TaskQueryDto): Promise<TaskPageDto> {
     const view = this.store.view();
     const serviceId = query.service === undefined ? undefined : findService(view, query.service).id;

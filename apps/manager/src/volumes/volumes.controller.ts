@@ -16,7 +16,7 @@ export class VolumesController {
 
   @Get('volumes')
   @Permission('viewer')
-  @Operation({ summary: 'List the volumes of all nodes', response: VolumeListDto })
+  @Operation({ summary: 'List the volumes on all nodes', response: VolumeListDto })
   listVolumes(): Promise<VolumeListDto> {
     return this.volumes.list();
   }
@@ -39,14 +39,14 @@ export class VolumesController {
   @Delete('volumes/:name/move')
   @HttpCode(204)
   @Permission('admin')
-  @Operation({ summary: 'Cancel a move. The tasks start again on the source' })
+  @Operation({ summary: 'Cancel a volume move. The tasks restart on the source node' })
   cancelVolumeMove(@Param('name') name: string): Promise<void> {
     return this.volumes.cancelMove(name);
   }
 
   @Get('volume-locations')
   @Permission('viewer')
-  @Operation({ summary: "List which node has each slot's local volumes", response: VolumeLocationListDto })
+  @Operation({ summary: "List which node has each service slot's local volumes", response: VolumeLocationListDto })
   listVolumeLocations(): VolumeLocationListDto {
     const view = this.store.view();
     return { locations: Array.from(volumeLocations.rows(view).all(), (row) => presentLocation(view, row)) };

@@ -3,14 +3,14 @@ import { Field } from '../api/routing/index.js';
 
 export class VolumeDto {
   @Field('string') name!: string;
-  @Field('string', { description: 'Hostname' }) node!: string;
+  @Field('string', { description: 'The host name of the node that has the volume' }) node!: string;
   @Field('string') driver!: string;
   @Field('integer', {
     optional: true,
-    description: 'Absent for NFS and plugin volumes, and if the node is unreachable',
+    description: "The volume's size in bytes. Omitted for NFS and plugin volumes, and if the node is unreachable",
   })
   sizeBytes?: number;
-  @Field(['string'], { description: 'Service slots (db.1) and containers' }) usedBy!: string[];
+  @Field(['string'], { description: 'The service slots (such as db.1) and containers that use the volume' }) usedBy!: string[];
 }
 
 export class UnreachableNodeDto {
@@ -20,7 +20,7 @@ export class UnreachableNodeDto {
 
 export class VolumeListDto {
   @Field([VolumeDto]) volumes!: VolumeDto[];
-  @Field([UnreachableNodeDto], { description: 'Of these nodes, only volumes of services are listed' })
+  @Field([UnreachableNodeDto], { description: 'The nodes that could not be reached. For these nodes, only service volumes are listed' })
   unreachable!: UnreachableNodeDto[];
 }
 
@@ -31,10 +31,10 @@ export class VolumeLocationDto {
   @Field('string', { description: 'The node that has the data' }) node!: string;
   @Field('string', {
     optional: true,
-    description: 'A node on which the slot has run with another volume of this name',
+    description: 'Another node on which the slot has run, using a separate volume with the same name',
   })
   standIn?: string;
-  @Field('boolean', { description: 'The slot runs on the stand-in now' }) isDisplaced!: boolean;
+  @Field('boolean', { description: 'Whether the slot currently runs on the `standIn` node' }) isDisplaced!: boolean;
 }
 
 export class VolumeLocationListDto {
@@ -42,12 +42,12 @@ export class VolumeLocationListDto {
 }
 
 export class MoveRequestDto {
-  @Field('string', { description: 'Hostname or id of the target node' }) to!: string;
-  @Field('string', { optional: true, description: 'Needed if the volume has data on several nodes' })
+  @Field('string', { description: 'The host name or ID of the target node' }) to!: string;
+  @Field('string', { optional: true, description: 'The source node. Required if the volume has data on several nodes' })
   from?: string;
   @Field('boolean', {
     optional: true,
-    description: 'Rename a volume with data on the target instead of failing',
+    description: 'Whether to rename a non-empty volume of the same name on the target node. Otherwise, such a volume makes the move fail',
   })
   replace?: boolean;
 }
@@ -64,9 +64,9 @@ export class MoveDto {
   @Field('string') to!: string;
   @Field('string', { values: moveStates }) state!: (typeof moveStates)[number];
   @Field('integer') copiedBytes!: number;
-  @Field('integer', { description: 'An estimate' }) totalBytes!: number;
+  @Field('integer', { description: 'The estimated total number of bytes to copy' }) totalBytes!: number;
   @Field('string', { optional: true }) error?: string;
-  @Field('string', { optional: true, description: 'New name of the volume that the target had' })
+  @Field('string', { optional: true, description: 'The new name of the volume that was replaced on the target node' })
   replacedVolume?: string;
   @Field([WaitingTaskDto], { description: "The volume's tasks that are not running yet" })
   waitingTasks!: WaitingTaskDto[];

@@ -18,23 +18,23 @@ const causeKinds = [
 
 export class SuggestionDto {
   @Field('string') text!: string;
-  @Field('string', { optional: true, description: 'Words in capitals are for the user to fill in' })
+  @Field('string', { optional: true, description: 'A command to run. Words in capitals are placeholders for the user to fill in' })
   command?: string;
 }
 
 export class CauseDto {
   @Field('string', { values: causeKinds }) kind!: (typeof causeKinds)[number];
   @Field('string') message!: string;
-  @Field('string', { optional: true, description: 'Such as web.2' }) task?: string;
-  @Field('string', { optional: true, description: 'Hostname' }) node?: string;
-  @Field(['string'], { description: "Such as each node's reason to refuse the task" }) details!: string[];
-  @Field(['string'], { description: "The task's last output. Empty for viewers" }) logLines!: string[];
-  @Field([SuggestionDto], { description: 'The most likely fix first' }) suggestions!: SuggestionDto[];
+  @Field('string', { optional: true, description: "The task's name, such as web.2" }) task?: string;
+  @Field('string', { optional: true, description: "The node's host name" }) node?: string;
+  @Field(['string'], { description: 'Further details, such as why each node cannot take the task' }) details!: string[];
+  @Field(['string'], { description: "The task's last lines of output. Empty for callers with the viewer role" }) logLines!: string[];
+  @Field([SuggestionDto], { description: 'Suggested fixes, with the most likely fix first' }) suggestions!: SuggestionDto[];
 }
 
 export class ExplanationDto {
   @Field('string') service!: string;
-  @Field('boolean', { description: 'True if there are no causes' }) asDeclared!: boolean;
+  @Field('boolean', { description: 'Whether the service is running as declared. True if `causes` is empty' }) asDeclared!: boolean;
   @Field('string') summary!: string;
   @Field([CauseDto]) causes!: CauseDto[];
 }

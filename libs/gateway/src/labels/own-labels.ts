@@ -26,12 +26,12 @@ export const gatewayLabels: LabelGroup = {
     },
     {
       name: portLabel,
-      summary: 'The port that the tasks listen on. Needed unless the image exposes exactly one TCP port.',
+      summary: 'The port that the tasks listen on. Required unless the image exposes exactly one TCP port.',
       example: '8080',
     },
     {
       name: protocolLabel,
-      summary: 'What the tasks speak: `http`, `h2c` (HTTP/2 without TLS, as for gRPC) or `https`.',
+      summary: 'The protocol that the tasks use: `http`, `h2c` (HTTP/2 without TLS, as for gRPC) or `https`.',
       example: 'h2c',
       default: 'http',
     },
@@ -43,13 +43,13 @@ export const gatewayLabels: LabelGroup = {
     },
     {
       name: stickyLabel,
-      summary: 'Keep each client on one task, with a cookie.',
+      summary: "Use a cookie to send each client's requests to the same task.",
       example: 'true',
       default: 'false',
     },
     {
       name: timeoutLabel,
-      summary: 'How long a task may take to begin its answer. With `h2c` the default is `1h`.',
+      summary: 'How long a task may take to start its response. With `h2c`, the default is `1h`.',
       example: '5m',
       default: '60s',
     },

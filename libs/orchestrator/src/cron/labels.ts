@@ -124,7 +124,7 @@ export const cronLabels: LabelGroup = {
     {
       name: cronLabel,
       summary:
-        'Runs the service at these times instead of continuously. Five fields, six with seconds first, `@daily` or `@every 90s`.',
+        'Run the service on this schedule instead of continuously. Accepts five cron fields, six fields (seconds first), or a shorthand such as `@daily` or `@every 90s`.',
       example: '30 3 * * *',
     },
     {
@@ -136,7 +136,7 @@ export const cronLabels: LabelGroup = {
     {
       name: overlapLabel,
       summary:
-        'What happens if the previous run is still going: `skip` the new one, `allow` both, or `replace` the old one.',
+        'What to do if the previous run is still in progress: `skip` the new run, `allow` both, or `replace` the previous run.',
       example: 'replace',
       default: 'skip',
     },

@@ -78,7 +78,7 @@ export const dependencyLabels: LabelGroup = {
     {
       name: dependsOnLabel,
       summary:
-        'Services to wait for when this one starts from zero tasks, each with the condition `started` (the default), `healthy` or `completed`.',
+        'Services to wait for when this service starts from zero tasks. Each can have a condition: `started` (the default), `healthy` or `completed`.',
       example: 'db:healthy,migrate:completed',
     },
   ],

@@ -110,7 +110,7 @@ export const rolloutLabels: LabelGroup = {
     {
       name: strategyLabel,
       summary:
-        'Run a new version beside the old one and roll back if it fails. `canary` shifts traffic in steps. `blue-green` starts a full second set and switches once.',
+        'Run the new version alongside the old one, and roll back if the new version fails. `canary` shifts traffic in steps. `blue-green` starts a full second set of tasks, then switches all traffic at once.',
       example: 'canary',
     },
     {
@@ -128,7 +128,7 @@ export const rolloutLabels: LabelGroup = {
     {
       name: `${strategyLabel}.max-errors`,
       summary:
-        "How many percentage points the new version's share of 5xx responses may be above the old one's.",
+        "How far the new version's rate of 5xx responses may exceed the old version's rate, in percentage points.",
       example: '0.5%',
       default: defaults['max-errors'],
     },

@@ -131,19 +131,19 @@ export const scaleLabels: LabelGroup = {
   labels: [
     {
       name: scaleLabel,
-      summary: 'The lowest and highest number of replicas. With a minimum of 0, an idle service stops.',
+      summary: 'The minimum and maximum number of replicas. With a minimum of 0, an idle service stops.',
       example: '2..20',
     },
     {
       name: label.cpu,
       summary:
-        'Target CPU use per task, in percent of its reservation, else of its limit, else of one CPU. The default applies if no other target is set.',
+        "Target CPU use per task, as a percentage of the task's CPU reservation. Without a reservation, the limit is used. Without either, one CPU is used. The default applies if no other target is set.",
       example: '50',
       default: String(defaults.cpu),
     },
     {
       name: label.memory,
-      summary: 'Target memory use per task, in percent of its reservation, else of its limit.',
+      summary: "Target memory use per task, as a percentage of the task's memory reservation. Without a reservation, the limit is used.",
       example: '80',
     },
     { name: label.requests, summary: 'Target number of open requests per task.', example: '10' },
@@ -155,7 +155,7 @@ export const scaleLabels: LabelGroup = {
     },
     {
       name: label.urlTarget,
-      summary: 'How much of that number one task handles.',
+      summary: 'Target value per task for the number reported at `enxame.scale.url`.',
       example: '100',
       default: String(defaults.urlTarget),
     },
@@ -167,7 +167,7 @@ export const scaleLabels: LabelGroup = {
     },
     {
       name: label.idle,
-      summary: 'With a minimum of 0, how long after the last request the service stops.',
+      summary: 'How long the service keeps running after its last request. Applies only with a minimum of 0 replicas.',
       example: '30m',
       default: defaults.idle,
     },

@@ -8,7 +8,7 @@ export const volumeLabels: LabelGroup = {
     {
       name: volumesLabel,
       summary:
-        'With `pinned`, a task waits for the node that has its volumes and never starts with empty ones elsewhere.',
+        'With `pinned`, a task waits for the node that has its volumes. The task never starts on another node with empty volumes.',
       example: 'pinned',
     },
   ],
