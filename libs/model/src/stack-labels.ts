@@ -15,7 +15,8 @@ export const stackLabels: LabelGroup = {
   labels: [
     {
       name: aliasesLabel,
-      summary: 'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links`.',
+      summary:
+        'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links`.',
       example: 'postgres,database',
     },
     {

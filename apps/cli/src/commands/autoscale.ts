@@ -5,7 +5,9 @@ import type { CliCommand } from './command.js';
 export function addAutoscaleCommand(program: CliCommand): void {
   program
     .command('autoscale')
-    .description('Show autoscaled services and their load. With a service name, also show its recent scaling changes')
+    .description(
+      'Show autoscaled services and their load. With a service name, also show its recent scaling changes',
+    )
     .argument('[service]', 'Service name or ID')
     .option('--json', 'Print JSON', false)
     .example('enxame autoscale')

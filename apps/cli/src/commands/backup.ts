@@ -25,7 +25,10 @@ function addTo(parent: CliCommand): void {
         'Write one backup to this file. Without --to or --output, the backup is written to standard output',
       ).conflicts('to'),
     )
-    .option('--manager-socket <path>', "A manager's private socket (default: the socket of this machine's node)")
+    .option(
+      '--manager-socket <path>',
+      "A manager's private socket (default: the socket of this machine's node)",
+    )
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')
     .action((options: BackupOptions) => backup(options));
@@ -33,9 +36,15 @@ function addTo(parent: CliCommand): void {
   parent
     .command('restore')
     .description("Restore a cluster from a backup, with this machine's node as its only manager")
-    .argument('<backup>', 'Backup file, directory or ssh://USER@HOST/PATH. For a directory, the newest backup is used')
+    .argument(
+      '<backup>',
+      'Backup file, directory or ssh://USER@HOST/PATH. For a directory, the newest backup is used',
+    )
     .option('--drill', 'Only test that the backup can be restored; change nothing', false)
-    .option('--state-dir <directory>', "State directory to restore into (default: the state directory of this machine's node)")
+    .option(
+      '--state-dir <directory>',
+      "State directory to restore into (default: the state directory of this machine's node)",
+    )
     .option(
       '--config <file>',
       "The node's configuration (default: config.json in the state directory, or /etc/enxame/config.json)",

@@ -15,7 +15,10 @@ export function addDeployCommand(program: CliCommand): void {
       'Compose file; repeat to merge several files (default: compose.yaml and its override file)',
       repeated,
     )
-    .option('-p, --project-name <name>', "Name of the stack (default: the name in the Compose file, or the directory's name)")
+    .option(
+      '-p, --project-name <name>',
+      "Name of the stack (default: the name in the Compose file, or the directory's name)",
+    )
     .option(
       '--project-directory <directory>',
       'Base directory for relative paths (default: the directory of the first Compose file)',
@@ -36,7 +39,11 @@ export function addDeployCommand(program: CliCommand): void {
     )
     .option('--build', 'Build images even if their sources are unchanged')
     .option('--no-build', 'Use existing images for services with a build section')
-    .option('--binds-as-volumes', "Replace bind mounts of the project's writable data directories with empty named volumes", false)
+    .option(
+      '--binds-as-volumes',
+      "Replace bind mounts of the project's writable data directories with empty named volumes",
+      false,
+    )
     .addOption(
       new Option('--resolve-image <when>', 'When to resolve image tags to digests')
         .choices(['always', 'changed', 'never'])

@@ -58,7 +58,11 @@ export function addDevCommands(program: CliCommand): void {
       '--userns-remap <user>',
       'Map container user IDs to a host range: auto (one range per container), default, USER, USER:GROUP or FIRST-LAST',
     )
-    .option('--bare', 'Start the nodes without forming a cluster, so that you can try docker swarm init and join', false)
+    .option(
+      '--bare',
+      'Start the nodes without forming a cluster, so that you can try docker swarm init and join',
+      false,
+    )
     .option('--demo', 'Deploy the demo service', false)
     .option('-d, --detach', detachHelp, false)
     .example('enxame dev up --name test --managers 3 --workers 0 --detach')

@@ -11,8 +11,14 @@ export function addCertificateCommands(gateway: CliCommand): void {
     .option('--email <address>', 'Contact address for the ACME account')
     .option('--directory <url>', "The CA's ACME directory (default: Let's Encrypt)")
     .option('--ca <file>', 'Root certificate to trust when connecting to the ACME directory')
-    .option('--dns <provider>', 'Use the DNS-01 challenge with this lego DNS provider. Required for wildcard certificates')
-    .option('--dns-credentials <file>', "File with the DNS provider's environment variables, as NAME=VALUE lines")
+    .option(
+      '--dns <provider>',
+      'Use the DNS-01 challenge with this lego DNS provider. Required for wildcard certificates',
+    )
+    .option(
+      '--dns-credentials <file>',
+      "File with the DNS provider's environment variables, as NAME=VALUE lines",
+    )
     .option('--resolver <address>', "DNS server used to check host names (default: the leader's DNS server)")
     .option('--off', 'Stop ordering and renewing certificates')
     .example('enxame gateway acme --email ops@example.com')

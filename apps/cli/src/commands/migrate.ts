@@ -4,9 +4,14 @@ import type { CliCommand } from './command.js';
 export function addMigrateCommand(program: CliCommand): void {
   program
     .command('migrate')
-    .description("Move containers and Swarm services from this machine's dockerd to Enxame. Shows a preview first")
+    .description(
+      "Move containers and Swarm services from this machine's dockerd to Enxame. Shows a preview first",
+    )
     .option('--from <socket>', "Path to dockerd's socket", '/var/run/docker.sock')
-    .option('--secret <name=file...>', "Read a secret's value from a file. Use this for secrets that no running container has")
+    .option(
+      '--secret <name=file...>',
+      "Read a secret's value from a file. Use this for secrets that no running container has",
+    )
     .option('--except <names...>', 'Services and containers to leave on dockerd')
     .option('--back', 'Undo the migration: run everything on dockerd again', false)
     .option('-y, --yes', 'Do not ask for confirmation', false)

@@ -9,7 +9,10 @@ export function addRebalanceCommand(program: CliCommand): void {
     .description('Spread replicas evenly over the nodes, one task at a time. Exits 1 if a move fails')
     .option('--dry-run', 'Print the moves without making them', false)
     .addOption(
-      new Option('--auto <setting>', 'Rebalance automatically. Tasks move only to nodes that have not changed for five minutes')
+      new Option(
+        '--auto <setting>',
+        'Rebalance automatically. Tasks move only to nodes that have not changed for five minutes',
+      )
         .choices(['on', 'off'])
         .conflicts('dryRun'),
     )

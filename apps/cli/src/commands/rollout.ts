@@ -17,9 +17,10 @@ export function addRolloutCommands(program: CliCommand): void {
     .example('enxame rollout status --watch shop')
     .action(showRollout);
 
-  command('promote', 'Accept a canary and skip its remaining steps, or switch a blue-green rollout to the new version').action(
-    promote,
-  );
+  command(
+    'promote',
+    'Accept a canary and skip its remaining steps, or switch a blue-green rollout to the new version',
+  ).action(promote);
 
   command('abort', 'Stop an unfinished update and roll it back').action(abort);
 

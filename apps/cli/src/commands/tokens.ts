@@ -23,7 +23,9 @@ export function addTokenCommands(program: CliCommand): void {
 
   token
     .command('create <name>')
-    .description('Create an API token and print it once. Creating the first token opens port 7443 on all managers')
+    .description(
+      'Create an API token and print it once. Creating the first token opens port 7443 on all managers',
+    )
     .addOption(new Option('--role <role>', 'Role of the token').choices(roles).makeOptionMandatory())
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
       ...names,
@@ -53,8 +55,15 @@ export function addTokenCommands(program: CliCommand): void {
       'Create a Docker context for a cluster and switch to it. Reads the token from ENXAME_TOKEN or stdin',
     )
     .option('--name <name>', 'Docker context name (default: enxame-HOST)')
-    .option('--fingerprint <sha256>', "Fingerprint of the cluster's CA (default: the fingerprint in the token)")
-    .addOption(new Option('--ca <file>', 'Trust this CA certificate instead of a fingerprint').conflicts('fingerprint'))
+    .option(
+      '--fingerprint <sha256>',
+      "Fingerprint of the cluster's CA (default: the fingerprint in the token)",
+    )
+    .addOption(
+      new Option('--ca <file>', 'Trust this CA certificate instead of a fingerprint').conflicts(
+        'fingerprint',
+      ),
+    )
     .option('--no-use', 'Do not switch to the context')
     .example('enxame login https://manager.example.com:7443')
     .example('enxame login https://10.0.1.11:7443 --name production < token.txt')

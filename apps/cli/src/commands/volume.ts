@@ -14,7 +14,9 @@ export function addVolumeCommands(program: CliCommand): void {
 
   volume
     .command('move')
-    .description("Stop a volume's tasks, copy the volume to another node and start the tasks there. The source volume is kept")
+    .description(
+      "Stop a volume's tasks, copy the volume to another node and start the tasks there. The source volume is kept",
+    )
     .argument('<volume...>', 'Volumes to move')
     .requiredOption('--to <node>', 'Target node')
     .option('--from <node>', 'Source node, if several nodes have the volume')

@@ -3,14 +3,20 @@ import { Field } from '../api/routing/index.js';
 import { PageDto, PageQueryDto } from '../api/routing/page.js';
 
 export class AutoscalingQueryDto extends PageQueryDto {
-  @Field('string', { optional: true, description: 'Return only the service with this name or ID' }) service?: string;
-  @Field(['string'], { optional: true, description: 'Return only services in these stacks' }) stack?: string[];
+  @Field('string', { optional: true, description: 'Return only the service with this name or ID' })
+  service?: string;
+  @Field(['string'], { optional: true, description: 'Return only services in these stacks' })
+  stack?: string[];
 }
 
 export class ScaleTargetDto {
   @Field('string', { values: scaleMetrics }) metric!: ScaleMetric;
-  @Field('number', { description: 'The target value per task. A percentage for `cpu` and `memory`' }) target!: number;
-  @Field('number', { optional: true, description: 'The current value, in the same unit as the target. Omitted if there are no samples' })
+  @Field('number', { description: 'The target value per task. A percentage for `cpu` and `memory`' })
+  target!: number;
+  @Field('number', {
+    optional: true,
+    description: 'The current value, in the same unit as the target. Omitted if there are no samples',
+  })
   current?: number;
 }
 

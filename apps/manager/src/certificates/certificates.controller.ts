@@ -29,7 +29,10 @@ export class CertificatesController {
 
   @Get('acme')
   @Permission('viewer')
-  @Operation({ summary: 'Show whether certificates are ordered through ACME, and from which CA', response: AcmeDto })
+  @Operation({
+    summary: 'Show whether certificates are ordered through ACME, and from which CA',
+    response: AcmeDto,
+  })
   getAcme(): AcmeDto {
     const settings = acmeSettingsOf(this.store.view());
     return settings === undefined ? { enabled: false } : present(settings);

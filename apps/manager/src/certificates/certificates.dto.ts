@@ -19,7 +19,10 @@ export class SetAcmeDto {
   })
   directory?: string;
   @MaxLength(1_000_000)
-  @Field('string', { optional: true, description: 'PEM certificates to trust when connecting to the ACME directory' })
+  @Field('string', {
+    optional: true,
+    description: 'PEM certificates to trust when connecting to the ACME directory',
+  })
   ca?: string;
   @Field('string', {
     optional: true,
@@ -29,7 +32,10 @@ export class SetAcmeDto {
   @Matches(/^[a-z0-9][a-z0-9-]{0,39}$/, {
     message: 'must be the code of a provider from "lego dnshelp", such as cloudflare',
   })
-  @Field('string', { optional: true, description: 'The lego code for the DNS provider to use in DNS-01 challenges' })
+  @Field('string', {
+    optional: true,
+    description: 'The lego code for the DNS provider to use in DNS-01 challenges',
+  })
   dnsProvider?: string;
   @Field('labels', {
     optional: true,
@@ -47,7 +53,10 @@ export class AcmeDto {
 }
 
 export class UpdatedAcmeDto extends AcmeDto {
-  @Field('string', { optional: true, description: 'The URL of the terms of service that the account has accepted' })
+  @Field('string', {
+    optional: true,
+    description: 'The URL of the terms of service that the account has accepted',
+  })
   termsOfService?: string;
   @Field(['string']) warnings!: string[];
 }

@@ -3,7 +3,8 @@ import { Field } from '../api/routing/index.js';
 
 export class CronRunDto {
   @Field('integer') number!: number;
-  @Field('string', { description: 'When the run was due. For a manual run, when it was requested' }) scheduledAt!: string;
+  @Field('string', { description: 'When the run was due. For a manual run, when it was requested' })
+  scheduledAt!: string;
   @Field('string', { values: runTriggers }) trigger!: (typeof runTriggers)[number];
   @Field('string', { values: runStates }) state!: (typeof runStates)[number];
   @Field('string', { optional: true }) reason?: string;
@@ -24,8 +25,12 @@ export class CronJobDto {
   @Field('string', { optional: true, values: overlapPolicies }) overlap?: (typeof overlapPolicies)[number];
   @Field('string', { optional: true }) nextAt?: string;
   @Field('integer', { description: 'The number of runs in progress' }) running!: number;
-  @Field(CronRunDto, { optional: true, description: 'The latest run that was not skipped' }) lastRun?: CronRunDto;
-  @Field('string', { optional: true, description: "Why the service's labels are invalid. If this is set, the service has no schedule" })
+  @Field(CronRunDto, { optional: true, description: 'The latest run that was not skipped' })
+  lastRun?: CronRunDto;
+  @Field('string', {
+    optional: true,
+    description: "Why the service's labels are invalid. If this is set, the service has no schedule",
+  })
   error?: string;
 }
 
@@ -36,15 +41,24 @@ export class CronJobListDto {
 
 export class SwarmCronjobDto {
   @Field('boolean') enabled!: boolean;
-  @Field('string', { optional: true, description: 'The time zone for schedules that do not specify one. Defaults to UTC' })
+  @Field('string', {
+    optional: true,
+    description: 'The time zone for schedules that do not specify one. Defaults to UTC',
+  })
   timezone?: string;
 }
 
 export class CronTimesQueryDto {
   @Field('string') expression!: string;
   @Field('string', { optional: true }) timezone?: string;
-  @Field('string', { optional: true, description: 'Start after this ISO 8601 time. Defaults to now' }) from?: string;
-  @Field('integer', { optional: true, min: 1, max: timesListedMax, description: 'The number of times to return. Defaults to 5' })
+  @Field('string', { optional: true, description: 'Start after this ISO 8601 time. Defaults to now' })
+  from?: string;
+  @Field('integer', {
+    optional: true,
+    min: 1,
+    max: timesListedMax,
+    description: 'The number of times to return. Defaults to 5',
+  })
   count?: number;
 }
 

@@ -6,7 +6,10 @@ import { Field, Operation, Permission } from '../api/routing/index.js';
 export class FeatureDto {
   @Field('string') name!: string;
   @Field('string', { description: 'The first version of Enxame that has the feature' }) since!: string;
-  @Field('boolean', { description: 'Whether the feature has stored data. If true, managers cannot be downgraded below the version in `since`' })
+  @Field('boolean', {
+    description:
+      'Whether the feature has stored data. If true, managers cannot be downgraded below the version in `since`',
+  })
   used!: boolean;
   @Field(['string'], { description: 'The managers that must be upgraded before the feature can store data' })
   managersBehind!: string[];

@@ -1,23 +1,36 @@
 import { Field } from '../api/routing/index.js';
 
 export class RouteQueryDto {
-  @Field('string', { optional: true, description: 'Return only the routes of the service with this name or ID' })
+  @Field('string', {
+    optional: true,
+    description: 'Return only the routes of the service with this name or ID',
+  })
   service?: string;
   @Field('boolean', { optional: true, description: 'Return only routes with errors' }) failing?: boolean;
 }
 
 export class RouteCertificateDto {
   @Field('string') name!: string;
-  @Field('string', { optional: true, description: "The certificate's source: `cluster`, `acme` or `secret`. Omitted if there is no certificate yet" })
+  @Field('string', {
+    optional: true,
+    description:
+      "The certificate's source: `cluster`, `acme` or `secret`. Omitted if there is no certificate yet",
+  })
   issuer?: string;
-  @Field('string', { optional: true, description: 'When the certificate expires, in RFC 3339 format' }) expiresAt?: string;
+  @Field('string', { optional: true, description: 'When the certificate expires, in RFC 3339 format' })
+  expiresAt?: string;
   @Field('string', { optional: true }) error?: string;
 }
 
 export class RouteDto {
-  @Field('string', { description: "The route's name: SERVICE@enxame for an enxame.http route, or ROUTER@swarm for a Traefik router" })
+  @Field('string', {
+    description:
+      "The route's name: SERVICE@enxame for an enxame.http route, or ROUTER@swarm for a Traefik router",
+  })
   name!: string;
-  @Field('string', { description: 'One entry of the enxame.http label, or a Traefik rule. Empty if the rule cannot be read' })
+  @Field('string', {
+    description: 'One entry of the enxame.http label, or a Traefik rule. Empty if the rule cannot be read',
+  })
   rule!: string;
   @Field(['string']) hosts!: string[];
   @Field(['string']) urls!: string[];
@@ -30,7 +43,8 @@ export class RouteDto {
       "The route's state. With `no-tasks`, the gateway returns 503 or holds requests. With `closed`, it returns 404. With `refused`, it does not serve the route",
   })
   state!: 'active' | 'no-tasks' | 'closed' | 'refused';
-  @Field('integer', { description: "The number of tasks that can handle the route's requests" }) tasks!: number;
+  @Field('integer', { description: "The number of tasks that can handle the route's requests" })
+  tasks!: number;
   @Field([RouteCertificateDto]) certificates!: RouteCertificateDto[];
   @Field(['string']) errors!: string[];
   @Field(['string']) warnings!: string[];
@@ -47,7 +61,10 @@ export class RouteListDto {
     description: 'Problems with the gateways themselves. Empty for tokens limited to stacks',
   })
   problems!: GatewayProblemDto[];
-  @Field('integer', { description: 'The number of services whose Traefik labels are ignored because Traefik label support is off' })
+  @Field('integer', {
+    description:
+      'The number of services whose Traefik labels are ignored because Traefik label support is off',
+  })
   ignoredTraefikServices!: number;
 }
 

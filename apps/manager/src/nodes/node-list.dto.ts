@@ -6,7 +6,8 @@ const nodeRoles = ['manager', 'worker'];
 const availabilities = ['active', 'pause', 'drain'];
 
 export class NodeQueryDto extends PageQueryDto {
-  @Field('string', { optional: true, description: 'Return only nodes whose host name contains this text' }) name?: string;
+  @Field('string', { optional: true, description: 'Return only nodes whose host name contains this text' })
+  name?: string;
   @Field('string', { optional: true, values: nodeRoles }) role?: string;
   @Field('string', { optional: true, values: nodeStates }) state?: string;
   @Field('string', { optional: true, values: availabilities }) availability?: string;

@@ -2,7 +2,8 @@ import { Field } from '../api/routing/index.js';
 
 export class FitRequestDto {
   @Field(['object'], {
-    description: 'Service specs in the format of POST /services/create. In the check, each spec replaces any existing service with the same name',
+    description:
+      'Service specs in the format of POST /services/create. In the check, each spec replaces any existing service with the same name',
   })
   services!: object[];
   @Field(['string'], { optional: true, description: 'The names of services to treat as removed' })
@@ -17,9 +18,11 @@ export class NodeTasksDto {
 export class ServiceFitDto {
   @Field('string') name!: string;
   @Field('boolean') fits!: boolean;
-  @Field('integer', { description: 'The number of tasks that the service needs to run at the same time' }) wanted!: number;
+  @Field('integer', { description: 'The number of tasks that the service needs to run at the same time' })
+  wanted!: number;
   @Field('integer') placed!: number;
-  @Field([NodeTasksDto], { description: 'One possible placement of the tasks on the nodes' }) nodes!: NodeTasksDto[];
+  @Field([NodeTasksDto], { description: 'One possible placement of the tasks on the nodes' })
+  nodes!: NodeTasksDto[];
   @Field('string', { optional: true }) reason?: string;
   @Field(['string'], { description: 'Why each node cannot take the remaining tasks' }) details!: string[];
 }

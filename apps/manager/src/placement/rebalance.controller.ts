@@ -21,7 +21,10 @@ export class RebalanceController {
 
   @Get()
   @Permission('viewer')
-  @Operation({ summary: 'Get the automatic rebalancing setting and the latest task moves', response: RebalanceStatusDto })
+  @Operation({
+    summary: 'Get the automatic rebalancing setting and the latest task moves',
+    response: RebalanceStatusDto,
+  })
   getRebalance(): RebalanceStatusDto {
     return presentStatus(this.store.view());
   }

@@ -21,7 +21,8 @@ export class SkippedServiceDto {
 }
 
 export class RebalancePlanDto {
-  @Field([PlannedMoveDto], { description: 'The planned moves, limited to the first 1,000' }) moves!: PlannedMoveDto[];
+  @Field([PlannedMoveDto], { description: 'The planned moves, limited to the first 1,000' })
+  moves!: PlannedMoveDto[];
   @Field([SkippedServiceDto], { description: 'Replicated services whose tasks cannot be moved' })
   skipped!: SkippedServiceDto[];
 }
@@ -30,7 +31,8 @@ export class RebalanceStatusDto {
   @Field('boolean') auto!: boolean;
   @Field('integer', {
     optional: true,
-    description: 'Set while a manually requested rebalance is running. The moves of that rebalance have numbers above this value',
+    description:
+      'Set while a manually requested rebalance is running. The moves of that rebalance have numbers above this value',
   })
   requestedAfter?: number;
   @Field([TaskMoveDto], { description: 'The last 100 moves, oldest first' }) moves!: TaskMoveDto[];

@@ -40,7 +40,10 @@ export class RolloutsController {
   @Post('rollout/promote')
   @HttpCode(200)
   @Permission('operator', { scoped: true })
-  @Operation({ summary: 'Accept a canary, or switch a blue-green rollout to the new version', response: RolloutDto })
+  @Operation({
+    summary: 'Accept a canary, or switch a blue-green rollout to the new version',
+    response: RolloutDto,
+  })
   async promoteRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
     await proposeInSequence(this.store, () => [promotion(this.#find(access, reference), authorOf(access))]);
     return this.getRollout(access, reference);

@@ -6,8 +6,12 @@ const states = ['in-progress', 'waiting', 'completed', 'rolling-back', 'rolled-b
 
 export class VersionFiguresDto {
   @Field('integer') requests!: number;
-  @Field('integer', { description: 'The number of requests that got a 5xx status or no response' }) errors!: number;
-  @Field('number', { optional: true, description: 'The time within which 95% of the responses began, in milliseconds' })
+  @Field('integer', { description: 'The number of requests that got a 5xx status or no response' })
+  errors!: number;
+  @Field('number', {
+    optional: true,
+    description: 'The time within which 95% of the responses began, in milliseconds',
+  })
   p95Ms?: number;
 }
 
@@ -24,47 +28,71 @@ export class RolloutDto {
   @Field('integer', { description: "The current spec's number in the history" }) number!: number;
   @Field('integer', { optional: true, description: 'The number of the spec that a rollback restored' })
   restores?: number;
-  @Field('string', { values: states, description: "The rollout's state. `waiting` means that the rollout is waiting for a manual promotion" })
+  @Field('string', {
+    values: states,
+    description: "The rollout's state. `waiting` means that the rollout is waiting for a manual promotion",
+  })
   state!: (typeof states)[number];
   @Field('string') message!: string;
   @Field('string', { optional: true, values: ['canary', 'blue-green'] }) strategy?: string;
   @Field('integer', { optional: true, description: "The new version's share while the traffic is split" })
   percent?: number;
-  @Field('integer', { description: 'The number of running tasks that use the current spec' }) updatedTasks!: number;
+  @Field('integer', { description: 'The number of running tasks that use the current spec' })
+  updatedTasks!: number;
   @Field('integer', { description: 'The number of running tasks that use other specs' }) oldTasks!: number;
-  @Field('string', { optional: true, description: 'When the rollout started, in RFC 3339 format' }) startedAt?: string;
-  @Field('string', { optional: true, description: 'When the current step ends, in RFC 3339 format' }) stepEndsAt?: string;
-  @Field([RolloutStepDto], { description: 'The finished steps. After a rollback, these are the steps of the failed rollout' })
+  @Field('string', { optional: true, description: 'When the rollout started, in RFC 3339 format' })
+  startedAt?: string;
+  @Field('string', { optional: true, description: 'When the current step ends, in RFC 3339 format' })
+  stepEndsAt?: string;
+  @Field([RolloutStepDto], {
+    description: 'The finished steps. After a rollback, these are the steps of the failed rollout',
+  })
   steps!: RolloutStepDto[];
   @Field(RolloutStepDto, { optional: true, description: 'The step in progress, with its results so far' })
   currentStep?: RolloutStepDto;
 }
 
 export class SpecDifferenceDto {
-  @Field('string', { description: 'The field that changed, such as `Image`, `Env.LOG_LEVEL` or `UpdateConfig.Order`' }) field!: string;
-  @Field('string', { optional: true, description: 'The old value. Omitted if the field was added' }) before?: string;
-  @Field('string', { optional: true, description: 'The new value. Omitted if the field was removed' }) after?: string;
+  @Field('string', {
+    description: 'The field that changed, such as `Image`, `Env.LOG_LEVEL` or `UpdateConfig.Order`',
+  })
+  field!: string;
+  @Field('string', { optional: true, description: 'The old value. Omitted if the field was added' })
+  before?: string;
+  @Field('string', { optional: true, description: 'The new value. Omitted if the field was removed' })
+  after?: string;
 }
 
 export class HistoryEntryDto {
   @Field('integer') number!: number;
   @Field('string', { description: 'When the entry was created, in RFC 3339 format' }) time!: string;
-  @Field('string', { optional: true, description: 'Who made the change: `root`, `token NAME` or `enxame`' }) author?: string;
+  @Field('string', { optional: true, description: 'Who made the change: `root`, `token NAME` or `enxame`' })
+  author?: string;
   @Field('string', { values: outcomes }) outcome!: (typeof outcomes)[number];
-  @Field('string', { optional: true, description: 'Why the update failed or was rolled back' }) reason?: string;
+  @Field('string', { optional: true, description: 'Why the update failed or was rolled back' })
+  reason?: string;
   @Field('integer', { optional: true, description: 'The number of the entry that this rollback restored' })
   restores?: number;
   @Field('string', { optional: true }) image?: string;
-  @Field([SpecDifferenceDto], { description: 'The differences from the previous entry. Empty for the oldest entry' })
+  @Field([SpecDifferenceDto], {
+    description: 'The differences from the previous entry. Empty for the oldest entry',
+  })
   differences!: SpecDifferenceDto[];
   @Field([RolloutStepDto]) steps!: RolloutStepDto[];
 }
 
 export class HistoryDto {
-  @Field([HistoryEntryDto], { description: 'The history entries, oldest first. The last entry is the current spec' })
+  @Field([HistoryEntryDto], {
+    description: 'The history entries, oldest first. The last entry is the current spec',
+  })
   entries!: HistoryEntryDto[];
 }
 
 export class UndoRequestDto {
-  @Field('integer', { optional: true, min: 1, description: 'The number of the history entry to roll back to. Defaults to the last good spec' }) to?: number;
+  @Field('integer', {
+    optional: true,
+    min: 1,
+    description: 'The number of the history entry to roll back to. Defaults to the last good spec',
+  })
+  to?: number;
 }

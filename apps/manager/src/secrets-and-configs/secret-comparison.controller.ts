@@ -9,7 +9,8 @@ export class SecretContentDto {
 }
 
 export class SecretComparisonDto {
-  @Field('boolean', { description: "Whether the data differs from the secret's stored content" }) changed!: boolean;
+  @Field('boolean', { description: "Whether the data differs from the secret's stored content" })
+  changed!: boolean;
 }
 
 @Controller('enxame/v1/secrets')

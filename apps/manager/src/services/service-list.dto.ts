@@ -4,7 +4,8 @@ import { labelFilter, PageQueryDto, StorePageDto } from '../api/routing/page.js'
 const modes = ['replicated', 'global', 'replicated-job', 'global-job'];
 
 export class ServiceQueryDto extends PageQueryDto {
-  @Field('string', { optional: true, description: 'Return only services whose name contains this text' }) name?: string;
+  @Field('string', { optional: true, description: 'Return only services whose name contains this text' })
+  name?: string;
   @Field('string', { optional: true }) stack?: string;
   @Field('string', { optional: true, values: modes }) mode?: string;
   @Field(['string'], { optional: true, description: labelFilter }) label?: string[];
@@ -14,13 +15,19 @@ export class ServiceSummaryDto {
   @Field('string') id!: string;
   @Field('string') name!: string;
   @Field('string', { optional: true }) stack?: string;
-  @Field('string', { optional: true, description: "The service's image. Omitted for a plugin service" }) image?: string;
+  @Field('string', { optional: true, description: "The service's image. Omitted for a plugin service" })
+  image?: string;
   @Field('string', { values: modes }) mode!: string;
   @Field('labels') labels!: Record<string, string>;
   @Field('integer') runningTasks!: number;
   @Field('integer') desiredTasks!: number;
-  @Field('string', { optional: true, description: "The state of the latest update, as in Docker's UpdateStatus.State" }) rollout?: string;
-  @Field('string', { description: 'When the service was last updated, in RFC 3339 format' }) updatedAt!: string;
+  @Field('string', {
+    optional: true,
+    description: "The state of the latest update, as in Docker's UpdateStatus.State",
+  })
+  rollout?: string;
+  @Field('string', { description: 'When the service was last updated, in RFC 3339 format' })
+  updatedAt!: string;
 }
 
 export class ServicePageDto extends StorePageDto {

@@ -22,7 +22,8 @@ export class StatsController {
   @Get()
   @Permission('viewer', { scoped: true })
   @Operation({
-    summary: 'Get the CPU, memory and network use of nodes, services or tasks, and the request rates of services',
+    summary:
+      'Get the CPU, memory and network use of nodes, services or tasks, and the request rates of services',
     response: StatsPageDto,
   })
   getStats(@Query() query: StatsQueryDto, @Caller() access: Access): Promise<StatsPageDto> {

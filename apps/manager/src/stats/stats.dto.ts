@@ -6,10 +6,14 @@ export class StatsQueryDto extends PageQueryDto {
   @Field('string', {
     optional: true,
     values: ['nodes', 'services', 'tasks', 'cluster'],
-    description: 'The kind of object to list. Defaults to `services`. `cluster` returns one item with the traffic of all services',
+    description:
+      'The kind of object to list. Defaults to `services`. `cluster` returns one item with the traffic of all services',
   })
   of?: 'nodes' | 'services' | 'tasks' | 'cluster';
-  @Field('string', { optional: true, description: 'Return only the node, service or task with this name or ID' })
+  @Field('string', {
+    optional: true,
+    description: 'Return only the node, service or task with this name or ID',
+  })
   id?: string;
   @Field('string', {
     optional: true,
@@ -40,10 +44,12 @@ export class UsagePointDto extends UsageDto {
 
 export class RatesDto {
   @Field('number') requestsPerSecond!: number;
-  @Field('number', { description: 'The number of requests per second that got a 5xx status or no response' }) errorsPerSecond!: number;
+  @Field('number', { description: 'The number of requests per second that got a 5xx status or no response' })
+  errorsPerSecond!: number;
   @Field('number') openRequests!: number;
   @Field('number', {
-    description: 'The 95th percentile of the time until the response headers arrive, in milliseconds. 0 if there were no requests',
+    description:
+      'The 95th percentile of the time until the response headers arrive, in milliseconds. 0 if there were no requests',
   })
   p95Ms!: number;
 }
@@ -53,7 +59,10 @@ export class RatesPointDto extends RatesDto {
 }
 
 export class RatesWithHistoryDto extends RatesDto {
-  @Field([RatesPointDto], { optional: true, description: 'Past values, oldest first. Steps without data are omitted' })
+  @Field([RatesPointDto], {
+    optional: true,
+    description: 'Past values, oldest first. Steps without data are omitted',
+  })
   history?: RatesPointDto[];
 }
 
@@ -62,9 +71,11 @@ export class NamedRatesDto extends RatesWithHistoryDto {
 }
 
 export class TrafficDto extends RatesWithHistoryDto {
-  @Field([NamedRatesDto], { description: 'The rates for each route with recent requests' }) routes!: NamedRatesDto[];
+  @Field([NamedRatesDto], { description: 'The rates for each route with recent requests' })
+  routes!: NamedRatesDto[];
   @Field([NamedRatesDto], {
-    description: 'The rates for each revision with recent requests. Failed attempts are counted even if a retry succeeded',
+    description:
+      'The rates for each revision with recent requests. Failed attempts are counted even if a retry succeeded',
   })
   revisions!: NamedRatesDto[];
 }
@@ -72,9 +83,15 @@ export class TrafficDto extends RatesWithHistoryDto {
 export class StatsDto {
   @Field('string') id!: string;
   @Field('string') name!: string;
-  @Field(UsageDto, { optional: true, description: 'The current resource use. Omitted if no node has reported it recently' })
+  @Field(UsageDto, {
+    optional: true,
+    description: 'The current resource use. Omitted if no node has reported it recently',
+  })
   current?: UsageDto;
-  @Field([UsagePointDto], { optional: true, description: 'Past values, oldest first. Steps without data are omitted' })
+  @Field([UsagePointDto], {
+    optional: true,
+    description: 'Past values, oldest first. Steps without data are omitted',
+  })
   history?: UsagePointDto[];
   @Field(TrafficDto, {
     optional: true,

@@ -15,24 +15,44 @@ export class CreateTokenDto {
     description: 'Limit the token to these stacks. If omitted, the token applies to the whole cluster',
   })
   stacks?: string[];
-  @Field('integer', { optional: true, min: 1, max: tenYearsSeconds, description: "The token's lifetime in seconds. If omitted, the token never expires" })
+  @Field('integer', {
+    optional: true,
+    min: 1,
+    max: tenYearsSeconds,
+    description: "The token's lifetime in seconds. If omitted, the token never expires",
+  })
   expiresInSeconds?: number;
 }
 
 export class IdentityDto {
-  @Field('string', { optional: true, description: "The token's name. Omitted for requests on a node's local socket" })
+  @Field('string', {
+    optional: true,
+    description: "The token's name. Omitted for requests on a node's local socket",
+  })
   name?: string;
   @Field('string', { values: roles }) role!: Role;
-  @Field(['string'], { optional: true, description: 'The stacks that access is limited to. Omitted if access covers the whole cluster' }) stacks?: string[];
+  @Field(['string'], {
+    optional: true,
+    description: 'The stacks that access is limited to. Omitted if access covers the whole cluster',
+  })
+  stacks?: string[];
 }
 
 export class TokenDto {
   @Field('string') id!: string;
   @Field('string') name!: string;
   @Field('string', { values: roles }) role!: Role;
-  @Field(['string'], { optional: true, description: 'The stacks that access is limited to. Omitted if access covers the whole cluster' }) stacks?: string[];
+  @Field(['string'], {
+    optional: true,
+    description: 'The stacks that access is limited to. Omitted if access covers the whole cluster',
+  })
+  stacks?: string[];
   @Field('string', { description: 'When the token was created, in RFC 3339 format' }) createdAt!: string;
-  @Field('string', { optional: true, description: 'When the token expires, in RFC 3339 format. Omitted if it never expires' }) expiresAt?: string;
+  @Field('string', {
+    optional: true,
+    description: 'When the token expires, in RFC 3339 format. Omitted if it never expires',
+  })
+  expiresAt?: string;
 }
 
 export class TokenListDto {
@@ -41,7 +61,8 @@ export class TokenListDto {
 
 export class CreatedTokenDto extends TokenDto {
   @Field('string', { description: "The token's secret value. It cannot be retrieved later" }) token!: string;
-  @Field('string', { description: "The fingerprint of the cluster's CA certificate, as sha256:HEX" }) caFingerprint!: string;
+  @Field('string', { description: "The fingerprint of the cluster's CA certificate, as sha256:HEX" })
+  caFingerprint!: string;
   @Field('string', {
     optional: true,
     description: "The URL of this manager's HTTPS API. Omitted if the HTTPS port could not be opened",

@@ -46,7 +46,10 @@ export class VolumesController {
 
   @Get('volume-locations')
   @Permission('viewer')
-  @Operation({ summary: "List which node has each service slot's local volumes", response: VolumeLocationListDto })
+  @Operation({
+    summary: "List which node has each service slot's local volumes",
+    response: VolumeLocationListDto,
+  })
   listVolumeLocations(): VolumeLocationListDto {
     const view = this.store.view();
     return { locations: Array.from(volumeLocations.rows(view).all(), (row) => presentLocation(view, row)) };

@@ -7,10 +7,12 @@ export class VolumeDto {
   @Field('string') driver!: string;
   @Field('integer', {
     optional: true,
-    description: "The volume's size in bytes. Omitted for NFS and plugin volumes, and if the node is unreachable",
+    description:
+      "The volume's size in bytes. Omitted for NFS and plugin volumes, and if the node is unreachable",
   })
   sizeBytes?: number;
-  @Field(['string'], { description: 'The service slots (such as db.1) and containers that use the volume' }) usedBy!: string[];
+  @Field(['string'], { description: 'The service slots (such as db.1) and containers that use the volume' })
+  usedBy!: string[];
 }
 
 export class UnreachableNodeDto {
@@ -20,7 +22,9 @@ export class UnreachableNodeDto {
 
 export class VolumeListDto {
   @Field([VolumeDto]) volumes!: VolumeDto[];
-  @Field([UnreachableNodeDto], { description: 'The nodes that could not be reached. For these nodes, only service volumes are listed' })
+  @Field([UnreachableNodeDto], {
+    description: 'The nodes that could not be reached. For these nodes, only service volumes are listed',
+  })
   unreachable!: UnreachableNodeDto[];
 }
 
@@ -34,7 +38,8 @@ export class VolumeLocationDto {
     description: 'Another node on which the slot has run, using a separate volume with the same name',
   })
   standIn?: string;
-  @Field('boolean', { description: 'Whether the slot currently runs on the `standIn` node' }) isDisplaced!: boolean;
+  @Field('boolean', { description: 'Whether the slot currently runs on the `standIn` node' })
+  isDisplaced!: boolean;
 }
 
 export class VolumeLocationListDto {
@@ -43,11 +48,15 @@ export class VolumeLocationListDto {
 
 export class MoveRequestDto {
   @Field('string', { description: 'The host name or ID of the target node' }) to!: string;
-  @Field('string', { optional: true, description: 'The source node. Required if the volume has data on several nodes' })
+  @Field('string', {
+    optional: true,
+    description: 'The source node. Required if the volume has data on several nodes',
+  })
   from?: string;
   @Field('boolean', {
     optional: true,
-    description: 'Whether to rename a non-empty volume of the same name on the target node. Otherwise, such a volume makes the move fail',
+    description:
+      'Whether to rename a non-empty volume of the same name on the target node. Otherwise, such a volume makes the move fail',
   })
   replace?: boolean;
 }
@@ -66,7 +75,10 @@ export class MoveDto {
   @Field('integer') copiedBytes!: number;
   @Field('integer', { description: 'The estimated total number of bytes to copy' }) totalBytes!: number;
   @Field('string', { optional: true }) error?: string;
-  @Field('string', { optional: true, description: 'The new name of the volume that was replaced on the target node' })
+  @Field('string', {
+    optional: true,
+    description: 'The new name of the volume that was replaced on the target node',
+  })
   replacedVolume?: string;
   @Field([WaitingTaskDto], { description: "The volume's tasks that are not running yet" })
   waitingTasks!: WaitingTaskDto[];

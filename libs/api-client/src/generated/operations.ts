@@ -10,9 +10,9 @@ export interface Acme {
 
 export interface AuditEntry {
   id: string;
-  /** When the request arrived, RFC 3339 */
+  /** When the request arrived, in RFC 3339 format */
   time: string;
-  /** The token's name. Absent for a node's own socket */
+  /** The token's name. Omitted for requests on a node's local socket */
   token?: string;
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
   /** The client's IP address */
@@ -21,9 +21,9 @@ export interface AuditEntry {
   manager: string;
   method: string;
   path: string;
-  /** Such as "service shop_web" */
+  /** The object that the request applied to, such as "service shop_web" */
   object?: string;
-  /** HTTP status; 0 if the client left before the response */
+  /** The HTTP status, or 0 if the client disconnected before the response */
   status: number;
   /** Why permission was denied */
   refusal?: string;
@@ -46,10 +46,10 @@ export interface Autoscaling {
   max: number;
   replicas: number;
   runningTasks: number;
-  /** Why the count stays as it is, or why it is changing */
+  /** Why the replica count is or is not changing */
   status: string;
   targets: Array<ScaleTarget>;
-  /** The last ten changes, newest first */
+  /** The last ten changes to the replica count, newest first */
   decisions: Array<ScaleDecision>;
 }
 
@@ -62,45 +62,45 @@ export interface AutoscalingPage {
 export interface Cause {
   kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule';
   message: string;
-  /** Such as web.2 */
+  /** The task's name, such as web.2 */
   task?: string;
-  /** Hostname */
+  /** The node's host name */
   node?: string;
-  /** Such as each node's reason to refuse the task */
+  /** Further details, such as why each node cannot take the task */
   details: Array<string>;
-  /** The task's last output. Empty for viewers */
+  /** The task's last lines of output. Empty for callers with the viewer role */
   logLines: Array<string>;
-  /** The most likely fix first */
+  /** Suggested fixes, with the most likely fix first */
   suggestions: Array<Suggestion>;
 }
 
 export interface Change {
   type: 'service' | 'task' | 'node' | 'rollout';
   action: 'create' | 'update' | 'remove';
-  /** For a rollout, its service's id */
+  /** The object's ID. For a rollout, this is the service's ID */
   id: string;
   /** The node's host name, or the service's name */
   name: string;
-  /** Of a task, node or rollout */
+  /** The state of the task, node or rollout */
   state?: string;
-  /** Of a rollout */
+  /** The rollout's status message. Set only for rollouts */
   message?: string;
-  /** Of a rollout: the new version's share of the traffic */
+  /** The new version's share of the traffic. Set only for rollouts */
   percent?: number;
-  /** Of a task */
+  /** The task's desired state. Set only for tasks */
   desiredState?: string;
-  /** Of a task */
+  /** The ID of the task's service. Set only for tasks */
   serviceId?: string;
-  /** Of a task */
+  /** The ID of the task's node. Set only for tasks */
   nodeId?: string;
 }
 
 export interface ChangeBatch {
-  /** The same on every manager. Pass it as `since` to resume */
+  /** The position in the stream, which is the same on every manager. Pass it as `since` to resume */
   position: number;
-  /** Empty in the first line and in keep-alive lines */
+  /** The changes in this batch. Empty in the first line and in keep-alive lines */
   changes: Array<Change>;
-  /** Changes before this position were lost: read the lists again */
+  /** True if changes before this position were lost. In that case, fetch the lists again */
   reset?: boolean;
 }
 
@@ -111,9 +111,9 @@ export interface CreateLoginLink {
 export interface CreateToken {
   name: string;
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
-  /** Limit the token to these stacks. Absent: the whole cluster */
+  /** Limit the token to these stacks. If omitted, the token applies to the whole cluster */
   stacks?: Array<string>;
-  /** Absent: never */
+  /** The token's lifetime in seconds. If omitted, the token never expires */
   expiresInSeconds?: number;
 }
 
@@ -121,17 +121,17 @@ export interface CreatedToken {
   id: string;
   name: string;
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
-  /** Absent: the whole cluster */
+  /** The stacks that access is limited to. Omitted if access covers the whole cluster */
   stacks?: Array<string>;
-  /** RFC 3339 */
+  /** When the token was created, in RFC 3339 format */
   createdAt: string;
-  /** RFC 3339. Absent: never */
+  /** When the token expires, in RFC 3339 format. Omitted if it never expires */
   expiresAt?: string;
-  /** The secret. It cannot be retrieved later */
+  /** The token's secret value. It cannot be retrieved later */
   token: string;
-  /** sha256:HEX of the cluster's CA certificate */
+  /** The fingerprint of the cluster's CA certificate, as sha256:HEX */
   caFingerprint: string;
-  /** This manager's HTTPS API. Absent if it could not be opened */
+  /** The URL of this manager's HTTPS API. Omitted if the HTTPS port could not be opened */
   url?: string;
   warnings: Array<string>;
 }
@@ -144,11 +144,11 @@ export interface CronJob {
   timezone?: string;
   overlap?: 'skip' | 'allow' | 'replace';
   nextAt?: string;
-  /** Runs in progress */
+  /** The number of runs in progress */
   running: number;
-  /** The latest that was not skipped */
+  /** The latest run that was not skipped */
   lastRun?: CronRun;
-  /** The labels are invalid, so the service has no schedule */
+  /** Why the service's labels are invalid. If this is set, the service has no schedule */
   error?: string;
 }
 
@@ -160,7 +160,7 @@ export interface CronJobList {
 
 export interface CronRun {
   number: number;
-  /** For a manual run, when it was requested */
+  /** When the run was due. For a manual run, when it was requested */
   scheduledAt: string;
   trigger: 'schedule' | 'manual';
   state: 'running' | 'succeeded' | 'failed' | 'replaced' | 'skipped';
@@ -170,17 +170,17 @@ export interface CronRun {
 }
 
 export interface CronRunList {
-  /** Newest first */
+  /** The service's runs, newest first */
   items: Array<CronRun>;
 }
 
 export interface CronTimes {
-  /** In UTC */
+  /** The next times that match the expression, in UTC */
   times: Array<string>;
 }
 
 export interface Disk {
-  /** The host name */
+  /** The node's host name */
   node: string;
   bytes: number;
   freeBytes: number;
@@ -188,7 +188,7 @@ export interface Disk {
 
 export interface Explanation {
   service: string;
-  /** True if there are no causes */
+  /** Whether the service is running as declared. True if `causes` is empty */
   asDeclared: boolean;
   summary: string;
   causes: Array<Cause>;
@@ -196,11 +196,11 @@ export interface Explanation {
 
 export interface Feature {
   name: string;
-  /** The first version of Enxame that has it */
+  /** The first version of Enxame that has the feature */
   since: string;
-  /** It has stored data, so managers cannot go below that version */
+  /** Whether the feature has stored data. If true, managers cannot be downgraded below the version in `since` */
   used: boolean;
-  /** Managers that must be upgraded before it can store anything */
+  /** The managers that must be upgraded before the feature can store data */
   managersBehind: Array<string>;
 }
 
@@ -209,15 +209,15 @@ export interface FeatureList {
 }
 
 export interface Finding {
-  /** What is wrong, on what, and why */
+  /** What is wrong, what is affected, and why */
   message: string;
   /** Evidence, such as an error or a log line */
   details: Array<string>;
-  /** Suggested commands, the most likely fix first */
+  /** Suggested commands, with the most likely fix first */
   commands: Array<string>;
-  /** Name of the service that it is about */
+  /** The name of the affected service */
   service?: string;
-  /** Names of the nodes that it is about */
+  /** The names of the affected nodes */
   nodes?: Array<string>;
 }
 
@@ -227,40 +227,40 @@ export interface Fit {
 }
 
 export interface FitRequest {
-  /** Service specs as for POST /services/create. Each replaces the service of its name */
+  /** Service specs in the format of POST /services/create. In the check, each spec replaces any existing service with the same name */
   services: Array<Record<string, unknown>>;
-  /** Names of services to count as removed */
+  /** The names of services to treat as removed */
   remove?: Array<string>;
 }
 
 export interface Gateway {
-  /** False: no node listens, even if there are routes */
+  /** Whether the gateway is enabled. If false, no node listens, even if there are routes */
   enabled: boolean;
-  /** Whether services' Traefik labels count */
+  /** Whether the gateway serves the routes defined by services' Traefik labels */
   traefikLabels: boolean;
-  /** Addresses and CIDR ranges whose X-Forwarded-* headers are believed */
+  /** The addresses and CIDR ranges whose X-Forwarded-* headers are trusted */
   trustedPeers: Array<string>;
-  /** Connections from trusted peers must start with a PROXY protocol header */
+  /** Whether connections from trusted peers must start with a PROXY protocol header */
   proxyProtocol: boolean;
   /** Whether each gateway logs a JSON line for each request */
   accessLog: boolean;
-  /** Host names of the nodes that are gateways */
+  /** The host names of the gateway nodes */
   nodes: Array<string>;
 }
 
 export interface GatewayCa {
-  /** PEM */
+  /** The gateway CA's certificate, in PEM format */
   certificate: string;
 }
 
 export interface GatewayChange {
-  /** False: no node listens, even if there are routes */
+  /** Whether the gateway is enabled. If false, no node listens, even if there are routes */
   enabled?: boolean;
-  /** Whether services' Traefik labels count */
+  /** Whether the gateway serves the routes defined by services' Traefik labels */
   traefikLabels?: boolean;
-  /** Addresses and CIDR ranges whose X-Forwarded-* headers are believed */
+  /** The addresses and CIDR ranges whose X-Forwarded-* headers are trusted */
   trustedPeers?: Array<string>;
-  /** Connections from trusted peers must start with a PROXY protocol header */
+  /** Whether connections from trusted peers must start with a PROXY protocol header */
   proxyProtocol?: boolean;
   /** Whether each gateway logs a JSON line for each request */
   accessLog?: boolean;
@@ -268,46 +268,46 @@ export interface GatewayChange {
 
 export interface GatewayProblem {
   message: string;
-  /** Host names of the nodes that report it */
+  /** The host names of the nodes that report the problem */
   nodes: Array<string>;
 }
 
 export interface History {
-  /** Oldest first. The last is the current spec */
+  /** The history entries, oldest first. The last entry is the current spec */
   entries: Array<HistoryEntry>;
 }
 
 export interface HistoryEntry {
   number: number;
-  /** RFC 3339 */
+  /** When the entry was created, in RFC 3339 format */
   time: string;
-  /** `root`, `token NAME` or `enxame` */
+  /** Who made the change: `root`, `token NAME` or `enxame` */
   author?: string;
   outcome: 'in-progress' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded';
-  /** Why it failed or was rolled back */
+  /** Why the update failed or was rolled back */
   reason?: string;
-  /** The entry that this rollback went back to */
+  /** The number of the entry that this rollback restored */
   restores?: number;
   image?: string;
-  /** To the entry before it. Empty for the oldest */
+  /** The differences from the previous entry. Empty for the oldest entry */
   differences: Array<SpecDifference>;
   steps: Array<RolloutStep>;
 }
 
 export interface Identity {
-  /** The token's name. Absent on a node's own socket */
+  /** The token's name. Omitted for requests on a node's local socket */
   name?: string;
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
-  /** Absent: the whole cluster */
+  /** The stacks that access is limited to. Omitted if access covers the whole cluster */
   stacks?: Array<string>;
 }
 
 export interface LoginLink {
-  /** Logs in once. It works on every manager */
+  /** The single-use login link. It works on any manager */
   url: string;
   /** The name of the session's token, as the audit log shows it */
   token: string;
-  /** RFC 3339 */
+  /** When the link expires, in RFC 3339 format */
   expiresAt: string;
 }
 
@@ -317,34 +317,34 @@ export interface Move {
   to: string;
   state: 'stopping' | 'copying' | 'verifying' | 'done' | 'failed';
   copiedBytes: number;
-  /** An estimate */
+  /** The estimated total number of bytes to copy */
   totalBytes: number;
   error?: string;
-  /** New name of the volume that the target had */
+  /** The new name of the volume that was replaced on the target node */
   replacedVolume?: string;
   /** The volume's tasks that are not running yet */
   waitingTasks: Array<WaitingTask>;
 }
 
 export interface MoveRequest {
-  /** Hostname or id of the target node */
+  /** The host name or ID of the target node */
   to: string;
-  /** Needed if the volume has data on several nodes */
+  /** The source node. Required if the volume has data on several nodes */
   from?: string;
-  /** Rename a volume with data on the target instead of failing */
+  /** Whether to rename a non-empty volume of the same name on the target node. Otherwise, such a volume makes the move fail */
   replace?: boolean;
 }
 
 export interface NamedRates {
   requestsPerSecond: number;
-  /** Requests that got a 5xx status or no response */
+  /** The number of requests per second that got a 5xx status or no response */
   errorsPerSecond: number;
   openRequests: number;
-  /** 95th percentile of the time until the response headers. 0 without requests */
+  /** The 95th percentile of the time until the response headers arrive, in milliseconds. 0 if there were no requests */
   p95Ms: number;
-  /** Oldest first. Steps without data are left out */
+  /** Past values, oldest first. Steps without data are omitted */
   history?: Array<RatesPoint>;
-  /** The route's name, or the revision's id */
+  /** The route's name, or the revision's ID */
   name: string;
 }
 
@@ -358,7 +358,7 @@ export interface NodePage {
 
 export interface NodeSummary {
   id: string;
-  /** The host name */
+  /** The node's host name */
   name: string;
   address: string;
   role: 'manager' | 'worker';
@@ -372,70 +372,70 @@ export interface NodeSummary {
 }
 
 export interface NodeTasks {
-  /** Hostname */
+  /** The node's host name */
   node: string;
   tasks: number;
 }
 
 export interface PlannedMove {
-  /** Such as web.2 */
+  /** The task's name, such as web.2 */
   task: string;
-  /** Hostname */
+  /** The host name of the source node */
   from: string;
-  /** Hostname */
+  /** The host name of the target node */
   to: string;
   reason: string;
 }
 
 export interface RatesPoint {
   requestsPerSecond: number;
-  /** Requests that got a 5xx status or no response */
+  /** The number of requests per second that got a 5xx status or no response */
   errorsPerSecond: number;
   openRequests: number;
-  /** 95th percentile of the time until the response headers. 0 without requests */
+  /** The 95th percentile of the time until the response headers arrive, in milliseconds. 0 if there were no requests */
   p95Ms: number;
-  /** Start of the step, in ISO 8601 */
+  /** The start of the step, in ISO 8601 format */
   time: string;
 }
 
 export interface RebalancePlan {
-  /** The first 1,000 at most */
+  /** The planned moves, limited to the first 1,000 */
   moves: Array<PlannedMove>;
-  /** Replicated services that may not move */
+  /** Replicated services whose tasks cannot be moved */
   skipped: Array<SkippedService>;
 }
 
 export interface RebalanceStatus {
   auto: boolean;
-  /** Set while a requested run lasts. Its moves have higher numbers */
+  /** Set while a manually requested rebalance is running. The moves of that rebalance have numbers above this value */
   requestedAfter?: number;
-  /** The last 100, oldest first */
+  /** The last 100 moves, oldest first */
   moves: Array<TaskMove>;
 }
 
 export interface Rollout {
   service: string;
-  /** Number of the current spec in the history */
+  /** The current spec's number in the history */
   number: number;
-  /** The spec that a rollback went back to */
+  /** The number of the spec that a rollback restored */
   restores?: number;
-  /** `waiting`: for a manual promotion */
+  /** The rollout's state. `waiting` means that the rollout is waiting for a manual promotion */
   state: 'in-progress' | 'waiting' | 'completed' | 'rolling-back' | 'rolled-back' | 'paused';
   message: string;
   strategy?: 'canary' | 'blue-green';
   /** The new version's share while the traffic is split */
   percent?: number;
-  /** Running tasks of the current spec */
+  /** The number of running tasks that use the current spec */
   updatedTasks: number;
-  /** Running tasks of other specs */
+  /** The number of running tasks that use other specs */
   oldTasks: number;
-  /** RFC 3339 */
+  /** When the rollout started, in RFC 3339 format */
   startedAt?: string;
-  /** RFC 3339 */
+  /** When the current step ends, in RFC 3339 format */
   stepEndsAt?: string;
-  /** Finished steps. After a rollback, those of the failed rollout */
+  /** The finished steps. After a rollback, these are the steps of the failed rollout */
   steps: Array<RolloutStep>;
-  /** The step in progress, as far as it has come */
+  /** The step in progress, with its results so far */
   currentStep?: RolloutStep;
 }
 
@@ -449,19 +449,19 @@ export interface RolloutStep {
 }
 
 export interface Route {
-  /** SERVICE@enxame for enxame.http, and ROUTER@swarm for a Traefik router */
+  /** The route's name: SERVICE@enxame for an enxame.http route, or ROUTER@swarm for a Traefik router */
   name: string;
-  /** One entry of enxame.http, or a Traefik rule. Empty if it cannot be read */
+  /** One entry of the enxame.http label, or a Traefik rule. Empty if the rule cannot be read */
   rule: string;
   hosts: Array<string>;
   urls: Array<string>;
-  /** The service that has the labels */
+  /** The service whose labels define the route */
   service: string;
   serviceId: string;
   stack?: string;
-  /** no-tasks: it answers 503 or holds requests. closed: it answers 404. refused: it is not served */
+  /** The route's state. With `no-tasks`, the gateway returns 503 or holds requests. With `closed`, it returns 404. With `refused`, it does not serve the route */
   state: 'active' | 'no-tasks' | 'closed' | 'refused';
-  /** Tasks that can take its requests */
+  /** The number of tasks that can handle the route's requests */
   tasks: number;
   certificates: Array<RouteCertificate>;
   errors: Array<string>;
@@ -470,23 +470,23 @@ export interface Route {
 
 export interface RouteCertificate {
   name: string;
-  /** cluster, acme or secret. Absent: there is none yet */
+  /** The certificate's source: `cluster`, `acme` or `secret`. Omitted if there is no certificate yet */
   issuer?: string;
-  /** RFC 3339 */
+  /** When the certificate expires, in RFC 3339 format */
   expiresAt?: string;
   error?: string;
 }
 
 export interface RouteList {
   items: Array<Route>;
-  /** Of the gateways themselves. Empty for tokens limited to stacks */
+  /** Problems with the gateways themselves. Empty for tokens limited to stacks */
   problems: Array<GatewayProblem>;
-  /** Services whose Traefik labels are not read, because that is turned off */
+  /** The number of services whose Traefik labels are ignored because Traefik label support is off */
   ignoredTraefikServices: number;
 }
 
 export interface ScaleDecision {
-  /** ISO 8601 */
+  /** When the replica count changed, in ISO 8601 format */
   time: string;
   from: number;
   to: number;
@@ -495,32 +495,32 @@ export interface ScaleDecision {
 
 export interface ScaleTarget {
   metric: 'cpu' | 'memory' | 'requests' | 'url';
-  /** Per task. In percent for cpu and memory */
+  /** The target value per task. A percentage for `cpu` and `memory` */
   target: number;
-  /** In the unit of the target. Absent without samples */
+  /** The current value, in the same unit as the target. Omitted if there are no samples */
   current?: number;
 }
 
 export interface SecretComparison {
-  /** The stored content is different */
+  /** Whether the data differs from the secret's stored content */
   changed: boolean;
 }
 
 export interface SecretContent {
-  /** Base64 */
+  /** The data to compare with the secret, encoded in Base64 */
   data: string;
 }
 
 export interface ServiceFit {
   name: string;
   fits: boolean;
-  /** Tasks that run at the same time */
+  /** The number of tasks that the service needs to run at the same time */
   wanted: number;
   placed: number;
-  /** One possible placement */
+  /** One possible placement of the tasks on the nodes */
   nodes: Array<NodeTasks>;
   reason?: string;
-  /** Each node's reason to refuse the remaining tasks */
+  /** Why each node cannot take the remaining tasks */
   details: Array<string>;
 }
 
@@ -536,30 +536,30 @@ export interface ServiceSummary {
   id: string;
   name: string;
   stack?: string;
-  /** Absent for a plugin */
+  /** The service's image. Omitted for a plugin service */
   image?: string;
   mode: 'replicated' | 'global' | 'replicated-job' | 'global-job';
   labels: Record<string, string>;
   runningTasks: number;
   desiredTasks: number;
-  /** Docker's UpdateStatus.State */
+  /** The state of the latest update, as in Docker's UpdateStatus.State */
   rollout?: string;
-  /** RFC 3339 */
+  /** When the service was last updated, in RFC 3339 format */
   updatedAt: string;
 }
 
 export interface SetAcme {
-  /** The contact of the account at the CA */
+  /** The contact address for the ACME account */
   email: string;
-  /** The URL of the CA's ACME directory. Absent: Let's Encrypt */
+  /** The URL of the CA's ACME directory. Defaults to Let's Encrypt */
   directory?: string;
-  /** PEM certificates to trust for the directory's own HTTPS */
+  /** PEM certificates to trust when connecting to the ACME directory */
   ca?: string;
-  /** IP[:PORT] of the DNS server for checking names. Absent: the leader's */
+  /** The DNS server used to check host names, as IP[:PORT]. Defaults to the leader's DNS server */
   resolver?: string;
-  /** lego's code of the DNS provider, for DNS-01 */
+  /** The lego code for the DNS provider to use in DNS-01 challenges */
   dnsProvider?: string;
-  /** The provider's environment variables. They cannot be read back */
+  /** The DNS provider's environment variables. They cannot be read back */
   dnsCredentials?: Record<string, string>;
 }
 
@@ -569,22 +569,22 @@ export interface SkippedService {
 }
 
 export interface SpecDifference {
-  /** `Image`, `Env.LOG_LEVEL`, `UpdateConfig.Order` */
+  /** The field that changed, such as `Image`, `Env.LOG_LEVEL` or `UpdateConfig.Order` */
   field: string;
-  /** Absent: the field was added */
+  /** The old value. Omitted if the field was added */
   before?: string;
-  /** Absent: the field was removed */
+  /** The new value. Omitted if the field was removed */
   after?: string;
 }
 
 export interface Stats {
   id: string;
   name: string;
-  /** Absent if no node has reported it lately */
+  /** The current resource use. Omitted if no node has reported it recently */
   current?: Usage;
-  /** Oldest first. Steps without data are left out */
+  /** Past values, oldest first. Steps without data are omitted */
   history?: Array<UsagePoint>;
-  /** Requests through the gateway in the last 10 to 20 s. Absent for a service that has had none */
+  /** The traffic through the gateway in the last 10 to 20 seconds. Omitted for a service that has had no requests */
   traffic?: Traffic;
 }
 
@@ -598,30 +598,30 @@ export interface StatsPage {
 
 export interface Status {
   problems: Array<Finding>;
-  /** Everything works, but could be safer */
+  /** Suggestions for making a working cluster safer */
   suggestions: Array<Finding>;
-  /** Where each responding node stores images and volumes */
+  /** The disk on which each responding node stores images and volumes */
   disks: Array<Disk>;
 }
 
 export interface Suggestion {
   text: string;
-  /** Words in capitals are for the user to fill in */
+  /** A command to run. Words in capitals are placeholders for the user to fill in */
   command?: string;
 }
 
 export interface SwarmCronjob {
   enabled: boolean;
-  /** Of schedules that name none. Default: UTC */
+  /** The time zone for schedules that do not specify one. Defaults to UTC */
   timezone?: string;
 }
 
 export interface TaskMove {
-  /** Such as web.2 */
+  /** The task's name, such as web.2 */
   task: string;
-  /** Hostname */
+  /** The host name of the source node */
   from: string;
-  /** Hostname */
+  /** The host name of the target node */
   to: string;
   reason: string;
   number: number;
@@ -636,25 +636,25 @@ export interface TaskPage {
   /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
   position: number;
   items: Array<TaskSummary>;
-  /** With `offset`: how many tasks match */
+  /** The number of matching tasks. Returned only if `offset` is set */
   total?: number;
 }
 
 export interface TaskSummary {
   id: string;
-  /** Also its container's name */
+  /** The task's name, which is also the name of its container */
   name: string;
   serviceId: string;
-  /** Absent until the task is scheduled */
+  /** The ID of the task's node. Omitted until the task is scheduled */
   nodeId?: string;
   containerId?: string;
   image?: string;
-  /** It was made from an earlier version of its service's spec */
+  /** Whether the task was created from an earlier version of its service's spec */
   outdated: boolean;
   state: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
   desiredState: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
   error?: string;
-  /** When it reached its state, RFC 3339 */
+  /** When the task reached its current state, in RFC 3339 format */
   since: string;
 }
 
@@ -662,11 +662,11 @@ export interface Token {
   id: string;
   name: string;
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
-  /** Absent: the whole cluster */
+  /** The stacks that access is limited to. Omitted if access covers the whole cluster */
   stacks?: Array<string>;
-  /** RFC 3339 */
+  /** When the token was created, in RFC 3339 format */
   createdAt: string;
-  /** RFC 3339. Absent: never */
+  /** When the token expires, in RFC 3339 format. Omitted if it never expires */
   expiresAt?: string;
 }
 
@@ -676,21 +676,21 @@ export interface TokenList {
 
 export interface Traffic {
   requestsPerSecond: number;
-  /** Requests that got a 5xx status or no response */
+  /** The number of requests per second that got a 5xx status or no response */
   errorsPerSecond: number;
   openRequests: number;
-  /** 95th percentile of the time until the response headers. 0 without requests */
+  /** The 95th percentile of the time until the response headers arrive, in milliseconds. 0 if there were no requests */
   p95Ms: number;
-  /** Oldest first. Steps without data are left out */
+  /** Past values, oldest first. Steps without data are omitted */
   history?: Array<RatesPoint>;
-  /** Routes with recent requests */
+  /** The rates for each route with recent requests */
   routes: Array<NamedRates>;
-  /** Revisions with recent requests. Failed tries count even if a retry succeeded */
+  /** The rates for each revision with recent requests. Failed attempts are counted even if a retry succeeded */
   revisions: Array<NamedRates>;
 }
 
 export interface UndoRequest {
-  /** Default: the last good spec */
+  /** The number of the history entry to roll back to. Defaults to the last good spec */
   to?: number;
 }
 
@@ -705,13 +705,13 @@ export interface UpdatedAcme {
   directory?: string;
   resolver?: string;
   dnsProvider?: string;
-  /** The URL of the terms that the account has accepted */
+  /** The URL of the terms of service that the account has accepted */
   termsOfService?: string;
   warnings: Array<string>;
 }
 
 export interface Usage {
-  /** 1 is one fully used CPU */
+  /** The CPU use, where 1 is one fully used CPU */
   cpus: number;
   memoryBytes: number;
   receivedBytesPerSecond: number;
@@ -719,37 +719,37 @@ export interface Usage {
 }
 
 export interface UsagePoint {
-  /** 1 is one fully used CPU */
+  /** The CPU use, where 1 is one fully used CPU */
   cpus: number;
   memoryBytes: number;
   receivedBytesPerSecond: number;
   sentBytesPerSecond: number;
-  /** Start of the step, in ISO 8601 */
+  /** The start of the step, in ISO 8601 format */
   time: string;
 }
 
 export interface VersionFigures {
   requests: number;
-  /** Requests with a 5xx status or no response */
+  /** The number of requests that got a 5xx status or no response */
   errors: number;
-  /** 95% of the responses began within this time */
+  /** The time within which 95% of the responses began, in milliseconds */
   p95Ms?: number;
 }
 
 export interface Volume {
   name: string;
-  /** Hostname */
+  /** The host name of the node that has the volume */
   node: string;
   driver: string;
-  /** Absent for NFS and plugin volumes, and if the node is unreachable */
+  /** The volume's size in bytes. Omitted for NFS and plugin volumes, and if the node is unreachable */
   sizeBytes?: number;
-  /** Service slots (db.1) and containers */
+  /** The service slots (such as db.1) and containers that use the volume */
   usedBy: Array<string>;
 }
 
 export interface VolumeList {
   volumes: Array<Volume>;
-  /** Of these nodes, only volumes of services are listed */
+  /** The nodes that could not be reached. For these nodes, only service volumes are listed */
   unreachable: Array<UnreachableNode>;
 }
 
@@ -759,9 +759,9 @@ export interface VolumeLocation {
   slot: number;
   /** The node that has the data */
   node: string;
-  /** A node on which the slot has run with another volume of this name */
+  /** Another node on which the slot has run, using a separate volume with the same name */
   standIn?: string;
-  /** The slot runs on the stand-in now */
+  /** Whether the slot currently runs on the `standIn` node */
   isDisplaced: boolean;
 }
 
@@ -784,13 +784,13 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Only requests made with the token of this name */
+        /** Return only requests made with the named token */
         token?: string;
       };
     };
     response: AuditPage;
   };
-  /** List autoscaled services with their load and their last changes */
+  /** List autoscaled services with their load and recent scaling changes */
   listAutoscaling: {
     request: {
       query?: {
@@ -798,27 +798,27 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Only the service with this name or id */
+        /** Return only the service with this name or ID */
         service?: string;
-        /** Only services of these stacks */
+        /** Return only services in these stacks */
         stack?: Array<string>;
       };
     };
     response: AutoscalingPage;
   };
-  /** Stream the changes of services, tasks, nodes and rollouts */
+  /** Stream changes to services, tasks, nodes and rollouts */
   watchChanges: {
     request: {
       query?: {
-        /** The position of a list or of an earlier line. Default: now */
+        /** Stream changes after this position, taken from a list response or an earlier line of the stream. Defaults to the current position */
         since?: number;
-        /** Default: all */
+        /** The types of object to report. Defaults to all types */
         type?: Array<'service' | 'task' | 'node' | 'rollout'>;
       };
     };
     line: ChangeBatch;
   };
-  /** List a scheduled service's runs and skipped times */
+  /** List a scheduled service's runs, including skipped runs */
   listCronRuns: {
     request: {
       params: {
@@ -827,7 +827,7 @@ export interface Operations {
     };
     response: CronRunList;
   };
-  /** Run a scheduled service now. 409 if its overlap policy forbids that */
+  /** Run a scheduled service now. Returns 409 if the service's overlap policy forbids the run */
   runCronJob: {
     request: {
       params: {
@@ -836,15 +836,15 @@ export interface Operations {
     };
     response: CronRun;
   };
-  /** List the next times of a cron expression */
+  /** List the next times that match a cron expression */
   listCronTimes: {
     request: {
       query: {
         expression: string;
         timezone?: string;
-        /** ISO 8601. Default: now */
+        /** Start after this ISO 8601 time. Defaults to now */
         from?: string;
-        /** Default: 5 */
+        /** The number of times to return. Defaults to 5 */
         count?: number;
       };
     };
@@ -872,7 +872,7 @@ export interface Operations {
     request: object;
     response: void;
   };
-  /** Show whether certificates are ordered by ACME, and where */
+  /** Show whether certificates are ordered through ACME, and from which CA */
   getAcme: {
     request: object;
     response: Acme;
@@ -894,21 +894,21 @@ export interface Operations {
     request: object;
     response: Gateway;
   };
-  /** Change the gateway's settings. Those left out stay as they are */
+  /** Change the gateway's settings. Omitted settings keep their values */
   updateGateway: {
     request: {
       body: GatewayChange;
     };
     response: Gateway;
   };
-  /** Create a link that logs in to the dashboard once */
+  /** Create a single-use login link for the dashboard */
   createLoginLink: {
     request: {
       body: CreateLoginLink;
     };
     response: LoginLink;
   };
-  /** List nodes, ordered by id */
+  /** List nodes, ordered by ID */
   listNodes: {
     request: {
       query?: {
@@ -916,12 +916,12 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Part of the host name */
+        /** Return only nodes whose host name contains this text */
         name?: string;
         role?: 'manager' | 'worker';
         state?: 'unknown' | 'down' | 'ready' | 'disconnected';
         availability?: 'active' | 'pause' | 'drain';
-        /** KEY or KEY=VALUE. If repeated, all must match */
+        /** Filter by label, as KEY or KEY=VALUE. If repeated, all labels must match */
         label?: Array<string>;
       };
     };
@@ -932,7 +932,7 @@ export interface Operations {
     request: object;
     response: Record<string, unknown>;
   };
-  /** Check whether the tasks of some services would fit. Changes nothing */
+  /** Check whether the given services' tasks would fit on the nodes. Changes nothing */
   checkPlacement: {
     request: {
       body: FitRequest;
@@ -951,7 +951,7 @@ export interface Operations {
     request: object;
     response: RebalancePlan;
   };
-  /** Get the setting and the latest moves of rebalancing */
+  /** Get the automatic rebalancing setting and the latest task moves */
   getRebalance: {
     request: object;
     response: RebalanceStatus;
@@ -965,9 +965,9 @@ export interface Operations {
   listRoutes: {
     request: {
       query?: {
-        /** Only the routes of this service, by name or ID */
+        /** Return only the routes of the service with this name or ID */
         service?: string;
-        /** Only routes with errors */
+        /** Return only routes with errors */
         failing?: boolean;
       };
     };
@@ -983,7 +983,7 @@ export interface Operations {
     };
     response: SecretComparison;
   };
-  /** Explain why a service is not as declared */
+  /** Explain why a service is not running as declared */
   explainService: {
     request: {
       params: {
@@ -1010,7 +1010,7 @@ export interface Operations {
     };
     response: Rollout;
   };
-  /** Accept a canary, or switch a blue-green rollout */
+  /** Accept a canary, or switch a blue-green rollout to the new version */
   promoteRollout: {
     request: {
       params: {
@@ -1038,7 +1038,7 @@ export interface Operations {
     };
     response: Rollout;
   };
-  /** List services, ordered by id */
+  /** List services, ordered by ID */
   listServices: {
     request: {
       query?: {
@@ -1046,17 +1046,17 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Part of the name */
+        /** Return only services whose name contains this text */
         name?: string;
         stack?: string;
         mode?: 'replicated' | 'global' | 'replicated-job' | 'global-job';
-        /** KEY or KEY=VALUE. If repeated, all must match */
+        /** Filter by label, as KEY or KEY=VALUE. If repeated, all labels must match */
         label?: Array<string>;
       };
     };
     response: ServicePage;
   };
-  /** Get the CPU, memory and network use of nodes, services or tasks, and the requests to services */
+  /** Get the CPU, memory and network use of nodes, services or tasks, and the request rates of services */
   getStats: {
     request: {
       query?: {
@@ -1064,15 +1064,15 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Default: services. `cluster` returns one item with the traffic of all services */
+        /** The kind of object to list. Defaults to `services`. `cluster` returns one item with the traffic of all services */
         of?: 'nodes' | 'services' | 'tasks' | 'cluster';
-        /** Only the node, service or task with this name or id */
+        /** Return only the node, service or task with this name or ID */
         id?: string;
-        /** Name or id of a service. Listing tasks needs this or `id` */
+        /** The name or ID of a service. Listing tasks requires either `service` or `id` */
         service?: string;
-        /** Only services and tasks of these stacks */
+        /** Return only services and tasks in these stacks */
         stack?: Array<string>;
-        /** Add the last hour in steps of 10 s, or the last day in steps of a minute. Needs `id` or `of=cluster` */
+        /** Include history for the last hour in 10-second steps, or for the last day in one-minute steps. Requires `id` or `of=cluster` */
         history?: 'hour' | 'day';
       };
     };
@@ -1083,7 +1083,7 @@ export interface Operations {
     request: object;
     response: Status;
   };
-  /** List tasks, ordered by id */
+  /** List tasks, ordered by ID */
   listTasks: {
     request: {
       query?: {
@@ -1091,18 +1091,18 @@ export interface Operations {
         limit?: number;
         /** `next` of the previous page */
         after?: string;
-        /** Name or id */
+        /** Return only tasks of the service with this name or ID */
         service?: string;
-        /** Name or id */
+        /** Return only tasks on the node with this name or ID */
         node?: string;
         stack?: string;
         state?: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
         desiredState?: 'new' | 'pending' | 'assigned' | 'accepted' | 'preparing' | 'ready' | 'starting' | 'running' | 'complete' | 'shutdown' | 'failed' | 'rejected' | 'remove' | 'orphaned';
-        /** Only tasks that have ended, or only those that have not */
+        /** If true, return only tasks that have ended. If false, return only tasks that have not ended */
         ended?: boolean;
-        /** Part of the name, the state or the node's name, in any case */
+        /** Return only tasks whose name, state or node name contains this text. The search is case-insensitive */
         search?: string;
-        /** Skip this many and order by name instead, with ended tasks last and newest first. Needs `service` or `node` */
+        /** The number of tasks to skip. With `offset`, tasks are ordered by name instead of ID. Ended tasks come last, most recently ended first. Requires `service` or `node` */
         offset?: number;
       };
     };
@@ -1138,12 +1138,12 @@ export interface Operations {
     };
     response: void;
   };
-  /** List which node has each slot's local volumes */
+  /** List which node has each service slot's local volumes */
   listVolumeLocations: {
     request: object;
     response: VolumeLocationList;
   };
-  /** Cancel a move. The tasks start again on the source */
+  /** Cancel a volume move. The tasks restart on the source node */
   cancelVolumeMove: {
     request: {
       params: {
@@ -1171,7 +1171,7 @@ export interface Operations {
     };
     response: Move;
   };
-  /** List the volumes of all nodes */
+  /** List the volumes on all nodes */
   listVolumes: {
     request: object;
     response: VolumeList;

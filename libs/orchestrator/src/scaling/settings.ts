@@ -143,7 +143,8 @@ export const scaleLabels: LabelGroup = {
     },
     {
       name: label.memory,
-      summary: "Target memory use per task, as a percentage of the task's memory reservation. Without a reservation, the limit is used.",
+      summary:
+        "Target memory use per task, as a percentage of the task's memory reservation. Without a reservation, the limit is used.",
       example: '80',
     },
     { name: label.requests, summary: 'Target number of open requests per task.', example: '10' },
@@ -167,7 +168,8 @@ export const scaleLabels: LabelGroup = {
     },
     {
       name: label.idle,
-      summary: 'How long the service keeps running after its last request. Applies only with a minimum of 0 replicas.',
+      summary:
+        'How long the service keeps running after its last request. Applies only with a minimum of 0 replicas.',
       example: '30m',
       default: defaults.idle,
     },

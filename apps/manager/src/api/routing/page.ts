@@ -31,7 +31,7 @@ export class StorePageDto extends PageDto {
   position!: number;
 }
 
-export const labelFilter = 'KEY or KEY=VALUE. If repeated, all must match';
+export const labelFilter = 'Filter by label, as KEY or KEY=VALUE. If repeated, all labels must match';
 
 export function hasLabels(wanted: string[] | undefined, labels: Record<string, string> | undefined): boolean {
   return wanted === undefined || labelsMatch(new Map([['label', wanted]]), 'label', labels);
