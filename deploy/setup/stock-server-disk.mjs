@@ -36,10 +36,12 @@ const serverPackages = [
   'curl',
   'ca-certificates',
   'zstd',
+  // Installed but not enabled, as on Ubuntu. Installing it in the emulator takes minutes.
+  'ufw',
 ];
 
 /** The server has no internet, so apt finds these in a repository on the disk. They are not installed. */
-const availablePackages = ['nftables', 'conntrack', 'wireguard-tools', 'ufw'];
+const availablePackages = ['nftables', 'conntrack', 'wireguard-tools'];
 
 /** Debian 12 is configured as by Debian's installer; Debian 13 like the cloud images of Debian and Ubuntu. */
 const releases = {

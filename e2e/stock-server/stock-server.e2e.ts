@@ -65,7 +65,7 @@ describe(`a stock Debian ${release} server`, function () {
   });
 
   it('gets a firewall that lets in only SSH', async () => {
-    await server.sh(`${apt} install ufw; ufw allow 22/tcp; ufw --force enable`);
+    await server.sh('ufw allow 22/tcp; ufw --force enable');
     expect(await server.sh('ufw status verbose')).to.contain('deny (incoming)');
     tracesBefore = await server.sh(traces);
   });
@@ -73,7 +73,11 @@ describe(`a stock Debian ${release} server`, function () {
   it('installs the package with apt, and creates a swarm', async () => {
     const said = await server.sh(`${apt} install ./${packageName} 2>&1`);
     expect(said, said).to.contain('The docker command is ready to use.').and.contain('Self-test passed');
-    expect(await server.sh('docker swarm init')).to.contain(`${serverAddress}:2377`);
+    // On a busy host, the emulated manager can take longer to start than the command waits.
+    const { code, stderr } = await server.trySh('docker swarm init');
+    if (code !== 0) expect(stderr).to.contain('continue in the background');
+    const joinCommand = await server.sh('until docker swarm join-token worker; do sleep 10; done');
+    expect(joinCommand).to.contain(`${serverAddress}:2377`);
   });
 
   it('deploys a stack that a client outside reaches', async () => {
