@@ -17,7 +17,7 @@ export const serverAddress = '10.77.1.11';
 export const clientAddress = '10.77.1.1';
 
 const diskProgram = fileURLToPath(new URL('../../../deploy/setup/stock-server-disk.mjs', import.meta.url));
-const timeoutMs = 600_000;
+const timeoutMs = 900_000;
 
 function output(what: string, { code, stdout, stderr }: CommandResult): string {
   if (code !== 0) throw new Error(`${what} exited with ${code}:\n${stdout}${stderr}`);

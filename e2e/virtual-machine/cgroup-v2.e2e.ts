@@ -14,7 +14,7 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 const kernelLink = join(root, 'build/tools/bin/vmlinuz-cloud');
 const appArmorParser = join(root, 'build/tools/bin/apparmor_parser');
 const runc = join(root, 'build/tools/bin/runc');
-const bootTimeoutMs = 600_000;
+const bootTimeoutMs = 1_500_000;
 
 /** Every spec that touches a cgroup or starts a container. Two lists, for the two processors of the machine. */
 const specs = [

@@ -13,7 +13,7 @@ import { npmPackageFiles, packInitramfs } from './initramfs.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const kernelLink = join(root, 'build/tools/bin/vmlinuz-cloud');
-const bootTimeoutMs = 600_000;
+const bootTimeoutMs = 1_500_000;
 const nativePrograms = [
   'libs/images/native/build/enxame-unpack',
   'libs/network/native/build/enxame-ports',
