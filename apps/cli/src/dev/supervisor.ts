@@ -14,8 +14,9 @@ import { UserError } from '../user-error.js';
 import { createUnderlay } from './underlay.js';
 
 /** Long enough for the slowest machine: an emulated one. */
-const apiTimeoutMs = 120_000;
-const joinTimeoutMs = 120_000;
+/** Long enough for an emulated or overloaded machine. */
+const apiTimeoutMs = 300_000;
+const joinTimeoutMs = 600_000;
 
 /** An abstract socket as a lock: the kernel lets go of it however the process ends. */
 function lockName(clusterName: string): string {

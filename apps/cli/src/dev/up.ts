@@ -36,7 +36,7 @@ export interface UpOptions {
   afterReady: (supervisor: Supervisor) => Promise<void>;
 }
 
-const detachedStartTimeoutMs = 300_000;
+const detachedStartTimeoutMs = 900_000;
 const managersMax = 7;
 
 export function checkUpOptions(options: UpOptions): void {
