@@ -14,7 +14,6 @@ import { UserError } from '../user-error.js';
 import { createUnderlay } from './underlay.js';
 
 /** Long enough for the slowest machine: an emulated one. */
-/** Long enough for an emulated or overloaded machine. */
 const apiTimeoutMs = 300_000;
 const joinTimeoutMs = 600_000;
 
