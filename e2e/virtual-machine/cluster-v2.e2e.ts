@@ -89,7 +89,8 @@ const questions: readonly [name: string, command: string, answer: RegExp][] = [
   ],
   [
     'has nothing to complain of',
-    'cat /var/lib/enxame/v2/node-1/*.log | grep -v \'"level":30\' | cut -c1-300',
+    // The agent may warn that it cannot reach its manager, which can take minutes to start in the emulator.
+    `cat /var/lib/enxame/v2/node-1/*.log | grep -v '"level":30' | grep -v '"level":40.*"manager":.*"code":"unavailable"' | cut -c1-300`,
     /^$/,
   ],
   [
