@@ -19,7 +19,7 @@ import {
 import { availableParallelism, homedir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { aptOptionsOf, downloadedFile, unpackPackages } from '../setup/other-release.mjs';
+import { aptOptionsOf, downloadedFile, downloadFromMirror, unpackPackages } from '../setup/other-release.mjs';
 import { ownArchitecture } from './architectures.mjs';
 import { run } from './run.mjs';
 
@@ -58,8 +58,7 @@ function unpackSource(work) {
   const [source, tree] = [join(work, 'source'), join(work, 'tree')];
   for (const folder of [source, tree]) mkdirSync(folder);
   const options = aptOptionsOf('trixie', 'deb-src', join(work, 'apt'), { security: true });
-  run('apt-get', [...options, 'update', '-q', '--error-on=any']);
-  run('apt-get', [...options, 'source', '-q', '--download-only', 'haproxy'], { cwd: source });
+  downloadFromMirror(options, ['source', '--download-only', 'haproxy'], source);
   run('tar', ['-xf', downloadedFile(source, '.orig.tar.'), '-C', tree, '--strip-components=1']);
   run('tar', ['-xf', downloadedFile(source, '.debian.tar.'), '-C', tree]);
   const series = readFileSync(join(tree, 'debian/patches/series'), 'utf8');

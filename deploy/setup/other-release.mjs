@@ -27,6 +27,26 @@ export function aptOptionsOf(release, kind, folder, { security = false } = {}) {
   ].flatMap((option) => ['-o', option]);
 }
 
+/** While a mirror synchronizes, its index can list a security update whose files have not arrived yet. */
+const retryDelaysSeconds = [15, 45, 120];
+
+/** Updates apt's lists and runs an apt-get command that downloads into `folder`. Retries if the mirror lacks a listed file. */
+export function downloadFromMirror(options, command, folder, delaysSeconds = retryDelaysSeconds) {
+  run('apt-get', [...options, '-q', 'update', '--error-on=any']);
+  try {
+    run('apt-get', [...options, '-q', ...command], { cwd: folder });
+  } catch (error) {
+    if (!/\b404 +Not Found/.test(error.message)) throw error;
+    const [delay, ...later] = delaysSeconds;
+    if (delay === undefined)
+      throw new Error(
+        `${error.message}\nDebian's mirror lists a file that it does not have. Try again later.`,
+      );
+    run('sleep', [String(delay)]);
+    downloadFromMirror(options, command, folder, later);
+  }
+}
+
 /** Unpacks packages into `folder`, with their security updates and without their dependencies. */
 export function unpackPackages(release, names, folder, architecture) {
   const download = join(folder, 'download');
@@ -40,8 +60,7 @@ export function unpackPackages(release, names, folder, architecture) {
     ...aptOptionsOf(release, 'deb', download, { security: true }),
     ...settings.flatMap((setting) => ['-o', setting]),
   ];
-  run('apt-get', [...options, 'update', '-q', '--error-on=any']);
-  run('apt-get', [...options, 'download', '-q', ...names], { cwd: download });
+  downloadFromMirror(options, ['download', ...names], download);
   for (const file of readdirSync(download).filter((name) => name.endsWith('.deb')))
     run('dpkg', ['-x', join(download, file), folder]);
   rmSync(download, { recursive: true });
