@@ -21,7 +21,7 @@ export function replicasOnOneNode({ services }: ClusterFacts): Found[] {
       : {
           ...advice(
             `All ${running} replicas of service ${name} run on ${health.onlyNode}, so it goes down if that node fails.`,
-            `docker service update --force ${name}   # spreads them with a rolling update`,
+            `enxame rebalance   # moves them one at a time`,
           ),
           service: name,
         },
