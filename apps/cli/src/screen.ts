@@ -32,20 +32,20 @@ export async function printScreen(
   if (options.dashboard) {
     const { url } = await createLoginLink(socketClient(socketPath), 'admin');
     console.log(
-      `\nDashboard (logs in once, within 10 minutes; "npx enxame dashboard" prints another)\n  ${url}`,
+      `\nDashboard (single-use link, valid for 10 minutes; "npx enxame dashboard" prints a new link)\n  ${url}`,
     );
   }
-  console.log(`\nTalk to it with the docker CLI\n  export DOCKER_HOST=unix://${socketPath}\n`);
+  console.log(`\nUse the cluster with the docker CLI\n  export DOCKER_HOST=unix://${socketPath}\n`);
   const tries = options.demo
     ? [
         ['docker service ps demo', 'see where the replicas run'],
         ['docker service scale demo=10', 'add seven replicas'],
-        ['docker service update --image enxame/demo:2 demo', 'a rolling update without a dropped request'],
+        ['docker service update --image enxame/demo:2 demo', 'run a rolling update that drops no requests'],
       ]
     : [
-        ['docker node ls', 'the nodes'],
+        ['docker node ls', 'list the nodes'],
         ['docker load -i IMAGE.tar', 'load your own image; all nodes can use it'],
-        ['docker service create --name web --publish 8080:80 IMAGE', 'a service'],
+        ['docker service create --name web --publish 8080:80 IMAGE', 'create a service'],
       ];
   console.log('Try next');
   for (const [command, meaning] of tries) console.log(`  ${command!.padEnd(58)} # ${meaning}`);
@@ -83,7 +83,7 @@ async function printDemo(layout: DevLayout, nodes: DockerNode[]): Promise<void> 
   if (problem !== undefined) return console.log(`  ${url} is not available: ${problem}`);
   const isOnLocalhost = first.config.gatewayAddresses?.includes('127.0.0.1');
   console.log(
-    `\nThe same over HTTPS: ${isOnLocalhost ? url : `curl -k --connect-to ::${first.address}: ${url}`}`,
+    `\nThe demo over HTTPS: ${isOnLocalhost ? url : `curl -k --connect-to ::${first.address}: ${url}`}`,
   );
-  console.log('  Its certificate is from the cluster\'s own CA. "npx enxame gateway ca" prints that CA.');
+  console.log("  The certificate is signed by the cluster's own CA. To print the CA: npx enxame gateway ca");
 }

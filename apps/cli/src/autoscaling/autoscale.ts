@@ -22,9 +22,9 @@ export async function showAutoscaling(
   const [first] = items.sort((a, b) => a.name.localeCompare(b.name));
   const advice = `docker service update --label-add enxame.scale=1..10 ${service ?? 'SERVICE'}`;
   if (service !== undefined && first === undefined)
-    throw new UserError(`service ${service} is not autoscaled. To turn it on: ${advice}`);
+    throw new UserError(`service ${service} is not autoscaled. To enable autoscaling: ${advice}`);
   if (json) return printJson(service === undefined ? { items } : first);
-  if (first === undefined) return console.log(`No service is autoscaled. To turn it on: ${advice}`);
+  if (first === undefined) return console.log(`No service is autoscaled. To enable autoscaling: ${advice}`);
   const lines = aligned([['SERVICE', 'REPLICAS', 'RANGE', 'LOAD/TARGET', 'STATUS'], ...items.map(rowOf)]);
   if (service !== undefined && first.decisions.length > 0) {
     const changes = first.decisions.map(({ time, from, to, reason }) => [

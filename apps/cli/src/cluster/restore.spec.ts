@@ -75,7 +75,7 @@ describe('enxame cluster restore', () => {
     expect(said).to.deep.equal([
       `Restored cluster ${cluster.id} as of 2026-01-01T00:00:00.000Z into ${stateDir}.`,
       'Start the node: it is now the only manager. Former managers must leave and rejoin.',
-      'It starts locked: run docker swarm unlock with the key that was valid when the backup was made.',
+      'The manager starts locked: run "docker swarm unlock" with the key that was valid when the backup was made.',
     ]);
     expect([readStorageKeys(stateDir)?.kind, readStoredIdentity(stateDir)?.kind]).to.deep.equal([
       'locked',

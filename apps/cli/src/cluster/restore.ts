@@ -58,7 +58,9 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   const { stateDir } = config;
   const present = requireRoom(stateDir);
   if (await isRunning(config)) {
-    throw new UserError(`the node in ${stateDir} is running: stop it, restore, then start it again`);
+    throw new UserError(
+      `the node in ${stateDir} is running: stop it, run this command again, then start the node`,
+    );
   }
   const raftId = randomBytes(8).toString('hex');
   const before = decodeSnapshot([stored]);
@@ -110,12 +112,12 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
     `Restored cluster ${cluster.id} as of ${new Date(head.atMs).toISOString()} into ${stateDir}.`,
     answered === undefined
       ? 'Start the node: it is now the only manager. Former managers must leave and rejoin.'
-      : `The original cluster is still running (the manager at ${answered} responded), so this copy stays isolated. It starts ` +
+      : `The original cluster is still running (the manager at ${answered} responded), so the restored cluster stays isolated: it starts ` +
         'no tasks and contacts no nodes. To replace the running cluster, restore again with --take-over.',
   ];
   if (cluster.unlockKey)
     words.push(
-      'It starts locked: run docker swarm unlock with the key that was valid when the backup was made.',
+      'The manager starts locked: run "docker swarm unlock" with the key that was valid when the backup was made.',
     );
   return words.join('\n');
 }

@@ -14,7 +14,7 @@ export function addBackupCommands(program: CliCommand): void {
 function addTo(parent: CliCommand): void {
   parent
     .command('backup')
-    .description("Back up the cluster's state, including its keys. Run it on a manager")
+    .description("Back up the cluster's state, including its keys. Run this command on a manager")
     .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
     .option('--keep <count>', 'Number of recent backups to keep at the destination', wholeNumber, 7)
     .option('--daily', 'Have the leader repeat this backup every day')
@@ -27,7 +27,7 @@ function addTo(parent: CliCommand): void {
     )
     .option(
       '--manager-socket <path>',
-      "A manager's private socket (default: the socket of this machine's node)",
+      "Path to a manager's private socket (default: the socket of this machine's node)",
     )
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')
@@ -47,7 +47,7 @@ function addTo(parent: CliCommand): void {
     )
     .option(
       '--config <file>',
-      "The node's configuration (default: config.json in the state directory, or /etc/enxame/config.json)",
+      "The node's configuration file (default: config.json in the state directory, or /etc/enxame/config.json)",
     )
     .option(
       '--take-over',

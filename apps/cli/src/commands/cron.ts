@@ -37,7 +37,7 @@ export function addCronCommands(program: CliCommand): void {
     .description('Print the next times that match a cron expression, in UTC. Works without a cluster')
     .argument('<expression>', 'Cron expression, in quotes')
     .option('--from <instant>', 'Start after this ISO 8601 time (default: now)')
-    .option('--count <number>', 'Number of times to print', wholeNumber, 5)
+    .option('--count <number>', 'Number of matching times to list', wholeNumber, 5)
     .option('--timezone <zone>', 'Time zone of the expression (default: UTC)')
     .option('--json', 'Print JSON', false)
     .example("enxame cron next '30 3 * * *' --timezone Europe/Lisbon --count 3")
@@ -46,7 +46,7 @@ export function addCronCommands(program: CliCommand): void {
   cron
     .command('swarm-cronjob')
     .description(
-      "Turn support for swarm-cronjob's labels (swarm.cronjob.*) on or off. Remove the swarm-cronjob service before you turn it on",
+      "Turn support for swarm-cronjob's labels (swarm.cronjob.*) on or off. Remove the swarm-cronjob service before you enable this support",
     )
     .addArgument(new Argument('<setting>', 'on or off').choices(['on', 'off']))
     .option('--timezone <zone>', 'Value of TZ in the swarm-cronjob service, if it was set')

@@ -19,7 +19,10 @@ export function addDebugCommands(program: CliCommand): void {
     .command('inspect')
     .description('Show the contents of a Raft data directory. Works even while the manager is running')
     .argument('<directory>', "The manager's Raft data directory")
-    .option('--key <file>', 'Storage keys (default: storage-keys.json next to the directory)')
+    .option(
+      '--key <file>',
+      'File with the storage keys (default: storage-keys.json next to the Raft data directory)',
+    )
     .option('--entries [from-to]', 'Also print the log entries, or a range of them')
     .option('--json', 'Print JSON', false)
     .example('sudo enxame raft inspect /var/lib/enxame/raft --entries 100-120')

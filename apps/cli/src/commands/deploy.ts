@@ -9,7 +9,9 @@ const repeated = (value: string, earlier: string[] = []): string[] => [...earlie
 export function addDeployCommand(program: CliCommand): void {
   program
     .command('deploy')
-    .description('Build and deploy a Compose project, and wait for the result. Exits 1 if it fails')
+    .description(
+      'Build and deploy a Compose project, and wait for the result. Exits 1 if the deployment fails',
+    )
     .option(
       '-f, --file <file>',
       'Compose file; repeat to merge several files (default: compose.yaml and its override file)',
@@ -38,7 +40,7 @@ export function addDeployCommand(program: CliCommand): void {
       false,
     )
     .option('--build', 'Build images even if their sources are unchanged')
-    .option('--no-build', 'Use existing images for services with a build section')
+    .option('--no-build', 'Do not build; use existing images for services that have a build section')
     .option(
       '--binds-as-volumes',
       "Replace bind mounts of the project's writable data directories with empty named volumes",

@@ -56,11 +56,11 @@ export function addDevCommands(program: CliCommand): void {
     .option('--telemetry <url>', telemetryHelp)
     .option(
       '--userns-remap <user>',
-      'Map container user IDs to a host range: auto (one range per container), default, USER, USER:GROUP or FIRST-LAST',
+      'Map container user IDs to a range of host IDs. Values: auto (one range per container), default, USER, USER:GROUP or FIRST-LAST',
     )
     .option(
       '--bare',
-      'Start the nodes without forming a cluster, so that you can try docker swarm init and join',
+      'Start the nodes without forming a cluster, so that you can try "docker swarm init" and "docker swarm join"',
       false,
     )
     .option('--demo', 'Deploy the demo service', false)

@@ -6,10 +6,10 @@ export function addCertificateCommands(gateway: CliCommand): void {
   gateway
     .command('acme')
     .description(
-      "Get certificates from Let's Encrypt or another ACME CA. This accepts the CA's terms of service. Without options, show the settings",
+      "Get certificates from Let's Encrypt or another ACME CA. By enabling ACME, you accept the CA's terms of service. Without options, show the settings",
     )
     .option('--email <address>', 'Contact address for the ACME account')
-    .option('--directory <url>', "The CA's ACME directory (default: Let's Encrypt)")
+    .option('--directory <url>', "URL of the CA's ACME directory (default: Let's Encrypt)")
     .option('--ca <file>', 'Root certificate to trust when connecting to the ACME directory')
     .option(
       '--dns <provider>',

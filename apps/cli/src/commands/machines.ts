@@ -26,10 +26,10 @@ export function addMachineCommands(program: CliCommand): void {
 
   program
     .command('upgrade')
-    .description('Upgrade the cluster to this version, one node at a time. Containers keep running')
+    .description("Upgrade the cluster to this CLI's version, one node at a time. Containers keep running")
     .argument('[hosts...]', 'SSH logins of the machines, as USER@HOST (default: discovered from the cluster)')
-    .option('--to <version>', 'Install this version instead. Older versions are allowed')
-    .addOption(new Option('--package <file>', 'Install this package instead').conflicts('to'))
+    .option('--to <version>', "Version to install, which may be an older one (default: this CLI's version)")
+    .addOption(new Option('--package <file>', 'Package file to install').conflicts('to'))
     .option(
       '--name <name>',
       'Docker context of the cluster (default: the current context if it is remote, otherwise "enxame")',

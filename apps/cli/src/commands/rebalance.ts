@@ -11,7 +11,7 @@ export function addRebalanceCommand(program: CliCommand): void {
     .addOption(
       new Option(
         '--auto <setting>',
-        'Rebalance automatically. Tasks move only to nodes that have not changed for five minutes',
+        'Turn automatic rebalancing on or off. When on, tasks move only to nodes that have not changed for five minutes',
       )
         .choices(['on', 'off'])
         .conflicts('dryRun'),

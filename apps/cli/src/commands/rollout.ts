@@ -13,7 +13,11 @@ export function addRolloutCommands(program: CliCommand): void {
       .example(`enxame rollout ${name} shop`);
 
   command('status', 'Show the progress of the latest rollout')
-    .option('-w, --watch', 'Wait until the rollout ends. Exits 1 if it is rolled back or paused', false)
+    .option(
+      '-w, --watch',
+      'Wait until the rollout ends. Exits 1 if the rollout is rolled back or paused',
+      false,
+    )
     .example('enxame rollout status --watch shop')
     .action(showRollout);
 
@@ -26,8 +30,8 @@ export function addRolloutCommands(program: CliCommand): void {
 
   command('history', "List the service's last ten specs with their outcomes and changes").action(showHistory);
 
-  command('undo', 'Roll back to the last good spec')
-    .option('--to <number>', 'Roll back to the spec with this number in the history instead', wholeNumber)
+  command('undo', 'Roll back to the last spec that succeeded')
+    .option('--to <number>', 'Number of the spec to roll back to, from "enxame rollout history"', wholeNumber)
     .example('enxame rollout undo shop --to 7')
     .action(undo);
 }

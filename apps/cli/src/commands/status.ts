@@ -24,7 +24,7 @@ export function addStatusCommands(program: CliCommand): void {
 
   program
     .command('check')
-    .description('Test connectivity between nodes, and run a test container on each. Exits 1 on failure')
+    .description('Test connectivity between nodes, and run a test container on each node. Exits 1 on failure')
     .option('--json', 'Print JSON', false)
     .example('enxame check')
     .action(check);

@@ -22,7 +22,8 @@ export function addTokenCommands(program: CliCommand): void {
   const token = program.command('token').description('Manage API tokens for people and CI jobs');
 
   token
-    .command('create <name>')
+    .command('create')
+    .argument('<name>', 'Name of the new token')
     .description(
       'Create an API token and print it once. Creating the first token opens port 7443 on all managers',
     )
@@ -44,13 +45,15 @@ export function addTokenCommands(program: CliCommand): void {
     .action(listTokens);
 
   token
-    .command('rm <names...>')
+    .command('rm')
+    .argument('<names...>', 'Names of the tokens to remove')
     .description('Remove API tokens and close their connections')
     .example('enxame token rm shop-ci')
     .action(removeTokens);
 
   program
-    .command('login <url>')
+    .command('login')
+    .argument('<url>', 'Address of any manager, as https://HOST:7443')
     .description(
       'Create a Docker context for a cluster and switch to it. Reads the token from ENXAME_TOKEN or stdin',
     )

@@ -3,7 +3,7 @@ import { cancelMove, forgetVolume, listVolumes, moveVolumes } from '../volumes/v
 import type { CliCommand } from './command.js';
 
 export function addVolumeCommands(program: CliCommand): void {
-  const volume = program.command('volume').description('List volumes across nodes and move them');
+  const volume = program.command('volume').description('List volumes and move them between nodes');
 
   volume
     .command('ls')
@@ -15,7 +15,7 @@ export function addVolumeCommands(program: CliCommand): void {
   volume
     .command('move')
     .description(
-      "Stop a volume's tasks, copy the volume to another node and start the tasks there. The source volume is kept",
+      'Stop the tasks that use a volume, copy the volume to another node and start the tasks there. The source volume is kept',
     )
     .argument('<volume...>', 'Volumes to move')
     .requiredOption('--to <node>', 'Target node')

@@ -92,10 +92,10 @@ export async function setSwarmCronjob(
 ): Promise<void> {
   const answer = await apiClient().call('setSwarmCronjob', { body: { enabled: setting === 'on', timezone } });
   if (json) printJson(answer);
-  else if (!answer.enabled) console.log('The labels of swarm-cronjob are ignored.');
+  else if (!answer.enabled) console.log('Support for swarm-cronjob labels is off.');
   else
     console.log(
-      `The labels of swarm-cronjob are read, in time zone ${answer.timezone}. To see the jobs: enxame cron ls`,
+      `Support for swarm-cronjob labels is on (time zone ${answer.timezone}). To see the jobs: enxame cron ls`,
     );
 }
 

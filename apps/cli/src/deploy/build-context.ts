@@ -49,7 +49,8 @@ export class BuildContext {
     if (diskFiles.stat(context)?.kind !== 'directory') throw new Error('there is no such directory');
     const names = dockerfile === 'Dockerfile' ? [dockerfile, 'dockerfile'] : [dockerfile];
     const path = names.map((name) => resolve(context, name)).find(existsSync);
-    if (dockerfileText === undefined && path === undefined) throw new Error(`it has no ${dockerfile}`);
+    if (dockerfileText === undefined && path === undefined)
+      throw new Error(`the build context has no ${dockerfile}`);
     this.#dockerfile = dockerfileText ?? diskFiles.text(path as string);
     const ignore = [...(path ? [`${path}${ignoreFile}`] : []), join(context, ignoreFile)].find(existsSync);
     this.#walk('', readIgnoreFile(ignore === undefined ? '' : diskFiles.text(ignore)));

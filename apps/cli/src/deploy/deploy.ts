@@ -70,7 +70,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   ] as const) {
     process.once(signal, () => {
       console.error(
-        '\nenxame: interrupted. Updates that have started go on; run the same command again to continue',
+        '\nenxame: interrupted. Updates already in progress keep running. Run the same command again to continue',
       );
       process.exit(code);
     });

@@ -157,5 +157,5 @@ async function followBuild(lines: AsyncIterable<BuildLine>, terminal: Terminal):
     terminal.showLive(status === undefined ? [] : [`  ${[id, status, progress].filter(Boolean).join(' ')}`]);
     if (error !== undefined) throw new ApiError(500, error);
   }
-  if (!isBuilt) throw new ApiError(500, 'the connection ended before the build did');
+  if (!isBuilt) throw new ApiError(500, 'the connection closed before the build finished');
 }

@@ -57,7 +57,7 @@ export function claimClusterIndex(name: string): number {
     }
   }
   throw new Error(
-    `the limit of ${devClusterIndexMax + 1} local clusters is reached (${listClusterRecords()
+    `this machine already has the maximum of ${devClusterIndexMax + 1} local clusters (${listClusterRecords()
       .map((record) => record.name)
       .join(', ')}); remove one with: enxame dev down --purge --name NAME`,
   );

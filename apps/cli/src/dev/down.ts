@@ -42,6 +42,6 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
   }
   await new Promise<void>((resolve) => lock.close(() => resolve()));
   console.log(
-    `cluster "${options.name}" is down${options.purge ? ' and forgotten' : `; its data is kept in ${layout.stateDir}`}`,
+    `cluster "${options.name}" is down${options.purge ? ', and its data was deleted' : `; its data is kept in ${layout.stateDir}`}`,
   );
 }

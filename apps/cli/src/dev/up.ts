@@ -55,7 +55,7 @@ export function checkUpOptions(options: UpOptions): void {
   }
   if (options.managers < 1 || options.managers > managersMax || options.managers % 2 === 0) {
     throw new UserError(
-      `--managers ${options.managers}: must be 1, 3, 5 or ${managersMax}; an even number tolerates no more failures than one manager fewer`,
+      `--managers ${options.managers}: must be 1, 3, 5 or ${managersMax}; an even number of managers adds no fault tolerance`,
     );
   }
   if (options.workers < 0 || options.managers + options.workers > devNodesMax) {
@@ -77,7 +77,7 @@ export async function up(options: UpOptions): Promise<void> {
     const end = (): void => {
       console.log('\nStopping ...');
       supervisor.stop().then(resolve, (error) => {
-        console.error(`stopping: ${error instanceof Error ? error.message : error}`);
+        console.error(`cannot stop the cluster: ${error instanceof Error ? error.message : error}`);
         process.exit(1);
       });
     };
@@ -110,7 +110,7 @@ function prepareRecord(options: UpOptions): ClusterRecord {
   const sameSize = before?.managers === options.managers && before.workers === options.workers;
   if (before && (!sameSize || (before.bare ?? false) !== (options.bare ?? false))) {
     throw new UserError(
-      `cluster "${options.name}" was created with ${before.managers} managers and ${before.workers} workers${before.bare ? ', bare' : ''}; use the same options, or delete it first: npx enxame dev down --purge --name ${options.name}`,
+      `cluster "${options.name}" was created with ${before.managers} managers and ${before.workers} workers${before.bare ? ' (--bare)' : ''}; use the same options, or delete it first: npx enxame dev down --purge --name ${options.name}`,
     );
   }
   const record: ClusterRecord = {

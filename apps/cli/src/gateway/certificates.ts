@@ -44,7 +44,7 @@ export async function configureAcme({ off, ...options }: AcmeOptions): Promise<v
 
 function describe({ enabled, email, directory, resolver, dnsProvider }: Acme): string {
   if (!enabled)
-    return 'ACME is off, so certificates come from the cluster\'s CA. Turn it on with "enxame gateway acme --email ADDRESS".';
+    return 'ACME is off, so certificates come from the cluster\'s CA. Turn ACME on with "enxame gateway acme --email ADDRESS".';
   return [
     'ACME is on.',
     `Directory: ${directory}`,
@@ -58,7 +58,7 @@ function readCredentials(file: string): Record<string, string> {
   const variables = parseEnv(new TextDecoder().decode(readFileOf(file))) as Record<string, string>;
   if (Object.keys(variables).length === 0)
     throw new UserError(
-      `${file} has no lines like NAME=VALUE. Run "lego dnshelp -c PROVIDER" to see the names`,
+      `${file} has no lines like NAME=VALUE. Run "lego dnshelp -c PROVIDER" to see the variable names`,
     );
   return variables;
 }

@@ -87,7 +87,7 @@ function printGateway(gateway: Gateway, json: boolean): void {
   if (json) return printJson(gateway);
   const onOrOff = (isOn: boolean): string => (isOn ? 'on' : 'off');
   const rows = [
-    ['Gateway:', gateway.enabled ? 'enabled; it listens while there is a route' : 'disabled'],
+    ['Gateway:', gateway.enabled ? 'enabled; listens only while at least one route exists' : 'disabled'],
     ['Nodes:', gateway.nodes.join(', ') || 'none'],
     ['Traefik labels:', onOrOff(gateway.traefikLabels)],
     ['Trusted peers:', gateway.trustedPeers.join(', ') || 'none'],

@@ -9,7 +9,7 @@ describe('a downgrade', () => {
 
   it('is refused below the first version of a feature that has stored data', () => {
     expect(downgradeProblems([...features, ...features], '0.2.0')).to.deep.equal([
-      'cannot downgrade to 0.2.0: this cluster has stored data of the feature api-tokens, which needs Enxame 0.3.0 or newer',
+      'cannot downgrade to 0.2.0: this cluster stores data for the api-tokens feature, which needs Enxame 0.3.0 or newer',
     ]);
   });
 

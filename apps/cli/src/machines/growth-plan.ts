@@ -37,7 +37,7 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
   const problems = machines.flatMap((machine) => [
     ...unmetRequirements(machine, request),
     ...(encryption === 'on' && !machine.hasWireGuard
-      ? [`${machine.host}: --encryption on needs WireGuard, which its kernel does not have`]
+      ? [`${machine.host}: --encryption on needs WireGuard, which is missing from the machine's kernel`]
       : []),
     ...(isMember(machine) ? [] : occupied(machine, manager)),
   ]);
@@ -146,9 +146,10 @@ function isAtLeast(version: string, [major, minor]: readonly [number, number]): 
 /** Problems of a machine that belongs to another cluster, or to another engine's. */
 function occupied({ host, node, takenPorts }: MachineFacts, manager: MachineFacts | undefined): string[] {
   if (node !== undefined && node.state !== 'inactive') {
-    const whose = manager === undefined ? 'a cluster whose managers were not listed' : 'another cluster';
+    const whose =
+      manager === undefined ? 'a cluster, but you listed none of its managers' : 'another cluster';
     return [
-      `${host}: already belongs to ${whose}. Remove it with "enxame machine rm ${host}", or also list one of that cluster's managers`,
+      `${host}: already belongs to ${whose}. Remove it with "enxame machine rm ${host}", or add one of that cluster's managers to this command`,
     ];
   }
   return takenPorts.map((taken) => {

@@ -26,7 +26,7 @@ describe('enxame up with a firewall that it cannot open', function () {
 
   it('names the ports that a last REJECT closes, with the commands that open them', () => {
     expect(problemsOf(machineWith('m1', rejecting), machineWith('m2', 'true'))).to.deep.equal([
-      `m1: its iptables rules block 2377/tcp, 2378/tcp, 4789/udp for the other nodes. Run this there, and add the same rules to your saved ones (such as /etc/iptables/rules.v4):
+      `m1: its iptables rules block 2377/tcp, 2378/tcp, 4789/udp from the other nodes. Run these commands on that machine, and add the same rules to your saved rules (such as /etc/iptables/rules.v4):
     iptables -I INPUT -p tcp --dport 2377 -j ACCEPT
     iptables -I INPUT -p tcp --dport 2378 -j ACCEPT
     iptables -I INPUT -p udp --dport 4789 -j ACCEPT`,

@@ -63,12 +63,14 @@ export function closedPortsProblem(
   const fix =
     kind === 'iptables'
       ? [
-          'Run this there, and add the same rules to your saved ones (such as /etc/iptables/rules.v4):',
+          'Run these commands on that machine, and add the same rules to your saved rules (such as /etc/iptables/rules.v4):',
           ...ports.map(({ port, protocol }) => `iptables -I INPUT -p ${protocol} --dport ${port} -j ACCEPT`),
         ]
       : [
           'Add this to the input chain (usually in /etc/nftables.conf) and reload it:',
           ...ports.map(({ port, protocol }) => `${protocol} dport ${port} accept`),
         ];
-  return [`${host}: its ${kind} rules block ${closed.join(', ')} for the other nodes. ${fix.join('\n    ')}`];
+  return [
+    `${host}: its ${kind} rules block ${closed.join(', ')} from the other nodes. ${fix.join('\n    ')}`,
+  ];
 }

@@ -173,7 +173,7 @@ describe('plans for machines', () => {
 
   it('refuses to encrypt all traffic where a kernel cannot', () => {
     expect(grow([fresh(1, { hasWireGuard: false })], undefined, 'on').problems).to.deep.equal([
-      'root@10.0.1.11: --encryption on needs WireGuard, which its kernel does not have',
+      "root@10.0.1.11: --encryption on needs WireGuard, which is missing from the machine's kernel",
     ]);
   });
 
@@ -409,7 +409,7 @@ describe('plans for machines', () => {
         'while a machine is not reached',
         four,
         [...all().slice(0, 3), 'ssh m4: No route to host'],
-        'm4: ssh m4: No route to host\n  If its ssh address is not 10.0.1.14, pass its login as an argument',
+        "m4: ssh m4: No route to host\n  If the machine's ssh address is not 10.0.1.14, pass USER@HOST as an argument",
       ],
       [
         'on from a node that it has not become well with',

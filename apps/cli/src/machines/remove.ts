@@ -42,14 +42,14 @@ async function removeDeadMachine(host: string, options: RemovalOptions): Promise
   const manager = await firstMachine(candidates, ({ nodes }) => nodes !== undefined);
   if (manager?.nodes === undefined) {
     throw refusal([
-      `${host} is unreachable, and no working manager was found that could remove it. Run this command on a manager or with the cluster's Docker context. If most managers are down, see "enxame status".`,
+      `${host} is unreachable, and no working manager was found to remove it from the cluster. Run this command on a manager or with the cluster's Docker context. If most managers are down, see "enxame status".`,
     ]);
   }
   const plan = planDeadRemoval(hostNameOf(host), manager.nodes);
   const names = [plan.node?.name ?? '', plan.node?.address ?? ''];
   await carryOutRemoval(plan, { host, manager, names }, options);
   console.log(
-    `Enxame is still installed on ${host}. If it comes back, run this command again to uninstall it.`,
+    `Enxame is still installed on ${host}. If the machine comes back, run this command again to uninstall Enxame.`,
   );
 }
 

@@ -24,7 +24,7 @@ export type Step =
 const encryptedWords = {
   on: 'all traffic between nodes',
   auto: 'traffic to and from public addresses',
-  off: 'only networks that ask for it',
+  off: 'only overlay networks created with --opt encrypted',
 } as const satisfies Record<TrafficEncryption, string>;
 
 export function describeStep(step: Step): string {

@@ -55,7 +55,7 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
   for (const warning of warnings) console.log(`\nWarning: ${warning}`);
   if (problemsFound)
     throw new UserError(
-      'the cluster was set up, but failed the checks above. After fixing that, run: enxame check',
+      'the cluster was set up, but failed the checks above. After fixing the problems, run: enxame check',
     );
 }
 

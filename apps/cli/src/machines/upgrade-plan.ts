@@ -47,7 +47,7 @@ function stepOf(
   target: Target,
 ): UpgradePlan['steps'][number] | string | undefined {
   if (typeof machine === 'string')
-    return `${node.name}: ${machine}\n  If its ssh address is not ${node.address}, pass its login as an argument`;
+    return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, pass USER@HOST as an argument`;
   const { host, name, version, architecture } = machine;
   const found = target.packageFor(architecture);
   if (hasTarget(machine, target, found?.sum)) {
@@ -90,7 +90,7 @@ export function downgradeProblems(
     .filter(({ used, since }) => used && isOlder(since))
     .map(
       ({ name, since }) =>
-        `cannot downgrade to ${version}: this cluster has stored data of the feature ${name}, which needs Enxame ${since} or newer`,
+        `cannot downgrade to ${version}: this cluster stores data for the ${name} feature, which needs Enxame ${since} or newer`,
     );
   return [...new Set(problems)];
 }

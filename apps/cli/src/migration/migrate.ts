@@ -170,7 +170,7 @@ async function goBack({ from, to, file, journal, target, yes }: Return): Promise
   if (names.length === 0)
     throw new UserError('nothing to undo: no containers have been migrated from dockerd');
   console.log(
-    `These will stop in Enxame and run on dockerd again: ${names.join(', ')}.\n` +
+    `These services and containers will stop in Enxame and run on dockerd again: ${names.join(', ')}.\n` +
       "Data written since the migration stays in Enxame's volumes and is not copied back to dockerd.\n",
   );
   await askWhetherToGoOn({ yes });
@@ -186,7 +186,7 @@ async function goBack({ from, to, file, journal, target, yes }: Return): Promise
   await end(to, { services, containers });
   const late = await begin(from, stopped);
   file.write({ ...journal, phase: 'none', stopped: nothing });
-  console.log('They are running on dockerd again.');
+  console.log('The services and containers are running on dockerd again.');
   if (late.length > 0) throw new UserError(late.join('\n'));
 }
 
@@ -196,6 +196,6 @@ function localSocket(): string {
   if (!host) return nodeSocket;
   if (host.startsWith('unix://')) return host.slice('unix://'.length);
   throw new UserError(
-    `DOCKER_HOST is ${host}, but "enxame migrate" only works on this machine. Run it there.`,
+    `DOCKER_HOST is ${host}, but "enxame migrate" only works on the local machine. Run the command on that host.`,
   );
 }

@@ -189,14 +189,14 @@ function problemsOf(plan: MigrationPlan, request: MigrationRequest): string[] {
     problems.push('this Enxame node is a worker: run this on a manager, or leave the cluster first');
   if (plan.services.length > 0 && target.nodes > 1)
     problems.push(
-      `the Enxame cluster has ${target.nodes} nodes, but the volumes would exist only on this one: migrate before adding nodes`,
+      `the Enxame cluster has ${target.nodes} nodes, but the volumes would exist only on this node: migrate before adding nodes`,
     );
   const names = [...old.services.map(({ Spec }) => Spec.Name), ...old.containers.map(nameOf)];
   for (const name of request.except.filter((one) => !names.includes(one)))
     problems.push(`--except ${name}: dockerd has no such service or container`);
   for (const { Spec } of plan.secrets.filter((secret) => !request.knownSecrets.has(secret.Spec.Name)))
     problems.push(
-      `cannot read secret ${Spec.Name}: no running container has it, and Swarm does not reveal secrets; add --secret ${Spec.Name}=FILE`,
+      `cannot read secret ${Spec.Name}: it is not mounted in a running container, and Swarm does not reveal secrets; add --secret ${Spec.Name}=FILE`,
     );
   const driven = new Map(old.volumes.map(({ Name, Driver }) => [Name, Driver]));
   for (const { Spec } of plan.services)

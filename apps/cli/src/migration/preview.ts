@@ -38,17 +38,17 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
   );
   say(
     old.networks.filter(({ Options }) => Options?.['encrypted'] !== undefined).map(({ Name }) => Name),
-    (names) => `${names}: traffic will not be encrypted between machines if you add more.`,
+    (names) => `${names}: if you add machines, traffic between them will not be encrypted.`,
   );
   say(
     old.networks
       .filter(({ Driver, EnableIPv6 }) => Driver === 'overlay' && EnableIPv6)
       .map(({ Name }) => Name),
-    (names) => `${names}: without IPv6.`,
+    (names) => `${names}: this network is migrated without IPv6.`,
   );
   say(
     plan.imageNames.map(({ name }) => name),
-    (names) => `${names}: new tag for an image that only had a digest.`,
+    (names) => `${names}: new tag for an image that had only a digest.`,
   );
   const usesSocket = /"\/(?:var\/)?run\/docker\.sock[":]/;
   say(
@@ -56,14 +56,15 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
       ...services.filter((one) => usesSocket.test(JSON.stringify(one))).map(({ Spec }) => Spec.Name),
       ...containers.filter((one) => usesSocket.test(JSON.stringify(one.body))).map(({ name }) => name),
     ],
-    (names) => `${names}: uses /run/docker.sock, which belongs to dockerd for as long as it is installed.`,
+    (names) =>
+      `${names}: uses /run/docker.sock, which belongs to dockerd for as long as dockerd is installed.`,
   );
   if (containers.length > 0)
     said.push('Files that containers wrote outside volumes are not migrated: `docker diff NAME` lists them.');
   said.push('Existing logs stay with dockerd.');
   if (cluster !== undefined)
     said.push(
-      `The cluster uses ${cluster.port}/tcp for joining and ${cluster.dataPathPort}/udp for overlay traffic, because the Swarm has the default ports.`,
+      `The cluster uses ${cluster.port}/tcp for joining and ${cluster.dataPathPort}/udp for overlay traffic, because dockerd's Swarm uses the default ports.`,
     );
   said.push(`\`docker\` still talks to dockerd. For Enxame, set DOCKER_HOST=unix://${socket}.`);
   return said;
@@ -77,7 +78,7 @@ export function downtimeNotice({ graceSeconds, volumes, services, containers }: 
     : '';
   return (
     "dockerd's containers keep running during preparation. Then expect a few seconds of downtime; up to " +
-    `${Math.ceil(graceSeconds)} more if a program ignores its stop signal${copies}.`
+    `${Math.ceil(graceSeconds)} more seconds if a program ignores its stop signal${copies}.`
   );
 }
 

@@ -88,7 +88,7 @@ export async function askFor(names: readonly string[]): Promise<Map<string, Secr
   try {
     for (const name of names) {
       const answer = await terminal.question(
-        `Cannot read secret ${name}: no running container has it, and Swarm does not reveal secrets. File with its value: `,
+        `Cannot read secret ${name}: it is not mounted in a running container, and Swarm does not reveal secrets. Path of a file that contains the value: `,
       );
       if (answer.trim() !== '') values.set(name, { value: readFileOf(answer.trim()), from: answer.trim() });
     }

@@ -25,7 +25,8 @@ export async function finishInstallation({ selfTest }: { selfTest: boolean }): P
   if (Swarm.LocalNodeState !== 'inactive') return;
   const report = await testNode({ host: `unix://${config.apiSocket}` }, config.nodeName);
   console.log(selfTestLines(report).join('\n'));
-  if (report.findings.length > 0) throw new UserError('after fixing this, test again with: enxame check');
+  if (report.findings.length > 0)
+    throw new UserError('after fixing the problems above, test again with: enxame check');
 }
 
 async function waitForNode(socket: string): Promise<Info> {

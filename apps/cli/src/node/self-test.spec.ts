@@ -15,7 +15,7 @@ describe('the report of a cluster self-test', () => {
     ];
     const { summary, findings } = reportOf({ nodes, nodesReady: 50 }, 'ana');
     expect(summary).to.deep.equal([
-      'Self-test passed on 2 of 5 nodes, a random sample of 50: container start, DNS, outgoing traffic and published ports.',
+      'Self-test passed on 2 of 5 nodes (sampled at random from 50 ready nodes): container start, DNS, outgoing traffic and published ports.',
       'Reached a published port on 1 node from another node.',
       'Skipped m4: that version of Enxame has no self-test.',
     ]);

@@ -22,7 +22,7 @@ export interface SelfTestReport {
 }
 
 const timeoutMs = 900_000;
-const tooOld = 'Skipped the container test: this version of Enxame does not have it.';
+const tooOld = 'Skipped the container test: this version of Enxame has no self-test.';
 
 const failedSteps = {
   image: 'cannot store an image',
@@ -58,7 +58,7 @@ export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string):
   );
   const reached = nodes.filter((node) => node.reached !== undefined && node.reached.error === undefined);
   const old = nodes.filter(({ isTooOld }) => isTooOld).map(({ name }) => name);
-  const sample = nodes.length < nodesReady ? `, a random sample of ${nodesReady}` : '';
+  const sample = nodes.length < nodesReady ? ` (sampled at random from ${nodesReady} ready nodes)` : '';
   const summary = [
     `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}: container start, DNS, outgoing traffic and published ports.`,
     ...(reached.length > 0

@@ -110,7 +110,7 @@ function ofKey(keyId: string | undefined): string {
 
 function members({ voters, outgoing, learners }: Membership): string {
   const parts = [voters.join(', ') || 'none'];
-  if (outgoing.length > 0) parts.push(`leaving the joint phase with ${outgoing.join(', ')}`);
+  if (outgoing.length > 0) parts.push(`joint consensus, outgoing voters ${outgoing.join(', ')}`);
   if (learners.length > 0) parts.push(`learners ${learners.join(', ')}`);
   return parts.join('; ');
 }

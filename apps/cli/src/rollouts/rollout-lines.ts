@@ -24,7 +24,10 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   const head = ['TRAFFIC', 'ERRORS (NEW)', 'ERRORS (OLD)', 'P95 (NEW)', 'P95 (OLD)', 'VERDICT'];
   return [
     ...aligned([
-      ['Service:', `${service}, spec ${number}${restores === undefined ? '' : ` (same as ${restores})`}`],
+      [
+        'Service:',
+        `${service}, spec ${number}${restores === undefined ? '' : ` (same as spec ${restores})`}`,
+      ],
       ['State:', state.replace('-', ' ')],
       ['Message:', printable(message)],
       ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],

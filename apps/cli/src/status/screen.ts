@@ -73,7 +73,7 @@ function head({ nodes, leaderFault }: ClusterFacts): string {
   const counts = `${counted(nodes.length, 'node')}, ${counted(managers.length, 'manager')}`;
   if (leaderFault !== undefined) return `${counts}: no leader.`;
   if (spare > 0) return `${counts}: the cluster tolerates the loss of ${counted(spare, 'manager')}.`;
-  return `${counts}${managers.length === 1 ? '' : ': losing one more manager would lose quorum'}.`;
+  return `${counts}${managers.length === 1 ? '' : ': the cluster loses quorum if one more manager fails'}.`;
 }
 
 export function counted(count: number, noun: string): string {

@@ -132,7 +132,7 @@ const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][]
     'replicas on one node',
     { running: 3, wanted: 3 },
     { onlyNode: 'm1' },
-    ['All 3 replicas of service web run on m1, so it goes down if that node fails.'],
+    ['All 3 replicas of service web run on m1, so the service goes down if that node fails.'],
   ],
 ];
 

@@ -119,7 +119,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     ),
     [
       [
-        '! Node m2 is down: the machine does not respond. It is off, or its network or a firewall blocks it.',
+        '! Node m2 is down: the machine does not respond. It is powered off, disconnected or blocked by a firewall.',
         'ping 10.0.1.12   # power on m2 or fix its network; Enxame starts at boot',
         'docker node rm --force m2   # if it is permanently lost',
       ],
@@ -136,7 +136,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         `! The certificate of m2 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-          "Either that is behind, or a manager's clock was ahead when it issued the certificate. The node renews it once the clocks are right.",
+          "Either this clock is behind, or the issuing manager's clock was ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.12 timedatectl set-ntp true',
       ],
@@ -149,7 +149,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ['! The cluster has no leader at the moment: wrong clock'],
       [
         `! The certificate of m1 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-          "Either that is behind, or a manager's clock was ahead when it issued the certificate. The node renews it once the clocks are right.",
+          "Either this clock is behind, or the issuing manager's clock was ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.11 timedatectl set-ntp true',
       ],
@@ -309,7 +309,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         '! /run/docker.sock belongs to another container engine, not to Enxame.',
-        'enxame daemon   # or install the package, which has a service',
+        'enxame daemon   # or install the package, which includes a systemd service',
         'DOCKER_HOST=unix:///run/enxame/dev/node-1.sock enxame status   # a local cluster',
       ],
     ],

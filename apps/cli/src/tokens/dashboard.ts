@@ -27,6 +27,6 @@ export async function printDashboardLink({
   console.log(`Open this link within 10 minutes. It logs you in once, as ${role}:\n\n  ${url}`);
   if (url.startsWith('https:'))
     console.log(
-      '\nIf the browser warns about the certificate, import the CA that "docker swarm ca" prints, or set api-tlscert.',
+      '\nIf the browser warns about the certificate, import the CA that "docker swarm ca" prints, or configure your own certificate with the "api-tlscert" setting.',
     );
 }

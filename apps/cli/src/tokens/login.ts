@@ -38,7 +38,7 @@ export async function login(address: string, options: LoginOptions): Promise<voi
   checkContextName(name);
   if (readContext(name)?.description.startsWith(descriptionStart) === false)
     throw new UserError(
-      `Docker context "${name}" exists and was not created by enxame login. Choose another with --name`,
+      `Docker context "${name}" exists and was not created by enxame login. Choose another name with --name`,
     );
 
   const token = (process.env.ENXAME_TOKEN || (await readToken())).trim();
@@ -71,7 +71,7 @@ export async function login(address: string, options: LoginOptions): Promise<voi
     (variable) => (process.env[variable] || name) !== name,
   );
   if (overriding !== undefined)
-    console.error(`Warning: ${overriding} is set and overrides the context. Unset it.`);
+    console.error(`Warning: ${overriding} is set and overrides the context. Unset the variable.`);
 }
 
 function parseUrl(address: string): { hostname: string; port: string } {

@@ -24,7 +24,7 @@ export async function trustedCa(
   const ca = options.ca === undefined ? await caInChain(host, fingerprint) : readFileOf(options.ca);
   const mismatch =
     `the certificate of ${urlOf(host)} is not from the CA with fingerprint ${fingerprint}, so the token was not sent. ` +
-    'Check the address. After "docker swarm ca --rotate" pass the new fingerprint with --fingerprint; for a manager with its own certificate pass --ca';
+    'Check the address. If the CA was rotated, pass the new fingerprint with --fingerprint. If the manager has its own certificate, pass --ca';
   if (ca === undefined && options.fingerprint !== undefined) throw new UserError(mismatch);
   try {
     (await connect({ host, tls: { ca, rejectUnauthorized: true } })).destroy();
@@ -32,7 +32,7 @@ export async function trustedCa(
   } catch (cause) {
     if ((cause as { code?: string }).code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
       const name = new URL(host).hostname;
-      const fix = `Add it to "api-names" in /etc/enxame/config.json on that manager and restart enxame there`;
+      const fix = `Add this name to "api-names" in /etc/enxame/config.json on that manager and restart enxame there`;
       throw new UserError(`the certificate of ${urlOf(host)} is not valid for ${name}. ${fix}`, { cause });
     }
     throw new UserError(
@@ -44,7 +44,8 @@ export async function trustedCa(
 
 async function caInChain(host: string, fingerprint: string): Promise<Buffer | undefined> {
   const socket = (await connect({ host, tls: { rejectUnauthorized: false } }).catch((cause: unknown) => {
-    const hint = 'The port is open only on managers, only while a token exists, and a firewall must allow it';
+    const hint =
+      'The port is open only on managers, and only while a token exists. Also check that no firewall blocks the port';
     throw new UserError(`cannot connect to ${urlOf(host)}: ${describeError(cause)}. ${hint}`, { cause });
   })) as TLSSocket;
   const chain = new Set<DetailedPeerCertificate>();

@@ -29,7 +29,7 @@ export async function createToken(
       `  ${created.token}`,
       '',
       `CA fingerprint: ${created.caFingerprint}`,
-      'To use it, run this with the address of any manager and paste the token, or set ENXAME_TOKEN:',
+      "To log in, run this command with any manager's address. Paste the token when asked, or set ENXAME_TOKEN first:",
       '',
       `  enxame login ${created.url ?? 'https://MANAGER:7443'}`,
     ].join('\n'),

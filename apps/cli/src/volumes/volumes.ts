@@ -24,7 +24,7 @@ export async function listVolumes({ json }: { json: boolean }): Promise<void> {
   ]);
   console.log(aligned([['VOLUME', 'NODE', 'DRIVER', 'SIZE', 'USED BY'], ...rows]).join('\n'));
   for (const { node, reason } of list.unreachable)
-    console.error(`The volumes of node ${node} may be incomplete: ${reason}`);
+    console.error(`The list of volumes on node ${node} may be incomplete: ${reason}`);
 }
 
 export async function moveVolumes(
@@ -48,8 +48,8 @@ export async function moveVolumes(
     }
     console.log(`Volume ${name} is now on ${move.to}.`);
     if (move.replacedVolume)
-      console.log(`The volume that ${move.to} had is now named ${move.replacedVolume}.`);
-    console.log(`The source is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
+      console.log(`The replaced volume on ${move.to} is now named ${move.replacedVolume}.`);
+    console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
   }
   for (const name of names) await untilStarted(client, name);
 }
@@ -62,7 +62,7 @@ export async function cancelMove(name: string): Promise<void> {
 export async function forgetVolume(name: string): Promise<void> {
   await apiClient().call('forgetVolumeLocation', { params: { name } });
   console.log(
-    `Forgot where volume ${name} was. It now belongs to the node on which its task runs or starts next.`,
+    `Forgot the location of volume ${name}. Its new location is the node where its task is running, or where the task next starts.`,
   );
 }
 

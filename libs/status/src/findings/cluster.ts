@@ -40,7 +40,7 @@ export function redis({ redisProblem }: ClusterFacts): Found[] {
   return [
     problem(
       `Redis is not storing events and stats: ${redisProblem.replace(/\.$/, '')}. Services are not affected, but a new leader would start without that history.`,
-      'redis-cli -u URL info memory   # URL is "redis" in /etc/enxame/config.json on the leader',
+      'redis-cli -u URL info memory   # URL is the "redis" setting in /etc/enxame/config.json on the leader',
     ),
   ];
 }

@@ -19,7 +19,7 @@ export function noNode({ socket, reason, hasService, localClusters }: NoNodeFact
   const sudo = login === 'root' ? '' : 'sudo ';
   const start = hasService
     ? 'systemctl start enxame'
-    : 'enxame daemon   # or install the package, which has a service';
+    : 'enxame daemon   # or install the package, which includes a systemd service';
   const local = localClusters.map((path) => `DOCKER_HOST=unix://${path} enxame status   # a local cluster`);
   return [problem(what, sudo + start, ...local)];
 }

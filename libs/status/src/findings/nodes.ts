@@ -28,7 +28,7 @@ export function isSchedulable({ state, availability }: NodeFacts): boolean {
 
 const silences = {
   stopped: 'the machine is up, but Enxame is not running on it.',
-  unreachable: 'the machine does not respond. It is off, or its network or a firewall blocks it.',
+  unreachable: 'the machine does not respond. It is powered off, disconnected or blocked by a firewall.',
   clock: 'its certificate is not valid yet.',
 };
 
@@ -117,7 +117,7 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
     if (node.silence === 'clock') {
       const text =
         `The certificate of ${node.name} is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-        "Either that is behind, or a manager's clock was ahead when it issued the certificate. The node renews it once the clocks are right.";
+        "Either this clock is behind, or the issuing manager's clock was ahead. The node renews the certificate once the clocks are correct.";
       return [
         problem(
           text,

@@ -22,11 +22,11 @@ export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | Node
 function finding({ service, port, protocol, address, isKept }: PortConflict, holders: string): Found {
   const where = address === undefined ? '' : ` at ${address}`;
   const outcome = isKept
-    ? `The service does not get the port${where} there`
-    : 'The service had it first, and gets all IPv4 connections';
+    ? `Connections to that port${where} on the affected nodes do not reach the service`
+    : 'The service opened the port first, and receives all IPv4 connections';
   const found = problem(
     `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,
-    `docker service update --publish-rm TARGET/${protocol} --publish-add OTHER:TARGET/${protocol} ${service}   # or stop the program, or move it to another port`,
+    `docker service update --publish-rm TARGET/${protocol} --publish-add OTHER:TARGET/${protocol} ${service}   # or stop the other program, or change its port`,
   );
   // Clients outside never use a loopback address, so both get what is meant for them.
   return isKept && address?.startsWith('127.') ? { ...found, kind: 'advice' } : found;

@@ -20,8 +20,8 @@ export function replicasOnOneNode({ services }: ClusterFacts): Found[] {
       ? []
       : {
           ...advice(
-            `All ${running} replicas of service ${name} run on ${health.onlyNode}, so it goes down if that node fails.`,
-            `enxame rebalance   # moves them one at a time`,
+            `All ${running} replicas of service ${name} run on ${health.onlyNode}, so the service goes down if that node fails.`,
+            `enxame rebalance   # moves the replicas one at a time`,
           ),
           service: name,
         },

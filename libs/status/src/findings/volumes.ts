@@ -11,8 +11,8 @@ export function displacedVolumes({ volumeLocations = [], nodes, services }: Clus
       if (other === undefined) return [];
       return [
         advice(
-          `Task ${task} ran on ${standIn} for a while. What it wrote then is in volume ${volume} there, not on ${node}.`,
-          onNode(other, `docker volume rm ${volume}   # if you do not need it`),
+          `Task ${task} ran on ${standIn} for a while. The data it wrote during that time is in volume ${volume} on ${standIn}, not on ${node}.`,
+          onNode(other, `docker volume rm ${volume}   # if you do not need that data`),
         ),
       ];
     }
@@ -23,9 +23,11 @@ export function displacedVolumes({ volumeLocations = [], nodes, services }: Clus
       `Task ${task} runs on ${standIn} without its data: volume ${volume} is on ${node}.`,
       ...(home === undefined
         ? []
-        : [`docker service update --force ${service}   # return to the data${goBack}`]),
+        : [`docker service update --force ${service}   # move the task back to its data${goBack}`]),
       ...(isUp
-        ? [`enxame volume move ${volume} --from ${node} --to ${standIn} --replace   # bring the data here`]
+        ? [
+            `enxame volume move ${volume} --from ${node} --to ${standIn} --replace   # copy the data to ${standIn}`,
+          ]
         : []),
       `enxame volume forget ${volume}   # keep the new volume on ${standIn}`,
     );
