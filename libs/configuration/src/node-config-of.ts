@@ -237,7 +237,7 @@ function tcpListener(host: string, settings: Settings): ApiListener {
   const [, name = '', port] = /^tcp:\/\/(\[.*\]|[^:]*)(?::(\d+))?$/.exec(host) ?? [];
   const address = name.replace(/^\[(.*)\]$/, '$1') || '127.0.0.1';
   if (!hasTls && settings.tls !== false && !/^(127(\.\d+){3}|::1|localhost)$/.test(address)) {
-    const words = `opens ${host} without authentication, which gives root to anyone who can reach it: set "tlsverify": true with tlscacert, tlscert and tlskey (or "tls": false if you mean it)`;
+    const words = `opens ${host} without authentication, which gives root access to anyone who can reach that address. Set "tlsverify": true with tlscacert, tlscert and tlskey, or set "tls": false to accept the risk`;
     throw new SettingsFault({ setting: 'hosts', words });
   }
   const files = {

@@ -24,8 +24,8 @@ describe('a chunked body', () => {
 
   const broken: [string, string][] = [
     ['x\r\n', 'a chunk has no size'],
-    ['1\r\nabc', 'longer than its size'],
-    ['ff\r\n', 'over 20 bytes'],
+    ['1\r\nabc', 'longer than its declared size'],
+    ['ff\r\n', 'larger than 20 bytes'],
     ['0'.repeat(2000), 'a line is too long'],
   ];
   for (const [text, words] of broken)

@@ -23,11 +23,12 @@ export function decodeChunks(received: Buffer, bytesMax: number): { body: Buffer
     const bytes = Number.parseInt(size, 16);
     if (bytes === 0) break;
     length += bytes;
-    if (length > bytesMax) throw invalid(`over ${bytesMax} bytes`);
+    if (length > bytesMax) throw invalid(`larger than ${bytesMax} bytes`);
     if (received.length < at + bytes + 2) return undefined;
     chunks.push(received.subarray(at, at + bytes));
     at += bytes;
-    if (received.toString('latin1', at, at + 2) !== '\r\n') throw invalid('a chunk is longer than its size');
+    if (received.toString('latin1', at, at + 2) !== '\r\n')
+      throw invalid('a chunk is longer than its declared size');
     at += 2;
   }
   // Trailers, then an empty line.

@@ -74,7 +74,7 @@ export function connectTo(target: ProxyTarget, waitMs: number): Promise<Socket> 
   return new Promise((resolve, reject) => {
     const socket = open(target);
     const readyEvent = 'host' in target && target.tls !== undefined ? 'secureConnect' : 'connect';
-    const deadline = setTimeout(() => socket.destroy(new Error(`no answer in ${waitMs} ms`)), waitMs);
+    const deadline = setTimeout(() => socket.destroy(new Error(`no answer within ${waitMs} ms`)), waitMs);
     const onError = (error: Error): void => {
       clearTimeout(deadline);
       reject(

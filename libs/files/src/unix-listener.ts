@@ -25,7 +25,10 @@ export interface SocketAccess {
 /** Takes over a socket file that nobody listens at; `conflict` when somebody does. */
 export async function listenUnix(server: Server, path: string, { mode, group }: SocketAccess): Promise<void> {
   if (Buffer.byteLength(path) > socketPathBytesMax) {
-    throw new EnxameError('invalid-argument', `socket path ${path}: longer than ${socketPathBytesMax} bytes`);
+    throw new EnxameError(
+      'invalid-argument',
+      `socket path ${path} is longer than ${socketPathBytesMax} bytes`,
+    );
   }
   mkdirSync(dirname(path), { recursive: true });
   if (existsSync(path)) {

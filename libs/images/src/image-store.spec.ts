@@ -471,7 +471,7 @@ describe('image store', () => {
         'invalid-argument',
         'layer verification failed',
       ],
-      ['a config with too few layers', dockerArchive(short, ['l:1']), 'invalid-argument', 'names 0 layers'],
+      ['a config with too few layers', dockerArchive(short, ['l:1']), 'invalid-argument', 'lists 0 layers'],
       ['a blob with a flipped bit', flipped, 'invalid-argument', 'does not match its digest'],
       [
         'a config of wrong types',

@@ -284,7 +284,7 @@ class DiskImageStore implements ImageStore {
     stream.once('close', () => {
       this.#garbage
         .collect(lease.release())
-        .catch((error: unknown) => this.#options.log?.('cannot collect', error));
+        .catch((error: unknown) => this.#options.log?.('cannot remove unused image data', error));
     });
     for (const { id } of images) this.#emit('save', id, id);
     return stream;
@@ -422,7 +422,7 @@ class DiskImageStore implements ImageStore {
   #imageOf(id: ImageId): Image {
     const image = this.#storage.catalog.get(id);
     if (image === undefined)
-      throw new EnxameError('not-found', `No such image: ${id}: it was removed meanwhile`);
+      throw new EnxameError('not-found', `No such image: ${id}: it was removed during this operation`);
     return image;
   }
 }

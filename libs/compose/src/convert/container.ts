@@ -61,7 +61,7 @@ function healthcheckOf(field: Field): HealthConfig | undefined {
   }
   const Test = field.get('test').texts();
   if (!['CMD', 'CMD-SHELL', 'NONE', undefined].includes(Test[0]))
-    field.get('test').warn('a list must start with CMD, CMD-SHELL or NONE, so this check will not run');
+    field.get('test').warn('the health check will not run: the list must start with CMD, CMD-SHELL or NONE');
   return compact({
     Test,
     Interval: field.get('interval').nanoseconds() || undefined,

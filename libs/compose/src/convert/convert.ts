@@ -78,7 +78,7 @@ function serviceOf(
   if (options.skipsBuilds) service.get('build').skip();
   const build = options.skipsBuilds ? undefined : buildOf(service, resources);
   const sources = service.get('build').get('context');
-  if (image.text() === undefined && !sources.isSet) service.fail('set image or build');
+  if (image.text() === undefined && !sources.isSet) service.fail('the service needs "image" or "build"');
   const written = image.text() ?? Name.toLowerCase();
   const bindContext = {
     resources,
@@ -88,7 +88,7 @@ function serviceOf(
   const Mode = modeOf(service, isAwaited);
   const rolloutOf = (key: string): ServiceSpec['UpdateConfig'] => {
     if (!isJob({ Mode })) return updateConfigOf(deploy.get(key));
-    deploy.get(key).ignore('a job runs again instead of being updated');
+    deploy.get(key).ignore('jobs have no rolling updates; a changed job runs again');
     return undefined;
   };
   const spec: ServiceSpec = compact({
@@ -146,11 +146,13 @@ function labelsOf(
 /** Keys that are about running Compose on the user's machine. */
 function noteLocalKeys(service: Field): void {
   for (const key of ['profiles', 'attach']) service.get(key).skip();
-  service.get('develop').ignore('watching files is for docker compose');
-  service.get('x-ports').ignore('use ports, or the label enxame.http for a host name');
+  service.get('develop').ignore('only "docker compose" can watch files');
+  service
+    .get('x-ports')
+    .ignore('use "ports" to publish a port, or the label enxame.http to route a host name');
   const policy = service.get('pull_policy');
   if (policy.text() !== 'always' && policy.text() !== 'build')
-    policy.ignore('--resolve-image decides when images are looked up');
+    policy.ignore('use --resolve-image to control when the registry is queried');
 }
 
 function checkNames(services: readonly StackService[]): void {

@@ -99,7 +99,7 @@ function swapBytesOf(field: Field, memoryBytes: number | undefined): number | un
   if (total === -1) return -1;
   return total >= memoryBytes
     ? total - memoryBytes
-    : field.fail('includes the memory limit, so it cannot be smaller');
+    : field.fail('must be at least the memory limit, because it counts memory plus swap');
 }
 
 export function placementOf(service: Field): Placement {
@@ -118,6 +118,6 @@ export function placementOf(service: Field): Placement {
 
 function either(preferred: Field, older: Field): Field {
   if (!preferred.isSet) return older;
-  if (older.text() !== preferred.text()) older.ignore('the value under deploy counts');
+  if (older.text() !== preferred.text()) older.ignore('the value under "deploy" takes precedence');
   return preferred;
 }

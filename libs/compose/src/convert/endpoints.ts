@@ -12,7 +12,8 @@ export function networksOf(service: Field, resources: Resources): NetworkAttachm
     list.ignore('network_mode is host');
     return [{ Target: hostNetwork }];
   }
-  if (mode.text() === 'none') mode.fail('a task always has a network: use one with "internal: true"');
+  if (mode.text() === 'none')
+    mode.fail('"none" is not supported: to isolate the service, use a network with "internal: true"');
   if (mode.text() !== undefined) mode.ignore("the service joins the project's networks");
   const attachments = list.children().length > 0 ? list.children() : [list.get('default')];
   return attachments
@@ -51,7 +52,7 @@ function portsOf(field: Field): PortConfig[] {
   const address = field.get('host_ip').text() ?? '0.0.0.0';
   if (/^(127\.|::1$|localhost$)/.test(address)) {
     field.ignore(
-      `a cluster cannot limit a port to ${address}, so it is not published. Remove the address to publish it to everyone`,
+      `a cluster cannot limit a port to ${address}, so the port is not published. Remove the address to publish the port on all addresses`,
     );
     return [];
   }
@@ -63,7 +64,7 @@ function portsOf(field: Field): PortConfig[] {
   const port = {
     Name: field.get('name').text(),
     Protocol: field.get('protocol').oneOf('tcp', 'udp', 'sctp') ?? 'tcp',
-    TargetPort: field.get('target').integer(1, 65_535) ?? field.fail('target is required'),
+    TargetPort: field.get('target').integer(1, 65_535) ?? field.fail('"target" is required'),
     PublishMode: field.get('mode').oneOf('ingress', 'host') ?? 'ingress',
   };
   return numbers.map((number) => compact({ ...port, PublishedPort: number || undefined }));

@@ -62,7 +62,9 @@ function deviceOf(device: Field): object {
 /** The value of `pid`, `ipc` or `network_mode`. */
 export function namespaceOf(field: Field): string | undefined {
   if (/^(service|container):/.test(field.text() ?? ''))
-    field.fail("a task cannot share another container's namespace, because they may run on different nodes");
+    field.fail(
+      "a task cannot share another container's namespace, because the two may run on different nodes",
+    );
   return field.text();
 }
 

@@ -53,7 +53,7 @@ function fileTargetOf(field: Field): FileTarget {
 function mountOf(field: Field, context: BindContext): Mount | ConfigReference[] {
   const source = field.get('source');
   const common = compact({
-    Type: field.get('type').oneOf('bind', 'volume', 'tmpfs', 'image') ?? field.fail('type is required'),
+    Type: field.get('type').oneOf('bind', 'volume', 'tmpfs', 'image') ?? field.fail('"type" is required'),
     Target: field.get('target').required(),
     ReadOnly: field.get('read_only').flag() || undefined,
     Consistency: field.get('consistency').text(),

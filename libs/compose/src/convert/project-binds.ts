@@ -55,7 +55,8 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   if (facts?.kind === 'other')
     field.fail(`${shown} is a socket, pipe or device, which cannot be sent to the nodes`);
   if (facts?.kind === 'file') {
-    if (!isReadOnly) field.warn(`${shown} is sent to the nodes as a read-only file. Add ":ro" to confirm`);
+    if (!isReadOnly)
+      field.warn(`${shown} is sent to the nodes as a read-only file. Add ":ro" to silence this warning`);
     return { configs: [ship({ path: source, target, facts }, field, resources)] };
   }
   if (
@@ -97,7 +98,7 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   }
   if (!isReadOnly)
     field.warn(
-      `${shown} is sent to the nodes as read-only files, and new files in it are not kept. Add ":ro" to confirm`,
+      `${shown} is sent to the nodes as read-only files, and new files in it are not kept. Add ":ro" to silence this warning`,
     );
   return { configs: files.map((file) => ship(file, field, resources)) };
 }

@@ -138,7 +138,7 @@ export class Resources {
     const [source] = given;
     if (source === undefined || given.length > 1)
       return declared.fail(
-        `set exactly one of file, ${kind === 'config' ? 'content, ' : ''}environment and external`,
+        `set exactly one of "file", ${kind === 'config' ? '"content", ' : ''}"environment" or "external"`,
       );
     if (source.key === 'file')
       return this.project.sources.bytes(source.path(), source.at, payloadBytesMax[kind]);

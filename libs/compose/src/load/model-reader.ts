@@ -99,12 +99,15 @@ export class ModelReader {
       (itemsOf(childOf(entry, key)) ?? []).map((each) => ({ path: pathOf(each), at: each.at }));
     const files = named('path');
     const [first] = files;
-    if (first === undefined) throw new ComposeError(entry.at, 'include needs a path');
+    if (first === undefined) throw new ComposeError(entry.at, '"include" needs a path');
     const remote = itemsOf(childOf(entry, 'path'))?.find((each) =>
       /^(\w+:\/\/|git@)/.test(textOf(each) ?? ''),
     );
     if (remote)
-      throw new ComposeError(remote.at, 'include supports only local files: download this one first');
+      throw new ComposeError(
+        remote.at,
+        '"include" supports only local files: download the remote file first',
+      );
     if (including.includes(first.path))
       throw new ComposeError(entry.at, `${this.#sources.shown(first.path)} includes itself`);
     const own = childOf(entry, 'project_directory');
@@ -116,9 +119,9 @@ export class ModelReader {
   #extend(service: Value, document: Value, environment: Environment, chain: readonly Value[]): Value {
     const reference = childOf(service, 'extends');
     if (reference === undefined || reference.tag === 'reset') return service;
-    if (chain.includes(service)) throw new ComposeError(reference.at, 'extends forms a cycle');
+    if (chain.includes(service)) throw new ComposeError(reference.at, '"extends" forms a cycle');
     if (chain.length >= extendsDepthMax)
-      throw new ComposeError(reference.at, `extends can have at most ${extendsDepthMax} levels`);
+      throw new ComposeError(reference.at, `"extends" can have at most ${extendsDepthMax} levels`);
     const [name = '', file] = [textOf(childOf(reference, 'service')), childOf(reference, 'file')];
     const home = file ? this.#base(file, environment) : document;
     const base = childOf(childOf(home, 'services'), name);

@@ -31,7 +31,9 @@ describe('loading a Compose project', () => {
     const options = { workingDirectory: '/home/shop/src', shell: { B: 'shell' } };
     expect(environment(files, options)).to.deep.equal({ A: 'file', B: 'shell', C: '3' });
     expect(environment(files, { files: ['docker-compose.yml'] })).to.deep.equal({ A: 'file', B: 'file' });
-    expect(() => projectOf({ 'other.yaml': '' })).to.throw('no compose.yaml in /home/shop or above it');
+    expect(() => projectOf({ 'other.yaml': '' })).to.throw(
+      'no compose.yaml in /home/shop or its parent directories',
+    );
   });
 
   it('takes its name from the flag, the variable, the file or the directory', () => {
@@ -187,7 +189,7 @@ describe('loading a Compose project', () => {
       [withWeb('user: ${U:?ask Anna}'), 'compose.yaml:4: required variable U is not set: ask Anna'],
       [withWeb('user: ${U'), 'compose.yaml:4: "${" has no closing brace'],
       [withWeb('env_file: a.env'), 'compose.yaml:4: a.env does not exist'],
-      [withWeb('extends: web'), 'compose.yaml:4: extends forms a cycle'],
+      [withWeb('extends: web'), 'compose.yaml:4: "extends" forms a cycle'],
       [withWeb('user: *u'), 'compose.yaml:4: no anchor named "u"'],
       ['include: [compose.yaml]', 'compose.yaml:1: compose.yaml includes itself'],
       [{ 'compose.yaml': withWeb(''), '.env': 'A=1\nB="hunter2' }, '.env:2: the value has no closing "'],

@@ -109,12 +109,15 @@ function discover(sources: SourceFiles, start: string): string[] {
       if (other !== undefined)
         sources.warn(
           { file: sources.shown(other), line: 1 },
-          `ignored, because ${basename(file)} comes first`,
+          `this file is ignored, because ${basename(file)} takes precedence`,
         );
       return [file, ...present(overrideNames).slice(0, 1)];
     }
     if (directory === dirname(directory))
-      throw new ComposeError(undefined, `no compose.yaml in ${start} or above it: name a file with -f`);
+      throw new ComposeError(
+        undefined,
+        `no compose.yaml in ${start} or its parent directories: specify a file with -f`,
+      );
   }
 }
 
@@ -132,7 +135,7 @@ function projectName(
   const source = given || written() || basename(directory);
   const name = given || normalized(source);
   if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return name;
-  const rule = 'it may contain only a-z, digits, "-" and "_". Set one with -p';
+  const rule = 'it may contain only a-z, digits, "-" and "_". Set a name with -p';
   throw new ComposeError(undefined, `invalid project name ${quoted(source)}: ${rule}`);
 }
 

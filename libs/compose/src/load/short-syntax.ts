@@ -51,7 +51,9 @@ export function parseMount(text: string, at: Origin): Value {
   const [first = '', target, optionText = '', ...extra] = text.slice(drive.length).split(':');
   if (first === '' || target === '' || extra.length > 0) {
     const why =
-      first === '' ? 'the source is empty. Is a variable not set?' : 'expected [SOURCE:]TARGET[:OPTIONS]';
+      first === ''
+        ? 'the source is empty. Check for an unset variable'
+        : 'expected [SOURCE:]TARGET[:OPTIONS]';
     throw new ComposeError(at, `invalid volume ${quoted(text)}: ${why}`);
   }
   if (target === undefined) return valueOf({ type: 'volume', target: first }, at);

@@ -64,7 +64,7 @@ export class SourceFiles {
       const limit = `${expandedBytesMax >> 20} MB`;
       throw new ComposeError(
         at,
-        `with variables, extends and include expanded, the project exceeds ${limit}`,
+        `the project exceeds ${limit} after variables, "extends" and "include" are expanded`,
       );
     }
   }

@@ -43,7 +43,7 @@ function errorOf(document: Value, error: ErrorObject): ComposeError {
     const expected = (schema.type ?? []).flatMap((type) => typeNames[type] ?? []).join(' or ');
     const isSplitText = entriesOf(value)?.size === 1 && typeof path.at(-1) === 'number';
     const hint = isSplitText
-      ? ': quote text that contains ": "'
+      ? ': if the text contains ": ", put it in quotes'
       : value.data === null
         ? ', but is empty'
         : '';

@@ -86,7 +86,7 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     leftovers: leftoversOf(stack, cluster),
     warnings: stack.networks.flatMap(({ at, spec }) => {
       const live = networks.get(spec.Name);
-      const message = `network ${spec.Name} exists with other settings, and a network cannot change. Give it a new name`;
+      const message = `network ${spec.Name} already exists with different settings, and networks cannot be updated. Rename the network in the Compose file`;
       return live === undefined || isSameNetwork(spec, live) ? [] : [{ ...at, message }];
     }),
   };
@@ -169,7 +169,7 @@ function needsUpdate({ kind, at, spec }: StackPayload, live: LivePayload, stack:
   if (!live.isOutdated) return false;
   throw new ComposeError(
     at,
-    `${kind} ${spec.Name} exists with other content and is not part of this stack. Give it another name, or mark it as external`,
+    `${kind} ${spec.Name} already exists with different content and is not part of this stack. Rename the ${kind} in the Compose file, or mark it as external`,
   );
 }
 

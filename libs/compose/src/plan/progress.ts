@@ -77,7 +77,7 @@ export class ProgressJudge {
       return { phase: 'failed', text: 'changed by somebody else' };
     if (isScheduled(service.Spec)) return { phase: 'done', text: 'scheduled' };
     if (awaitsPromotion)
-      return { phase: 'done', text: `waits for: enxame rollout promote ${service.Spec.Name}` };
+      return { phase: 'done', text: `waiting for "enxame rollout promote ${service.Spec.Name}"` };
     return isJob(service.Spec) ? this.#jobVerdict(service, tasks) : this.#serviceVerdict(service, tasks);
   }
 
@@ -109,7 +109,7 @@ export class ProgressJudge {
     const mayExit = condition !== 'any' || delay / nanosecondsPerMillisecond >= blockedMsMax;
     const exited = current.filter(({ Status }) => Status.State === 'complete');
     const finished = mayExit ? Math.min(exited.length, Math.max(0, desired - running.length)) : 0;
-    const text = `${running.length}/${desired} running${finished > 0 ? `, ${finished} exited with 0` : ''}`;
+    const text = `${running.length}/${desired} running${finished > 0 ? `, ${finished} exited with code 0` : ''}`;
     const active = tasks.filter(isActive);
     const failed = [...current.filter(hasFailed), ...(mayExit ? [] : exited)];
     const failure = this.#failure(failed, active.length + finished < desired);
@@ -135,7 +135,7 @@ export class ProgressJudge {
     for (const { ID, Slot, NodeID } of recent) this.#failures.set(ID, String(Slot ?? NodeID));
     const [example] = [...recent, ...failed];
     if (example === undefined) return undefined;
-    const cause = example.Status.Err ?? 'the container exited with 0';
+    const cause = example.Status.Err ?? 'the container exited with code 0';
     const counts = new Map<string, number>();
     for (const slot of this.#failures.values()) counts.set(slot, (counts.get(slot) ?? 0) + 1);
     if ([...counts.values()].some((count) => count >= failuresMax))

@@ -63,7 +63,7 @@ export class Options {
 
   require<T>(name: string, parse: (text: string) => T): T {
     const value = this.get(name, parse);
-    if (value === undefined) throw invalidArgument(`the option ${name} is missing`);
+    if (value === undefined) throw invalidArgument(`the option "${name}" is missing`);
     return value;
   }
 

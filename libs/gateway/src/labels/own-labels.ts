@@ -102,10 +102,10 @@ export function isOwnRoute({ name }: Pick<Route, 'name'>): boolean {
 
 function parseEntries(text: string): { host: string; rule: Rule }[] {
   const entries = text.split(/[\s,]+/).filter(Boolean);
-  if (entries.length === 0) throw invalidArgument('it needs a host name, such as app.example.com');
+  if (entries.length === 0) throw invalidArgument('expected a host name, such as app.example.com');
   return entries.map((entry) => {
     if (/^(?:true|false)$/i.test(entry))
-      throw invalidArgument('it takes host names, such as app.example.com');
+      throw invalidArgument('expected host names, such as app.example.com');
     const [, name = '', written = ''] = /^(?:https?:\/\/)?([^/]*)(.*)$/is.exec(entry) ?? [];
     const host = hostName(name);
     const path = written && pathOf(written);

@@ -109,7 +109,9 @@ export function parseMiddleware(options: Options): Step[] {
   const types = [...new Set(options.groups().map(([type]) => type.toLowerCase()))];
   const [type = ''] = types;
   if (types.length > 1)
-    throw invalidArgument(`it has several types (${types.map(quoted).join(', ')}); give each its own name`);
+    throw invalidArgument(
+      `it has several types (${types.map(quoted).join(', ')}); define a separate middleware for each type`,
+    );
   if (skippedTypes.includes(type)) return [];
   if (!Object.hasOwn(parsers, type)) throw invalidArgument(`the type ${quoted(type)} is not supported`);
   return [parsers[type]?.(options.below(type)) ?? []].flat();
@@ -126,7 +128,7 @@ function replacementOf(options: Options, encode: (text: string) => string) {
 
 function basicAuth(options: Options): BasicAuth {
   if (options.get('usersFile', String))
-    throw invalidArgument('usersfile is not supported; put the users into the option users');
+    throw invalidArgument('usersfile is not supported; list the users in the "users" option');
   const userHeader = options.get('headerField', headerName);
   return {
     kind: 'basic-auth',
@@ -142,7 +144,7 @@ function parseUser(text: string): BasicAuth['users'][number] {
   const [, name, hash = ''] = /^([^:\p{Cc}]+):(.*)$/u.exec(text) ?? [];
   if (name !== undefined && passwordHash.test(hash)) return { name, hash };
   throw invalidArgument(
-    'a user must be NAME:HASH, as "htpasswd -nB NAME" prints it (bcrypt up to cost 15, MD5 or SHA1). Write each $ as $$ in a compose file, and only there',
+    'a user must be NAME:HASH, as "htpasswd -nB NAME" prints it (bcrypt up to cost 15, MD5 or SHA1). In a Compose file, write each $ as $$. Elsewhere, keep the single $',
   );
 }
 
@@ -160,7 +162,7 @@ function forwardAuth(options: Options): ForwardAuth {
     kind: 'forward-auth',
     address: options.require('address', (text) => {
       if (URL.canParse(plainText(text)) && /^https?:\/\//i.test(text)) return new URL(text).href;
-      throw invalidArgument('it must be a URL that starts with http:// or https://');
+      throw invalidArgument('the value must be a URL that starts with http:// or https://');
     }),
     ...(requestHeaders && { requestHeaders }),
     responseHeaders: options.get('authResponseHeaders', names) ?? [],
@@ -181,7 +183,7 @@ function allowList(options: Options): Step {
     kind: 'allow-list',
     ranges: options.require('sourceRange', (text) => {
       const ranges = listOf(addressRange)(text);
-      if (ranges.length === 0) throw invalidArgument('it lists no address');
+      if (ranges.length === 0) throw invalidArgument('expected at least one IP address or range');
       return ranges;
     }),
     status: options.get('rejectStatusCode', integer(400, 599)) ?? 403,
@@ -201,6 +203,8 @@ function rateLimit(options: Options): Step | Step[] {
   const intervalMs = periodMs / average;
   // HAProxy's tables keep an entry for 24 days at most.
   if (intervalMs * burst > 14 * 86_400_000)
-    throw invalidArgument('refilling the burst may take 14 days at most');
+    throw invalidArgument(
+      'the burst must refill within 14 days: lower "burst" or "period", or raise "average"',
+    );
   return { kind: 'rate-limit', intervalMs, burst, ...(header && { header }), ...client };
 }

@@ -29,7 +29,7 @@ class Translator {
 
   translate(): string {
     this.#sequence(0);
-    if (this.#rest !== '') throw this.#refusal('it has a ")" too many');
+    if (this.#rest !== '') throw this.#refusal('a ")" has no matching "("');
     // With `s`, an encoded line break cannot make `.*` miss a path.
     return checkedLength(`(?s)${this.#output}`);
   }
@@ -145,7 +145,7 @@ export function compileReplacement(
     const name = part.replace(/[${}]/g, '');
     const group = /^\d+$/.test(name) ? Number(name) : translator.groups.indexOf(name);
     if (group < 0 || group >= translator.groups.length) return [];
-    if (group > 9) throw invalidArgument(`${part}: only the first nine groups can be used`);
+    if (group > 9) throw invalidArgument(`${part}: a replacement can refer only to capture groups 1 to 9`);
     return [group];
   });
   checkedLength(literalPattern(parts.join('--')));

@@ -44,7 +44,8 @@ function pathMatcher(kind: 'path' | 'path-prefix'): Builder {
 
 function pair(values: string[]): [name: string, value: string] {
   const [name = '', value] = values;
-  if (value === undefined || values.length > 2) throw invalidArgument('it takes a name and a value');
+  if (value === undefined || values.length > 2)
+    throw invalidArgument('header and query matchers take two arguments: a name and a value');
   return [simpleName(name), plainText(value)];
 }
 
@@ -128,7 +129,7 @@ class Parser {
   }
 
   #term(depth: number): Match {
-    if (depth > depthMax) throw invalidArgument(`it is nested more than ${depthMax} levels deep`);
+    if (depth > depthMax) throw invalidArgument(`the rule is nested more than ${depthMax} levels deep`);
     if (this.#take(/^!/)) return { kind: 'not', of: this.#term(depth + 1) };
     const match = this.#take(/^\(/) ? this.#either(depth + 1) : this.#matcher();
     if (!this.#take(/^\)/)) throw this.#expected('")"');
@@ -169,6 +170,6 @@ class Parser {
 
 /** Throws `invalid-argument` with what is wrong and where. */
 export function parseRule(text: string, { isVersion2 = false } = {}): Match {
-  if (text.length > lengthMax) throw invalidArgument(`it is longer than ${lengthMax} characters`);
+  if (text.length > lengthMax) throw invalidArgument(`the rule is longer than ${lengthMax} characters`);
   return new Parser(text, isVersion2).parse();
 }

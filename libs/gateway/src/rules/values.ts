@@ -45,7 +45,7 @@ export function routePath(text: string): string {
   if (!text.startsWith('/')) throw invalidArgument(`path ${quoted(text)} does not start with "/"`);
   if (text.includes('?')) throw invalidArgument(`path ${quoted(text)} contains a query`);
   if (Buffer.byteLength(text) > pathBytesMax)
-    throw invalidArgument(`a path may have ${pathBytesMax} bytes at most`);
+    throw invalidArgument(`the path is longer than ${pathBytesMax} bytes`);
   return plainText(text);
 }
 
@@ -67,7 +67,7 @@ export function addressRange(text: string): string {
 /** The name of a header, cookie, query parameter or method. */
 export function simpleName(text: string): string {
   if (!/^\w[\w.-]{0,127}$/.test(text))
-    throw invalidArgument(`${quoted(text)} is not a name of letters, digits, "-", "_" and "."`);
+    throw invalidArgument(`${quoted(text)} is not a valid name: use only letters, digits, "-", "_" and "."`);
   return text;
 }
 

@@ -102,7 +102,7 @@ function pipelineOf(
     );
   const middlewares = expand(route.middlewares, service, others, { count: 0 });
   if (middlewares.filter(({ kind }) => kind === 'rate-limit').length > rateLimitsMax)
-    throw invalidArgument(`a router may have ${rateLimitsMax} rate limits at most`);
+    throw invalidArgument(`a router can have at most ${rateLimitsMax} rate limits`);
   if (route.target === undefined) return { middlewares };
   const { owner, value } =
     typeof route.target === 'string'
@@ -180,7 +180,9 @@ function withService(auth: ForwardAuth, owner: ServiceFacts, others: Others): Fo
   for (const key of keys) {
     const [first, second] = others.offering(key);
     if (first && second)
-      throw invalidArgument(`forward auth: ${name} may mean the service ${first.name} or ${second.name}`);
+      throw invalidArgument(
+        `forward auth: ${name} is ambiguous: it matches the services ${first.name} and ${second.name}`,
+      );
     if (first) return { ...auth, serviceId: first.id };
   }
   throw invalidArgument(`forward auth: there is no service ${name}`);

@@ -17,8 +17,8 @@ const a = 'Host(`a.test`)';
 
 describe('the route table', () => {
   const refusals: [Labels, string][] = [
-    [{ 'enxame.http': '' }, 'it needs a host name'],
-    [{ 'enxame.http': 'true' }, 'it takes host names'],
+    [{ 'enxame.http': '' }, 'expected a host name'],
+    [{ 'enxame.http': 'true' }, 'expected host names'],
     [{ 'enxame.http': 'a.test:8080' }, 'has a port'],
     [{ 'enxame.http': 'a.*.test' }, 'is not a host name'],
     [{ 'enxame.http': '/api' }, 'is not a host name'],
@@ -45,7 +45,7 @@ describe('the route table', () => {
     [labelsOf('web', 'PathRegexp(`(?!x)`)'), 'lookarounds'],
     [labelsOf('web', a, {}, { entrypoints: 'admin' }), 'unknown entry point "admin"'],
     [labelsOf('web', a, {}, { middlewares: 'auth@file' }), 'middleware "auth@file" does not exist'],
-    [labelsOf('web', a, { 'm.basicauth.users': 'me:$$apr1$$x$$y' }), 'Write each $ as $$ in a compose file'],
+    [labelsOf('web', a, { 'm.basicauth.users': 'me:$$apr1$$x$$y' }), 'In a Compose file, write each $ as $$'],
     [labelsOf('web', a, { 'm.headers.customrequestheaders.X-A': 'a\0b' }), 'control character'],
     [labelsOf('web', a, { 'm.forwardauth.address': 'http://sso' }), 'there is no service sso'],
     [labelsOf('web', a, { 'm.compress': 'true', 'm.addprefix.prefix': '/x' }), 'it has several types'],

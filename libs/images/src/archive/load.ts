@@ -120,7 +120,7 @@ async function readOciLayout(files: ArchiveFiles): Promise<FoundImage[]> {
   }
   if (found.length === 0) {
     throw invalid(
-      `no image for ${platformText(files.platform)} in it${platforms.length > 0 ? ` (${platforms.join(', ')})` : ''}`,
+      `it contains no image for ${platformText(files.platform)}${platforms.length > 0 ? ` (available: ${platforms.join(', ')})` : ''}`,
     );
   }
   return found;
@@ -144,9 +144,9 @@ function readSavedManifest(bytes: Buffer): SavedImage[] {
     // An image without layers has none to name.
     const layers = fields['Layers'] ?? [];
     if (typeof config !== 'string') throw invalid('manifest.json: Config must be a file name');
-    if (!isTexts(layers)) throw invalid('manifest.json: Layers must be file names');
+    if (!isTexts(layers)) throw invalid('manifest.json: Layers must be a list of file names');
     if (tags !== null && tags !== undefined && !isTexts(tags))
-      throw invalid('manifest.json: RepoTags must be names');
+      throw invalid('manifest.json: RepoTags must be a list of image names');
     const references = (tags ?? []).map((tag) => withDefaultTag(parseReference(tag)));
     const { Parent: parent } = fields;
     return {
@@ -272,7 +272,7 @@ export async function loadArchive(
   const images = found
     .map((image) => ({ image, config: checkParts(image) }))
     .filter(({ config }) => platform === undefined || fitsPlatform(config, platform));
-  if (images.length === 0) throw invalid(`no image for ${platformText(files.platform)} in it`);
+  if (images.length === 0) throw invalid(`it contains no image for ${platformText(files.platform)}`);
   for (const { image, config } of images) {
     for (const [i, layer] of image.manifest.layers.entries()) {
       const diffId = config.diffIds[i] ?? layer.digest;

@@ -53,7 +53,7 @@ async function readNames(files: ArchiveFiles): Promise<Map<string, Reference[]>>
   const repositories = fieldsOf(await files.read('repositories', manifestBytesMax), 'repositories');
   for (const [repository, tags] of Object.entries(repositories)) {
     for (const [tag, folder] of Object.entries((tags ?? {}) as Fields)) {
-      if (typeof folder !== 'string') throw invalid('repositories must map names to layers');
+      if (typeof folder !== 'string') throw invalid('the "repositories" file must map image names to layers');
       const reference = withDefaultTag(parseReference(`${repository}:${tag}`));
       names.set(folder, [...(names.get(folder) ?? []), reference]);
     }

@@ -54,8 +54,8 @@ export class RegistryProbe {
     if (this.#silent.has(domain)) return;
     this.#silent.add(domain);
     this.#context.log(
-      `registry ${domain} does not answer; using the cluster's copies of its images until it does`,
-      new EnxameError('unavailable', `no answer for ${familiarString(reference)}`),
+      `registry ${domain} does not answer; using image copies from the cluster until the registry is back`,
+      new EnxameError('unavailable', `no response to the request for ${familiarString(reference)}`),
     );
     const untilMs = performance.now() + silenceMsMax;
     let { isSilent } = await first;

@@ -64,9 +64,13 @@ async function* byProgram(
 ): AsyncGenerator<Buffer> {
   const child = spawn(program, ['-dc'], { stdio: ['pipe', 'pipe', 'ignore'] });
   const ended = once(child, 'close').catch((cause: unknown) => {
-    throw new EnxameError('failed-precondition', `${what} needs ${program}, which this node does not have`, {
-      cause,
-    });
+    throw new EnxameError(
+      'failed-precondition',
+      `${what} needs ${program}, which is not installed on this node`,
+      {
+        cause,
+      },
+    );
   });
   // A program that ends early takes no more input: its exit code tells more than the broken pipe.
   const fed = pipeline(source, child.stdin).catch((error: unknown) => {

@@ -151,7 +151,7 @@ function historyOf(document: Fields): Image['history'] {
 /** Throws `invalid-argument` naming the field and its rule. */
 export function parseImageConfig(bytes: Buffer): ImageConfig {
   const document = parseJson(bytes, 'the image config');
-  if (!isRecord(document)) throw invalid('it', 'must be an object');
+  if (!isRecord(document)) throw invalid('the document', 'must be an object');
   const created = Date.parse(text(document, 'created') ?? '');
   return withoutAbsent({
     architecture: text(document, 'architecture') ?? '',

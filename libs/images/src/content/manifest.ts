@@ -135,7 +135,7 @@ export function parseManifest(bytes: Buffer, servedAs?: string): Manifest | Inde
 function readIndex(document: Record<string, unknown>, mediaType: string): Index {
   const manifests = document['manifests'];
   if (!Array.isArray(manifests) || manifests.length > indexEntriesMax) {
-    throw invalid(`manifests must be a list of at most ${indexEntriesMax}`);
+    throw invalid(`"manifests" must be a list of at most ${indexEntriesMax} entries`);
   }
   return {
     kind: 'index',
@@ -147,7 +147,7 @@ function readIndex(document: Record<string, unknown>, mediaType: string): Index 
 function readManifest(document: Record<string, unknown>, mediaType: string): Manifest {
   const layers = document['layers'];
   if (!Array.isArray(layers) || layers.length > layersMax) {
-    throw invalid(`layers must be a list of at most ${layersMax}`);
+    throw invalid(`"layers" must be a list of at most ${layersMax} entries`);
   }
   return {
     kind: 'manifest',

@@ -133,7 +133,7 @@ export class LayerStore {
       grown: () => growth.grown(),
       whole: () => growth.whole(),
       abandon: async () => {
-        growth.fail(new EnxameError('unavailable', `layer ${diffId} did not arrive`));
+        growth.fail(new EnxameError('unavailable', `layer ${diffId} was not received completely`));
         await settled;
       },
       unpacked,

@@ -67,7 +67,7 @@ function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
   // A password must not go in the clear because a registry says so.
   const allowed = endpoint.baseUrl.startsWith('https:') ? ['https:'] : ['https:', 'http:'];
   if (!allowed.includes(url.protocol)) {
-    throw new EnxameError('forbidden', `the registry's token realm ${url.origin} is not https`);
+    throw new EnxameError('forbidden', `the registry's token realm ${url.origin} does not use HTTPS`);
   }
   return url;
 }
@@ -145,7 +145,7 @@ export async function readBounded(
   for await (const chunk of body) {
     length += chunk.length;
     // Leaving the loop destroys the body and with it the connection.
-    if (length > bytesMax) throw new EnxameError('unavailable', `${what} is over ${bytesMax} bytes`);
+    if (length > bytesMax) throw new EnxameError('unavailable', `${what} is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -454,7 +454,7 @@ describe('pull from a registry that misbehaves', () => {
         return true;
       },
       'unavailable',
-      'over 4194304 bytes',
+      'larger than 4194304 bytes',
     ],
     [
       'a manifest of schema 1',

@@ -38,7 +38,7 @@ export function checkParts({ configBytes, manifest }: ImageParts): ImageConfig {
   if (config.diffIds.length !== manifest.layers.length) {
     throw new EnxameError(
       'invalid-argument',
-      `invalid image: its config names ${config.diffIds.length} layers, its manifest ${manifest.layers.length}`,
+      `invalid image: its config lists ${config.diffIds.length} layers, but its manifest lists ${manifest.layers.length}`,
     );
   }
   return config;

@@ -36,7 +36,7 @@ export function allocateTaskAddresses(
   for (const [index, { task, nodeId }] of placements.entries()) {
     const entry = attachments[index];
     if (!entry || 'missing' in entry) {
-      result.failures.set(task.id, entry?.missing ?? 'networks are unknown');
+      result.failures.set(task.id, entry?.missing ?? "the task's networks are not known");
       continue;
     }
     const given: { space: AddressSpace; address: number }[] = [];

@@ -46,7 +46,7 @@ function resolve(
   if (isOnHost && isOnEveryNode(spec)) {
     return {
       missing:
-        "on the host network a port's PublishMode must be host, because the program listens on the node directly",
+        "a port's PublishMode must be 'host' on the host network, because the container listens directly on the node",
     };
   }
   if (isOnHost) return { networks: [] };

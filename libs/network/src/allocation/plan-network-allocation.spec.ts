@@ -108,7 +108,7 @@ describe('planNetworkAllocation', () => {
       ['new', 'the host network cannot be combined with other networks'],
       [
         'new',
-        "on the host network a port's PublishMode must be host, because the program listens on the node directly",
+        "a port's PublishMode must be 'host' on the host network, because the container listens directly on the node",
       ],
     ]);
     expect(endpointOf(next, 'app')).to.equal(undefined);
@@ -387,7 +387,7 @@ describe('findSubnetConflict', () => {
     ['10.0.9.0/24', 'subnet 10.0.9.0/24 overlaps with 10.0.0.0/16 of network a'],
     ['192.0.2.0/24', 'subnet 192.0.2.0/24 contains the address of a node'],
     ['10.1.0.0/33', 'invalid subnet 10.1.0.0/33: not an IPv4 CIDR'],
-    ['10.1.0.0/31', 'invalid subnet 10.1.0.0/31: the prefix may be /29 at most'],
+    ['10.1.0.0/31', 'invalid subnet 10.1.0.0/31: the prefix length must be /29 or shorter'],
   ];
   for (const [subnet, expected] of cases) {
     it(subnet, () => {

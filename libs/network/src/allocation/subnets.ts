@@ -72,7 +72,7 @@ function checkRequested(text: string, taken: TakenAddresses): Prefix | string {
   const prefix = parsePrefix(text);
   if (!prefix) return `invalid subnet ${text}: not an IPv4 CIDR`;
   if (prefix.length > prefixLengthMax) {
-    return `invalid subnet ${text}: the prefix may be /${prefixLengthMax} at most`;
+    return `invalid subnet ${text}: the prefix length must be /${prefixLengthMax} or shorter`;
   }
   const other = taken.overlapping(prefix);
   if (other) return `subnet ${text} overlaps with ${formatPrefix(other.prefix)} of network ${other.owner}`;

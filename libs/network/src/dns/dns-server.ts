@@ -39,7 +39,7 @@ export class DnsServer {
         await this.close();
         if (attempt === bindAttemptsMax || (cause as NodeJS.ErrnoException).code !== 'EADDRINUSE') {
           const place = `${this.#options.address}:${this.#options.port}`;
-          throw new EnxameError('failed-precondition', `DNS cannot listen on ${place}`, { cause });
+          throw new EnxameError('failed-precondition', `the DNS server cannot listen on ${place}`, { cause });
         }
         await new Promise((resolve) => setTimeout(resolve, bindRetryMs));
       }

@@ -55,7 +55,9 @@ export class ShimQuestions {
         resolve();
       });
     }).catch((cause: unknown) => {
-      throw new EnxameError('failed-precondition', `DNS cannot listen on ${this.#socketPath}`, { cause });
+      throw new EnxameError('failed-precondition', `the DNS server cannot listen on ${this.#socketPath}`, {
+        cause,
+      });
     });
     chmodSync(this.#socketPath, 0o600);
     this.#server = server;

@@ -164,7 +164,7 @@ PersistentKeepalive = 25
         peers: [own, peer(2, { linksNodes: true })],
       });
     };
-    const lacking = 'it has no WireGuard (package wireguard-tools, and the kernel module)';
+    const lacking = 'this node has no WireGuard (install wireguard-tools and the kernel module)';
     const without = at('198.51.100.1', { linkKey: undefined as unknown as string });
     expect([
       told([network(1)], at('10.0.1.1')),
@@ -174,7 +174,7 @@ PersistentKeepalive = 25
     ]).to.deep.equal([
       { warnings: [] },
       { what: 'all traffic between nodes', warnings: [] },
-      { what: 'traffic with 1 of 1 nodes and networks that ask for it', warnings: [] },
+      { what: 'traffic with 1 of 1 nodes and networks created with --opt encrypted', warnings: [] },
       {
         warnings: [
           `WARNING: this node cannot join the encrypted networks net2: ${lacking}`,

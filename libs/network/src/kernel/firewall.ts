@@ -224,7 +224,7 @@ export class Firewall {
 
   /** Warns once of a repeated failure: every look meets it again. */
   #complain(reason: string): void {
-    if (reason !== this.#complaint) this.#warn(`the machine's firewall: ${reason}`);
+    if (reason !== this.#complaint) this.#warn(`cannot update the machine's firewall: ${reason}`);
     this.#complaint = reason;
   }
 

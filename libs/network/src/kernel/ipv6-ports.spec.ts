@@ -129,7 +129,7 @@ describe('enxame-ports', () => {
     await once(other, 'listening');
     await ports.reconcile([forward('tcp', port)]);
     expect(warnings).to.deep.equal([
-      `published ports for IPv6 clients: [::1]:${port}: Address already in use`,
+      `cannot publish ports for IPv6 clients: [::1]:${port}: Address already in use`,
     ]);
     expect(ports.isWhole).to.equal(false);
     other.close();

@@ -97,7 +97,7 @@ export class Ipv6Ports {
     this.#list = undefined;
     const failure = await this.#try(list);
     if (failure === undefined) this.#list = list;
-    else if (failure !== this.#warned) this.#warn(`published ports for IPv6 clients: ${failure}`);
+    else if (failure !== this.#warned) this.#warn(`cannot publish ports for IPv6 clients: ${failure}`);
     this.#warned = failure;
   }
 

@@ -164,7 +164,7 @@ export function udpPorts(program: NetworkProgram): NodePort[] {
   ].map((port) => ({ protocol: 'udp', port }));
 }
 
-const lacking = 'no WireGuard (package wireguard-tools, and the kernel module)';
+const lacking = 'no WireGuard (install wireguard-tools and the kernel module)';
 
 /** For the program as the managers sent it. */
 export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
@@ -180,11 +180,13 @@ export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
       warnings: [
         ...(encrypted.length > 0
           ? [
-              `WARNING: this node cannot join the encrypted networks ${encrypted.join(', ')}: it has ${lacking}`,
+              `WARNING: this node cannot join the encrypted networks ${encrypted.join(', ')}: this node has ${lacking}`,
             ]
           : []),
         ...(isPlain && others.length > 0
-          ? [`WARNING: traffic between this node and public addresses is not encrypted: it has ${lacking}`]
+          ? [
+              `WARNING: traffic between this node and public addresses is not encrypted: this node has ${lacking}`,
+            ]
           : []),
       ],
     };
@@ -194,7 +196,7 @@ export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
     return { what: 'all traffic between nodes', warnings: [] };
   const what = [
     ...(linked.size > 0 ? [`traffic with ${linked.size} of ${others.length} nodes`] : []),
-    ...(encrypted.length > 0 ? ['networks that ask for it'] : []),
+    ...(encrypted.length > 0 ? ['networks created with --opt encrypted'] : []),
   ].join(' and ');
   return { ...(what === '' ? {} : { what }), warnings: [] };
 }

@@ -71,7 +71,7 @@ class KernelNodeNetwork implements NodeNetwork {
   constructor(options: NodeNetworkOptions) {
     this.#options = options;
     if (!tagPattern.test(options.tag)) {
-      throw new EnxameError('invalid-argument', 'network tag: 1 to 8 characters of a-z and 0-9');
+      throw new EnxameError('invalid-argument', 'the network tag must be 1 to 8 characters of a-z and 0-9');
     }
     if ((options.markBase & 0xfff) !== 0) {
       throw new EnxameError('invalid-argument', 'network markBase: the low 12 bits must be zero');
@@ -288,7 +288,7 @@ class KernelNodeNetwork implements NodeNetwork {
     if (!this.#reconciler.isReady) {
       throw new EnxameError(
         'unavailable',
-        "this node's bridge network is not available until it has the cluster's network configuration",
+        "this node's bridge network is not available until the node receives the cluster's network configuration",
       );
     }
     const overlay = this.#wanted.program?.networks.find(({ id }) => id === request.network?.id);

@@ -180,7 +180,7 @@ export class PeerWatch {
       if (unreachable.has(id) && !before.has(id))
         this.#options.warn(`tasks on ${hostname} do not answer; new connections go to tasks on other nodes`);
       else if (before.has(id) && !unreachable.has(id) && this.#peers.has(id))
-        this.#options.warn(`tasks on ${hostname} are used again`);
+        this.#options.warn(`tasks on ${hostname} receive new connections again`);
     }
   }
 }

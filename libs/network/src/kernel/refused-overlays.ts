@@ -13,7 +13,7 @@ import { overlayDevicesUp } from './observed-state.js';
 /** EEXIST and EADDRINUSE in the words of `ip`, old and new. */
 const takenPattern = /File exists|VNI already exists|Address already in use/;
 
-const noWireGuard = 'this node has no WireGuard (package wireguard-tools, and the kernel module)';
+const noWireGuard = 'this node has no WireGuard (install wireguard-tools and the kernel module)';
 
 export class RefusedOverlays {
   readonly #ownSubnets: () => readonly string[];
@@ -68,7 +68,7 @@ export class RefusedOverlays {
     this.#isTrying = false;
     for (const device of missing) this.#devices.add(device);
     this.#reason = takenPattern.test(failure)
-      ? `UDP port ${port} is in use on this machine by another cluster or program. Free it, or create the cluster ` +
+      ? `UDP port ${port} is in use on this machine by another cluster or program. Free the port, or create the cluster ` +
         'with another port: docker swarm init --data-path-port'
       : failure;
     if (this.#told !== this.#reason) this.#tell(this.#reason);
@@ -81,12 +81,15 @@ export class RefusedOverlays {
     if (this.#clashes(network))
       throw new EnxameError(
         'unavailable',
-        `network ${network.name} is not on this node: a local network overlaps ${network.subnet}`,
+        `network ${network.name} is not available on this node: a local network overlaps ${network.subnet}`,
       );
     if (network.encrypted && !this.#hasEncryption())
       throw new EnxameError('unavailable', `network ${network.name} is encrypted, and ${noWireGuard}`);
     if (!this.#isRefused(network)) return;
-    throw new EnxameError('unavailable', `network ${network.name} is not on this node: ${this.#reason}`);
+    throw new EnxameError(
+      'unavailable',
+      `network ${network.name} is not available on this node: ${this.#reason}`,
+    );
   }
 
   async tryAgain(bring: () => Promise<void>): Promise<void> {

@@ -125,7 +125,9 @@ export class StaleFlows {
     this.#working = this.#working
       .then(() => this.#deleteStale())
       .catch((error: unknown) =>
-        this.#warn(`UDP clients may not reach their service until they pause: ${describeError(error)}`),
+        this.#warn(
+          `cannot delete stale connection tracking entries, so UDP clients may not reach their service until they stop sending for a while: ${describeError(error)}`,
+        ),
       );
   }
 

@@ -38,7 +38,7 @@ const descriptors = new Map([
 /** A `CRON_TZ=` or `TZ=` prefix overrides `defaultZone`. Throws `invalid-argument` with the reason. */
 export function parseSchedule(text: string, defaultZone = 'UTC'): CronSchedule {
   if (text.length > expressionLengthMax)
-    throw invalidArgument(`longer than ${expressionLengthMax} characters`);
+    throw invalidArgument(`the schedule is longer than ${expressionLengthMax} characters`);
   // In a compose file's list of labels, the quotes of `- enxame.cron="0 3 * * *"` are part of the value.
   const words = text
     .trim()
@@ -84,7 +84,8 @@ function parseCalendar(words: readonly string[]): Calendar {
     weekdays: values(5),
     eitherDay: !isStar(3) && !isStar(5),
   };
-  if (nextWallTime(calendar, 0) === undefined) throw invalidArgument('none of these months has such a day');
+  if (nextWallTime(calendar, 0) === undefined)
+    throw invalidArgument('the day of month does not exist in any of the selected months');
   return calendar;
 }
 

@@ -64,7 +64,7 @@ describe('cron expressions', () => {
       '* 22-2 * * *': 'cannot wrap around',
       '*/0 * * * *': 'the step must be at least 1',
       ', * * * *': 'invalid minute ","',
-      '0 0 30 2 *': 'none of these months has such a day',
+      '0 0 30 2 *': 'the day of month does not exist in any of the selected months',
       '@dayly': 'did you mean @daily?',
       '@every 500ms': 'from 1s',
       'TZ=Mars/Olympus @daily': 'unknown time zone',
@@ -72,7 +72,7 @@ describe('cron expressions', () => {
     for (const [text, reason] of Object.entries(refused))
       expect(() => parseSchedule(text), text).to.throw(reason);
     for (const from of ['tomorrow', '2026-02-30', '2026-01-01T25:00Z'])
-      expect(() => listTimes({ expression: '@daily', from }, 0)).to.throw('invalid instant');
+      expect(() => listTimes({ expression: '@daily', from }, 0)).to.throw('invalid time');
   });
 
   const field = fc.constantFrom(

@@ -83,5 +83,5 @@ function parseInstant(text: string): number {
   const atMs = Date.parse(`${date}T${time}${offset.toUpperCase()}`);
   // `Date.parse` takes 30 February for 2 March.
   if (atMs >= 0 && new Date(date!).toISOString().startsWith(date!)) return atMs;
-  throw invalidArgument(`invalid instant "${text}": write it like 2026-03-29T01:30:00Z`);
+  throw invalidArgument(`invalid time "${text}": use a format such as 2026-03-29T01:30:00Z`);
 }

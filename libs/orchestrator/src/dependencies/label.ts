@@ -95,5 +95,8 @@ export const dependencyLabels: LabelGroup = {
   warnings: (spec, view) =>
     dependenciesOf(spec)
       .filter(({ name }) => spec.Labels?.[stackLabel] === undefined && !findDependency(view, spec, name))
-      .map(({ name }) => `service ${name} does not exist: ${spec.Name} will not start until it does`),
+      .map(
+        ({ name }) =>
+          `service ${name} does not exist: ${spec.Name} will not start until that service is created`,
+      ),
 };

@@ -113,7 +113,7 @@ function waitForOtherVolumes(view: ClusterView, volumes: readonly TaskVolume[]):
     return {
       nodeIds: [],
       waitsFor: `volume ${move.id} is on ${move.to.hostname}, but volume ${left} is still on ${move.from.hostname}`,
-      wayOut: `Move it too: enxame volume move ${left} --to ${move.to.hostname}`,
+      wayOut: `Move volume ${left} too: enxame volume move ${left} --to ${move.to.hostname}`,
     };
   }
   return undefined;

@@ -205,6 +205,6 @@ describe('Dockerfile', () => {
 
   it('reads a trigger as one instruction', () => {
     expect(readTrigger('RUN make')).to.deep.include({ kind: 'RUN', text: 'RUN make' });
-    expect(() => readTrigger('RUN a\nRUN b')).to.throw('not one instruction');
+    expect(() => readTrigger('RUN a\nRUN b')).to.throw('must be a single instruction');
   });
 });

@@ -58,7 +58,7 @@ export function readTrigger(trigger: string): StageInstruction {
   const instruction = line && readInstruction(line, escape);
   if (instruction === undefined || lines.length > 1 || instruction.kind === 'FROM') {
     throw invalidArgument(
-      `the base image's ONBUILD trigger is not one instruction: ${JSON.stringify(trigger)}`,
+      `the base image's ONBUILD trigger must be a single instruction: ${JSON.stringify(trigger)}`,
     );
   }
   return instruction;
