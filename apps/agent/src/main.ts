@@ -101,7 +101,7 @@ async function main(): Promise<void> {
       return agent.stop();
     });
     stopping.catch((error: unknown) => {
-      log('error', 'stopping failed', { error });
+      log('error', 'cannot stop the agent cleanly', { error });
       process.exit(1);
     });
   };

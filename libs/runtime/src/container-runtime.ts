@@ -109,7 +109,7 @@ class ShimRuntime implements ContainerRuntime {
       try {
         await container.adopt();
       } catch (error) {
-        this.#log(error, `take over container ${container.id}`);
+        this.#log(error, `cannot take over container ${container.id}`);
       }
     });
     await this.#volumeMounts.sweep([...this.#containers.values()].flatMap(({ config }) => config.mounts));
@@ -138,7 +138,7 @@ class ShimRuntime implements ContainerRuntime {
       // The container's files stay where they are, for repair by hand.
       this.#log(
         error,
-        `read the record of container ${id}, whose files are kept in ${this.#disk.folderOf(id)}`,
+        `cannot read the record of container ${id}; its files are kept in ${this.#disk.folderOf(id)}`,
       );
       return undefined;
     }
@@ -182,7 +182,7 @@ class ShimRuntime implements ContainerRuntime {
       this.#names.release(config.name);
       await this.#disk
         .remove(config.id)
-        .catch((inner: unknown) => this.#log(inner, `clean up container ${config.id}`));
+        .catch((inner: unknown) => this.#log(inner, `cannot clean up container ${config.id}`));
       if (!isDiskFull(error)) throw error;
       throw new EnxameError('resource-exhausted', 'no space left for another container', { cause: error });
     }
@@ -395,7 +395,7 @@ class ShimRuntime implements ContainerRuntime {
       try {
         listener(event);
       } catch (error) {
-        this.#log(error, `publish the ${event.type} event of container ${event.id}`);
+        this.#log(error, `cannot publish the ${event.type} event of container ${event.id}`);
       }
     }
   }

@@ -61,7 +61,7 @@ export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {
       addContainer(out, state, runtime.counters(state.config.id));
     } catch (error) {
       // A container that ends while it is read has no more to tell.
-      log('debug', 'no metrics', { container: state.config.id, error });
+      log('debug', "cannot read a container's metrics", { container: state.config.id, error });
     }
   }
   return out.bytes();

@@ -46,7 +46,7 @@ export class MetricsServer {
     const { address, log } = this.#options;
     const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
     this.#server.on('error', (error) =>
-      log('error', 'metrics are disabled: cannot listen on their address', { address, error }),
+      log('error', 'metrics are disabled: cannot listen on the metrics address', { address, error }),
     );
     this.#server.listen({ port: Number(port), ...(host === '' ? {} : { host }) });
   }

@@ -124,7 +124,10 @@ export class CertificateRenewer {
       this.#trust(wanted.trustRootPem);
       return;
     }
-    this.#options.log('info', "the cluster's root is being rotated; requesting a new certificate");
+    this.#options.log(
+      'info',
+      "the cluster's root certificate is being rotated; requesting a new certificate",
+    );
     void this.renewNow();
   }
 
@@ -149,10 +152,10 @@ export class CertificateRenewer {
     if (this.#identity.rootCertificatePem === rootCertificatePem) return;
     try {
       this.#keep({ keyPem, certificatePem, rootCertificatePem });
-      log('info', "the cluster's root was rotated; the old one is no longer trusted");
+      log('info', "the cluster's root certificate was rotated; the old root is no longer trusted");
       this.#onRenewed(this.#identity);
     } catch (error) {
-      log('warn', "cannot save the cluster's new root; retrying", { error });
+      log('warn', "cannot save the cluster's new root certificate; retrying", { error });
       this.#tryAgain();
     }
   }

@@ -41,7 +41,11 @@ const rules: Rule[] = [
     'must be a port number that no other setting uses',
   ],
   ['cgroupParent', (c) => isPath(c.cgroupParent), 'must be an absolute cgroup path'],
-  ['network.tag', (c) => /^[a-z0-9]{1,8}$/.test(c.network?.tag), 'must be 1 to 8 of a-z and 0-9'],
+  [
+    'network.tag',
+    (c) => /^[a-z0-9]{1,8}$/.test(c.network?.tag),
+    'must be 1 to 8 lowercase letters or digits',
+  ],
   ['network.linkLocalGateway', (c) => isIPv4(c.network?.linkLocalGateway), 'must be an IPv4 address'],
   [
     'network.markBase',
@@ -76,8 +80,16 @@ const rules: Rule[] = [
         )),
     'may contain only httpProxy, httpsProxy and noProxy, each a string',
   ],
-  ['usernsRemap', (c) => namesIds(c.usernsRemap), 'must be auto, default, user, user:group or first-last'],
-  ['usernsPool', (c) => namesIds(c.usernsPool), 'must be default, user, user:group or first-last'],
+  [
+    'usernsRemap',
+    (c) => namesIds(c.usernsRemap),
+    'must be "auto", "default", USER, USER:GROUP or an ID range FIRST-LAST',
+  ],
+  [
+    'usernsPool',
+    (c) => namesIds(c.usernsPool),
+    'must be "default", USER, USER:GROUP or an ID range FIRST-LAST',
+  ],
   [
     'logLevel',
     (c) => ['debug', 'info', 'warn', 'error'].includes(c.logLevel),
@@ -96,7 +108,7 @@ const rules: Rule[] = [
   [
     'membership.token',
     (c) => c.membership?.kind !== 'join' || typeof c.membership.token === 'string',
-    'must be set to join',
+    'is required to join a cluster',
   ],
   [
     'membership.addressPools',

@@ -70,7 +70,7 @@ export class LoadSampler {
         if (request.url !== undefined) questions.push(this.#ask(container, request.url, load));
       } catch (error) {
         // The container exited while it was being read.
-        log('debug', 'cannot measure a task', { task: taskId, error });
+        log('debug', 'cannot measure the load of a task', { task: taskId, error });
       }
       await nextTurn();
     }

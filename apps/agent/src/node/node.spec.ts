@@ -50,7 +50,10 @@ describe('node', () => {
     [{ address: 'nowhere' }, 'address must be an IP address'],
     [{ apiSocket: `/${'x'.repeat(107)}` }, 'apiSocket must be an absolute path of at most 107 bytes'],
     [{ enginePort: 2377 }, 'enginePort must be a port number that no other setting uses'],
-    [{ network: { ...good.network, tag: 'much too long' } }, 'network.tag must be 1 to 8 of a-z and 0-9'],
+    [
+      { network: { ...good.network, tag: 'much too long' } },
+      'network.tag must be 1 to 8 lowercase letters or digits',
+    ],
     [
       { membership: { kind: 'join', token: 'x', remoteAddresses: [] } },
       'membership.remoteAddresses must name',

@@ -9,7 +9,7 @@ export function refusalMessage({ code, message }: EnxameError, role: NodeRole): 
   const leave = role === 'manager' ? 'docker swarm leave --force' : 'docker swarm leave';
   const remedy = `run "${leave}" here and join again with a fresh token`;
   const isRemoved = code === 'forbidden';
-  const when = "If it was removed, or missed a rotation of the cluster's root,";
+  const when = "If the node was removed, or missed a rotation of the cluster's root certificate,";
   return `the cluster refuses this node (${message}). ${isRemoved ? 'To rejoin,' : when} ${remedy}`;
 }
 
@@ -19,12 +19,12 @@ export function clockMessage(
   refusal: EnxameError | undefined,
   nowMs: number,
 ): string | undefined {
-  const fix = 'If this clock is wrong, run "timedatectl set-ntp true"';
+  const fix = 'If this node's clock is wrong, run "timedatectl set-ntp true"';
   const root = notYetValid("the cluster's root certificate", identity.rootCertificatePem, nowMs);
   if (root !== undefined)
     return `${root}. ${fix}; otherwise the cluster was created with a clock that was ahead`;
   const own = notYetValid("this node's certificate", identity.certificatePem, nowMs);
-  if (own !== undefined) return `${own}. ${fix}; otherwise a manager with the right time will renew it`;
+  if (own !== undefined) return `${own}. ${fix}; otherwise a manager with the correct time will renew the certificate`;
   if (refusal === undefined || !isClockError(refusal)) return undefined;
   return `${refusal.message}; this clock says ${new Date(nowMs).toISOString()}. ${fix}`;
 }

@@ -34,7 +34,7 @@ describe('the number that a task reports', () => {
       42.5,
       'the answer must be a plain number, 0 or more',
       'the answer must be a plain number, 0 or more',
-      'the answer is too long for a number',
+      'the answer is too long to be a number',
       'status 302',
       'no answer within 0.05 s',
     ]);

@@ -41,7 +41,7 @@ export function fetchNumber({ timeoutMs = 2_000, ...target }: NumberQuestion): P
       let text = '';
       response.setEncoding('utf8').on('data', (chunk: string) => {
         text += chunk;
-        if (text.length > answerBytesMax) fail('the answer is too long for a number');
+        if (text.length > answerBytesMax) fail('the answer is too long to be a number');
       });
       response.on('error', () => fail('the connection was closed'));
       response.on('end', () => {

@@ -41,7 +41,7 @@ export function shutdownRoute(shutDown: (options: { stopContainers: boolean }) =
       }
       const containers = request.query.get('containers') ?? 'keep';
       if (containers !== 'stop' && containers !== 'keep') {
-        throw new EnxameError('invalid-argument', 'containers: must be stop or keep');
+        throw new EnxameError('invalid-argument', '"containers" must be "stop" or "keep"');
       }
       await shutDown({ stopContainers: containers === 'stop' });
       response.empty(204);

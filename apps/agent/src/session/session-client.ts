@@ -31,7 +31,7 @@ import { registerMessage, takeDirectives, type SessionClientOptions } from './se
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
-  "it belongs to another copy of the cluster (before or after a restore), and this node's cluster is still running";
+  "the manager belongs to another copy of the cluster (from before or after a restore), and this node's cluster is still running";
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;

@@ -50,8 +50,12 @@ describe('addresses of a cluster', () => {
     ['', 'fe80::1', 'advertise address fe80::1 is link-local'],
     ['[::1', '', 'listen address must be an IP address'],
     ['0.0.0.0:99999', '', 'the port must be a number from 1 to 65535'],
-    ['0.0.0.0:4000', '10.0.0.1:2377', 'advertise port 2377 must be the listen port 4000'],
-    ['10.1.0.1', '10.0.0.1', 'listen address 10.1.0.1 must be the advertise address 10.0.0.1, or 0.0.0.0'],
+    ['0.0.0.0:4000', '10.0.0.1:2377', 'advertise port 2377 must equal the listen port 4000'],
+    [
+      '10.1.0.1',
+      '10.0.0.1',
+      'listen address 10.1.0.1 must be 0.0.0.0, [::] or the advertise address 10.0.0.1',
+    ],
   ];
   for (const [listen, advertise, words] of bad) {
     it(`refuses listen "${listen}", advertise "${advertise}"`, () => {

@@ -53,7 +53,7 @@ export function resolveClusterAddress(
   if (!isEvery(listenHost) && listenHost !== address) {
     throw new EnxameError(
       'invalid-argument',
-      `listen address ${listenHost} must be the advertise address ${address}, or 0.0.0.0, or [::]`,
+      `listen address ${listenHost} must be 0.0.0.0, [::] or the advertise address ${address}`,
     );
   }
   const listenPort = listen.port ?? clusterPortDefault;
@@ -61,7 +61,7 @@ export function resolveClusterAddress(
   if (request.listen !== '' && listen.port !== undefined && port !== listenPort) {
     throw new EnxameError(
       'invalid-argument',
-      `advertise port ${port} must be the listen port ${listenPort}: ports are not translated`,
+      `advertise port ${port} must equal the listen port ${listenPort}: ports are not translated`,
     );
   }
   return { address, port };

@@ -77,7 +77,7 @@ describe('docker swarm leave', () => {
     const said: string[] = [];
     const next = start(undefined, (_level, what) => said.push(what));
     await next.swarm.leave(false).catch(() => undefined);
-    expect(said).to.deep.equal(['leaving the cluster did not finish']);
+    expect(said).to.deep.equal(['cannot finish leaving the cluster']);
     failingIn = undefined;
     await start()
       .swarm.leave(false)
@@ -173,7 +173,7 @@ describe('docker swarm init with encryption of all traffic', () => {
       const machine = { findAddressPool: () => '10.0.0.0/8', hasWireGuard: () => false };
       const swarm = new Swarm({ config, ...machine } as unknown as SwarmOptions);
       const words = await swarm.init({}).catch((error: Error) => error.message);
-      expect(words).to.match(/needs WireGuard, and this node has none/);
+      expect(words).to.match(/needs WireGuard, which this node does not have/);
       expect(readdirSync(stateDir)).to.deep.equal([]);
     } finally {
       rmSync(stateDir, { recursive: true });

@@ -102,7 +102,7 @@ export class Swarm {
     }
     if (this.#presentAddress() === undefined) {
       this.#isWaiting = true;
-      this.#options.log('warn', "waiting for this node's address: no interface has it", {
+      this.#options.log('warn', "waiting for this node's address to appear on a network interface", {
         address: this.#state.address,
       });
       return;
@@ -151,7 +151,7 @@ export class Swarm {
   /** Finishes an interrupted leave. What fails is tried again at the next start: the node works without it. */
   #endLeaving(): void {
     this.#inTurn(() => this.#leave()).catch((error: unknown) => {
-      this.#options.log('error', 'leaving the cluster did not finish', { error });
+      this.#options.log('error', 'cannot finish leaving the cluster', { error });
     });
   }
 
@@ -192,7 +192,7 @@ export class Swarm {
 
   status(): NodeStatus {
     if (this.#isWaiting) {
-      const error = `waiting for this node's address ${this.#state.address}: no interface has it`;
+      const error = `waiting for this node's address ${this.#state.address} to appear on a network interface`;
       return { state: 'pending', managers: [], error };
     }
     return this.#member?.status() ?? { state: 'inactive', managers: [] };
@@ -217,8 +217,8 @@ export class Swarm {
       if (membership.encryption === 'on' && !this.#options.hasWireGuard())
         throw new EnxameError(
           'failed-precondition',
-          'encryption of all traffic between nodes needs WireGuard, and this node has none (package wireguard-tools, ' +
-            'and the kernel module; then restart enxame)',
+          'encryption of all traffic between nodes needs WireGuard, which this node does not have. ' +
+            'Install the wireguard-tools package and the kernel module, then restart enxame',
         );
       const { address, port, dataPath } = this.#clusterAddress(request);
       await this.#joinCluster({ membership, address, clusterPort: port, managers: [], ...dataPath }, {});
@@ -292,7 +292,7 @@ export class Swarm {
     throw new EnxameError(
       'failed-precondition',
       `${stateDir} contains cluster data (${present.join(', ')}), but this node is not in a cluster: a ` +
-        'restore was interrupted, or the data was copied here. Restore again, or delete it',
+        'restore was interrupted, or the data was copied here. Restore again, or delete the data',
     );
   }
 

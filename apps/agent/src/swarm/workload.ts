@@ -45,13 +45,13 @@ export async function clearWorkload(options: WorkloadOptions): Promise<void> {
         if (phase === 'running') await runtime.stop(id, { graceMs: Math.min(stopGraceMs, graceMsMax) });
         await runtime.remove(id);
       } catch (error) {
-        log('warn', 'removing the container of a task failed', { container: id, error });
+        log('warn', "cannot remove a task's container", { container: id, error });
       }
     }),
   );
   await containers.leaveCluster();
   await plugins
     .keepOnly(new Set())
-    .catch((error: unknown) => log('warn', 'removing the plugins of services failed', { error }));
+    .catch((error: unknown) => log('warn', 'cannot remove the plugins that services installed', { error }));
   await network.apply(idleProgram());
 }

@@ -40,7 +40,10 @@ export interface TaskOnNode {
 export function containerSpecOf(revision: RevisionItem): ContainerSpec {
   const { ContainerSpec: spec, Runtime } = revision.taskTemplate;
   if (!spec || (Runtime && Runtime !== 'container')) {
-    throw new EnxameError('not-implemented', `task runtime ${Runtime ?? 'without a container spec'}`);
+    throw new EnxameError(
+      'not-implemented',
+      `task runtime ${Runtime ?? 'without a container spec'} is not supported`,
+    );
   }
   return spec;
 }

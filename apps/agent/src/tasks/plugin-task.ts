@@ -142,7 +142,7 @@ export class PluginTask {
         const isEnabled = plugins.isEnabled(serviceId);
         if (isEnabled === isWanted) return false;
         const became = isEnabled === undefined ? 'removed' : isEnabled ? 'enabled' : 'disabled';
-        return this.#report('failed', 'started', `plugin ${became}`);
+        return this.#report('failed', 'started', `the plugin was ${became}`);
       }
       default:
         return false;

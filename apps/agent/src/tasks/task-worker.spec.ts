@@ -338,7 +338,7 @@ describe('tasks of a node', () => {
     installed.set(revision.serviceId, false);
     pluginsChanged();
     await until('failed', () => last()?.state === 'failed');
-    expect(last()?.error).to.equal('plugin disabled');
+    expect(last()?.error).to.equal('the plugin was disabled');
     assignPlugin('store', taskOf('shutdown'), taskOf('running', 't2'));
     await until('the next', () => reports.at(-1)?.taskId === 't2' && last()?.state === 'running');
     assignPlugin('store', taskOf('running', 't2'));

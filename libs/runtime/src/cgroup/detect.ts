@@ -43,7 +43,7 @@ export function detectCgroups(mountInfo: string): CgroupLayout {
   if (root !== undefined) return { version: 2, root };
   throw new EnxameError(
     'failed-precondition',
-    'this node has no cgroups: neither version 1 controllers nor version 2 are mounted (see /proc/self/mountinfo)',
+    'this node has no cgroups: neither cgroup v1 nor cgroup v2 is mounted (see /proc/self/mountinfo)',
   );
 }
 

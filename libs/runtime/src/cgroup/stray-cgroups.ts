@@ -22,7 +22,7 @@ export async function removeStrayCgroups(options: {
         await killAll(layout, parent, name);
         await removeCgroups(layout, parent, name, (delayMs) => options.sleep(delayMs));
       } catch (error) {
-        options.log(error, `remove the cgroups of deleted container ${name}`);
+        options.log(error, `cannot remove the cgroups of deleted container ${name}`);
       }
     }
   }

@@ -31,6 +31,6 @@ async function updateNamesOf(container: Container, now: ContainerConfig): Promis
     await updateNames({ before, now, paths, shim, resolverSocket: world.resolverSocket });
   } catch (error) {
     // The network is as it was asked for all the same; a shim of an earlier version opens no resolver.
-    world.log(error, `set up DNS for container ${container.id}`);
+    world.log(error, `cannot set up DNS for container ${container.id}`);
   }
 }

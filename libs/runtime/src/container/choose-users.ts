@@ -29,7 +29,9 @@ export function withUsers(config: ContainerConfig, node: UsersOfNode): Container
   const users = joined === undefined ? newUsers(asked, node) : node.peer(joined.container)?.userNamespace;
   if (users !== undefined) return { ...config, userNamespace: users };
   if (asked === undefined) return config;
-  throw refusal('cannot use a user namespace while sharing a namespace with a container that has none');
+  throw refusal(
+    'cannot use a user namespace while sharing a namespace with a container that has no user namespace',
+  );
 }
 
 function newUsers(

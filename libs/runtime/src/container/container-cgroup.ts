@@ -85,7 +85,7 @@ export class ContainerCgroups {
       }
       this.#mayBeThere = false;
     } catch (error) {
-      this.#world.log(error, `remove the cgroups of container ${id}`);
+      this.#world.log(error, `cannot remove the cgroups of container ${id}`);
     }
   }
 }

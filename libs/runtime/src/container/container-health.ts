@@ -64,7 +64,7 @@ export function startHealthCheck(options: {
       });
     },
     onState: (changed) => options.onState(changed),
-    onError: (error) => world.log(error, `health check of container ${config.id}`),
+    onError: (error) => world.log(error, `cannot run the health check of container ${config.id}`),
   });
   monitor.start();
   return monitor;

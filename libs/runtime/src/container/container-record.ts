@@ -68,7 +68,7 @@ export class ContainerDisk {
     this.#folders = folders;
     this.#records = new WriteBehind({
       delayMs: recordSyncDelayMs,
-      failed: (error, path) => folders.log?.(error, `sync ${path}`),
+      failed: (error, path) => folders.log?.(error, `cannot sync ${path} to disk`),
     });
     this.#removeTree = removeTree;
   }
@@ -151,7 +151,7 @@ export class ContainerDisk {
     while (this.#removals.size >= removalsMax) await Promise.race(this.#removals);
     const removal = this.#removeTree(leaving)
       .catch(() => rm(leaving, { recursive: true, force: true, maxRetries: 3 }))
-      .catch((error: unknown) => this.#folders.log?.(error, `remove the files of container ${id}`))
+      .catch((error: unknown) => this.#folders.log?.(error, `cannot remove the files of container ${id}`))
       .finally(() => this.#removals.delete(removal));
     this.#removals.add(removal);
   }
@@ -182,7 +182,7 @@ export class ContainerDisk {
       throw new Error(`${recordFile} is missing`);
     }
     if (record.format !== 1 || record.config.id !== id)
-      throw new Error(`not a container record of format 1: ${id}`);
+      throw new Error(`the record of container ${id} is not in format 1`);
     if (!existsSync(join(this.folderOf(id), launchFile))) return record;
     const restart = { count: record.restart?.count ?? 0, stoppedByUser: false };
     return { ...record, launching: true, restart };

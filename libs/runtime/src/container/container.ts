@@ -180,7 +180,7 @@ export class Container {
     try {
       await this.adopt();
     } catch (error) {
-      this.world.log(error, `take over container ${this.id} again`);
+      this.world.log(error, `cannot take over container ${this.id} after an internal error`);
       throw error;
     }
     const { phase, exit } = this.record;
@@ -263,7 +263,7 @@ export class Container {
             this.restarts.cancel();
           }
         })
-        .catch((error: unknown) => this.world.log(error, `restart container ${this.id}`));
+        .catch((error: unknown) => this.world.log(error, `cannot restart container ${this.id}`));
     });
   }
 
@@ -297,7 +297,7 @@ export class Container {
             await this.#becomeExited(exit);
         }),
       )
-      .catch((error: unknown) => this.world.log(error, `record the exit of container ${this.id}`));
+      .catch((error: unknown) => this.world.log(error, `cannot record the exit of container ${this.id}`));
   }
 
   async #becomeExited(exit: ContainerExit): Promise<void> {
@@ -402,7 +402,7 @@ export class Container {
     try {
       await this.kept.save();
     } catch (error) {
-      if (!this.kept.isLeaving) this.world.log(error, `record the state of container ${this.id}`);
+      if (!this.kept.isLeaving) this.world.log(error, `cannot record the state of container ${this.id}`);
     }
   }
 

@@ -29,7 +29,7 @@ export async function startExec(container: Container, exec: ExecConfig): Promise
   container.emit({ type: 'exec_start', execId, argv: exec.argv });
   session.exited.then(
     ({ exitCode }) => container.emit({ type: 'exec_die', execId, exitCode }),
-    (error: unknown) => world.log(error, `exec in container ${container.id}`),
+    (error: unknown) => world.log(error, `exec in container ${container.id} failed`),
   );
   return session;
 }

@@ -76,14 +76,18 @@ class SocketLauncherClient implements LauncherClient {
     const answer = await this.#ask(frameTypes.launch, encoded);
     if (answer.type === frameTypes.started) return readStarted(answer.payload);
     if (answer.type === frameTypes.failed) return readFailed(answer.payload);
-    throw new EnxameError('internal', `the launcher answered a launch with frame ${answer.type}`);
+    throw new EnxameError(
+      'internal',
+      `the launcher answered a launch request with unexpected frame type ${answer.type}`,
+    );
   }
 
   async remove(path: string): Promise<void> {
-    if (this.#connection === undefined) throw new EnxameError('unavailable', 'no launcher is connected');
+    if (this.#connection === undefined)
+      throw new EnxameError('unavailable', 'not connected to the container launcher');
     const { type, payload } = await this.#ask(frameTypes.remove, text(path));
     if (type !== frameTypes.ok)
-      throw new EnxameError('internal', `remove ${path}: ${readFailed(payload).message}`);
+      throw new EnxameError('internal', `cannot remove ${path}: ${readFailed(payload).message}`);
   }
 
   async shutdown(): Promise<void> {

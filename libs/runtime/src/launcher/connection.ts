@@ -48,7 +48,7 @@ export class FrameConnection {
     });
     if (error === undefined) return new FrameConnection(socket, listener);
     if (error.code !== undefined && nobodyListens.has(error.code)) return undefined;
-    throw new EnxameError('unavailable', `connect to ${path}`, { cause: error });
+    throw new EnxameError('unavailable', `cannot connect to ${path}`, { cause: error });
   }
 
   /** False: the peer is slow; `drained` tells when to go on. */

@@ -102,7 +102,7 @@ class SocketShimClient implements ShimClient {
 
   async start(): Promise<LaunchOutcome> {
     const frame = await this.#ask(frameTypes.start);
-    if (frame === undefined) throw new EnxameError('not-found', 'start: the container has exited');
+    if (frame === undefined) throw new EnxameError('not-found', 'cannot start: the container has exited');
     const payload = new PayloadReader(frame.payload);
     return frame.type === frameTypes.started ? readStarted(payload) : readFailed(payload);
   }
@@ -149,7 +149,7 @@ class SocketShimClient implements ShimClient {
     const streams = new ShimStreams();
     await streams.open(this.#options.socketPath);
     const answer = await streams.request(frameTypes.exec, encoded);
-    if (answer === undefined) throw new EnxameError('not-found', 'exec: the container has exited');
+    if (answer === undefined) throw new EnxameError('not-found', 'cannot exec: the container has exited');
     if (answer.type !== frameTypes.started) {
       streams.close();
       return explainVersion(readFailed(new PayloadReader(answer.payload)));
@@ -201,7 +201,7 @@ class SocketShimClient implements ShimClient {
 export function explainVersion(failure: LaunchFailure): LaunchFailure {
   if (!failure.step.startsWith('decode plan')) return failure;
   const words =
-    'this container was started by another version of Enxame, which cannot do this; restart the container';
+    'this container was started by another version of Enxame, which does not support this operation; restart the container';
   return { ...failure, message: `${words} (${failure.message})` };
 }
 

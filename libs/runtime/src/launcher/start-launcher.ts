@@ -45,7 +45,7 @@ export async function startLauncher<C>(
     if (ended !== undefined || Date.now() > deadlineMs) {
       throw new EnxameError(
         'unavailable',
-        `start ${options.binaryPath}: ${ended ?? 'it does not answer'}; see ${options.output === undefined ? options.logPath : 'the journal'}`,
+        `cannot start ${options.binaryPath}: ${ended ?? 'it does not answer'}; see ${options.output === undefined ? options.logPath : 'the journal'}`,
       );
     }
     await delay(pollMs);

@@ -132,13 +132,16 @@ function ownersOf(
 ): Pick<BindMount, 'owners'> {
   const [uids, gids] = [mount.at('uidMappings'), mount.at('gidMappings')];
   const [hasUids, hasGids] = [uids.list().length > 0, gids.list().length > 0];
-  if (hasUids !== hasGids) throw (hasUids ? gids : uids).invalid('is also required');
+  if (hasUids !== hasGids)
+    throw (hasUids ? gids : uids).invalid('is required: uidMappings and gidMappings must be set together');
   if (owners === false && !hasUids) return {};
   const from = hasUids ? mount : users;
   if (from === undefined)
     throw mount
       .at('options')
-      .invalid(`${owners} needs uidMappings and gidMappings, or a new user namespace to take them from`);
+      .invalid(
+        `the option "${owners}" needs uidMappings and gidMappings, or a new user namespace to take them from`,
+      );
   const maps = { uids: mapOf(from.at('uidMappings')), gids: mapOf(from.at('gidMappings')) };
   return { owners: { ...maps, recursive: owners === 'ridmap' } };
 }

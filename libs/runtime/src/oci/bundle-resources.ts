@@ -155,7 +155,7 @@ export function readDeviceRules(devices: Field): string[] | 'all' {
     const kinds = type === 'a' ? ['b', 'c'] : [type === 'u' ? 'c' : type];
     const lines = kinds.map((kind) => `${kind} ${major}:${minor} ${access}`);
     if (allowed === 'all') {
-      if (!allow) throw rule.invalid('one device cannot be denied while all others are allowed');
+      if (!allow) throw rule.invalid('cannot deny a single device while all other devices are allowed');
       continue;
     }
     for (const line of lines) {

@@ -189,7 +189,7 @@ describe('bundle', () => {
     [
       'other owners of files without ids to map',
       { mounts: [{ destination: '/d', source: '/s', options: ['rbind', 'idmap'] }] },
-      'mounts[0].options: idmap needs uidMappings and gidMappings',
+      'mounts[0].options: the option "idmap" needs uidMappings and gidMappings',
     ],
     [
       'clocks of the node',
@@ -272,7 +272,7 @@ describe('bundle', () => {
     ).to.equal('all');
     expect(rules(nothing, { allow: true, major: 1, minor: 3 })).to.deep.equal(['b 1:3 rwm', 'c 1:3 rwm']);
     expect(() => rules({ allow: false, type: 'c', major: 1, minor: 3 })).to.throw(
-      'd[0]: one device cannot be denied',
+      'd[0]: cannot deny a single device',
     );
   });
 

@@ -22,7 +22,7 @@ interface Found {
 }
 
 function find(command: string, root: string, id: string | undefined): Found {
-  if (id === undefined) throw new Error('no container id');
+  if (id === undefined) throw new Error('a container ID is required');
   const text = execFileSync(command, ['--root', root, 'state', id], {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'inherit'],

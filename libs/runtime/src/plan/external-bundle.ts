@@ -153,7 +153,10 @@ function finderOf(operations: readonly LaunchOperation[]): <K extends Kind>(kind
 }
 
 function missing(what: string): EnxameError {
-  return new EnxameError('not-implemented', `${what}: not available with another runtime in this version`);
+  return new EnxameError(
+    'not-implemented',
+    `${what}: not available with an external runtime in this version`,
+  );
 }
 
 function externalProcess(operations: readonly LaunchOperation[]): unknown {

@@ -73,6 +73,6 @@ describe('a root made of layers', () => {
     execFileSync('mkfifo', [join(folder, 'base/pipe')]);
     write('base/long', 'x'.repeat(2_000));
     expect(read('/pipe', ['base'])).to.equal(undefined);
-    expect(() => read('/long', ['base'])).to.throw('over 1000 bytes');
+    expect(() => read('/long', ['base'])).to.throw('larger than 1000 bytes');
   });
 });

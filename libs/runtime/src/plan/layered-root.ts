@@ -185,7 +185,7 @@ function readSmallFile(location: string, path: string, bytesMax: number): Buffer
     const stats = fstatSync(descriptor);
     if (!stats.isFile()) return undefined;
     if (stats.size > bytesMax) {
-      throw new EnxameError('resource-exhausted', `${path} in the image is over ${bytesMax} bytes`);
+      throw new EnxameError('resource-exhausted', `${path} in the image is larger than ${bytesMax} bytes`);
     }
     const data = Buffer.alloc(stats.size);
     const length = readSync(descriptor, data, 0, data.length, 0);

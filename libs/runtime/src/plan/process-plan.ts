@@ -106,7 +106,7 @@ function seccompProgram(
   if (node.architecture === undefined) {
     throw new EnxameError(
       'not-implemented',
-      'seccomp profiles are available on amd64 and arm64 only in this version',
+      'seccomp profiles are supported only on amd64 and arm64 in this version',
     );
   }
   const text = seccomp.mode === 'custom' ? seccomp.profile : '';

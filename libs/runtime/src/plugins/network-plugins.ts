@@ -221,7 +221,7 @@ export class NetworkPlugins {
         await this.#ask(client, name, method, body)
           .catch(unlessUnknown)
           .catch((error: unknown) =>
-            log(describeError(error), `tell plugin ${name} that a container has left its network`),
+            log(describeError(error), `cannot tell plugin ${name} that a container has left its network`),
           );
       };
       if (publishes)

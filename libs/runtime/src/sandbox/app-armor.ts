@@ -101,7 +101,10 @@ function load(): Promise<void> {
         if (error === null) return resolve();
         const why = words.trim() || error.message;
         reject(
-          new EnxameError('failed-precondition', `load AppArmor profile ${defaultAppArmorProfile}: ${why}`),
+          new EnxameError(
+            'failed-precondition',
+            `cannot load AppArmor profile ${defaultAppArmorProfile}: ${why}`,
+          ),
         );
       },
     );

@@ -62,7 +62,7 @@ const errnoMax = 4095;
 
 /** Reads a profile of `--security-opt seccomp=` or of a service. `invalid-argument` names the part that is wrong. */
 export function parseSeccompProfile(text: string): SeccompProfile {
-  if (text.length > profileBytesMax) throw invalid(`over ${profileBytesMax} bytes`);
+  if (text.length > profileBytesMax) throw invalid(`larger than ${profileBytesMax} bytes`);
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
@@ -71,7 +71,7 @@ export function parseSeccompProfile(text: string): SeccompProfile {
   }
   const profile = objectAt(parsed, 'the profile');
   const rules = listAt(profile['syscalls'], 'syscalls');
-  if (rules.length > rulesMax) throw invalid(`over ${rulesMax} rules`);
+  if (rules.length > rulesMax) throw invalid(`more than ${rulesMax} rules`);
   return {
     defaultAction: actionAt(profile['defaultAction'], 'defaultAction'),
     ...errnoAt(profile['defaultErrnoRet'], 'defaultErrnoRet', 'defaultErrno'),
@@ -143,7 +143,7 @@ function errnoAt<Name extends string>(value: unknown, where: string, name: Name)
 function numberAt(value: unknown, where: string): bigint {
   if (value === undefined || value === null) return 0n;
   if (typeof value !== 'number' || !Number.isInteger(value) || value < 0) {
-    throw invalid(`${where} must be a whole number, not negative`);
+    throw invalid(`${where} must be a whole number, 0 or more`);
   }
   return BigInt.asUintN(64, BigInt(value));
 }

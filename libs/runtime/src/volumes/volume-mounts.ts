@@ -115,7 +115,7 @@ export class VolumeMounts {
       if ((await mountedPaths()).has(source)) await run('umount', ['--lazy', '--', source]);
       if ('plugin' in volume) await this.#plugins.unmount(volume.plugin, volume.name, pluginUser);
     } catch (error) {
-      this.#log(error, `unmount the volume at ${source}`);
+      this.#log(error, `cannot unmount the volume at ${source}`);
     }
   }
 }
@@ -143,7 +143,9 @@ async function mount(source: string, filesystem: Filesystem): Promise<void> {
   } catch (error) {
     // The error's own message has the whole command, and with it the password.
     const { stderr = '', killed = false } = error as Error & { stderr?: string; killed?: boolean };
-    const words = killed ? 'no answer' : (stderr.trim().split('\n')[0] ?? '').replace(/^mount: (\S+: )?/, '');
+    const words = killed
+      ? 'the mount command timed out'
+      : (stderr.trim().split('\n')[0] ?? '').replace(/^mount: (\S+: )?/, '');
     const data = all.map((option) => option.replace(/^(pass(?:word)?2?=).*/s, '$1********')).join(',');
     throw refusal(`failed to mount local volume: mount ${device}:${source}, data: ${data}: ${words}`);
   }

@@ -44,7 +44,7 @@ export function sameOrConflict(
   if (isSame) return volume;
   throw new EnxameError(
     'conflict',
-    `create ${volume.name}: a volume named ${volume.name} already exists with other options`,
+    `create ${volume.name}: a volume named ${volume.name} already exists with different options`,
   );
 }
 

@@ -70,7 +70,7 @@ export function buildRequestOf(query: URLSearchParams): BuildRequest {
 
 function refuseMissing(query: URLSearchParams): void {
   if ((query.get('session') ?? '') !== '' || query.get('remote') === 'client-session')
-    throw invalidArgument('a session needs BuildKit (version=2)');
+    throw invalidArgument('the "session" parameter needs BuildKit (version=2)');
   if (queryFlag(query, 'squash')) {
     throw invalidArgument(
       'squash is only supported with experimental mode, which this version does not have',
@@ -108,16 +108,16 @@ export function isRecord(value: unknown): value is Record<string, unknown> {
 
 export function mapOf(query: URLSearchParams, name: string): Record<string, string> {
   const map = jsonOf(query, name) ?? {};
-  if (!isRecord(map)) throw invalidArgument(`${name} must be an object`);
+  if (!isRecord(map)) throw invalidArgument(`"${name}" must be an object`);
   return stringsOf(map, name);
 }
 
 export function argsOf(query: URLSearchParams): GivenArgs {
   const map = jsonOf(query, 'buildargs') ?? {};
-  if (!isRecord(map)) throw invalidArgument('buildargs must be an object');
+  if (!isRecord(map)) throw invalidArgument('"buildargs" must be an object');
   for (const value of Object.values(map)) {
     if (value !== null && typeof value !== 'string')
-      throw invalidArgument('buildargs must contain only strings');
+      throw invalidArgument('"buildargs" must contain only strings');
   }
   return map as GivenArgs;
 }
@@ -126,7 +126,7 @@ export function listOf(query: URLSearchParams, name: string): string[] {
   const given = jsonOf(query, name) ?? [];
   const list = Array.isArray(given) ? given.map((item: unknown) => item ?? '') : [undefined];
   if (!list.every((item) => typeof item === 'string'))
-    throw invalidArgument(`${name} must be a list of strings`);
+    throw invalidArgument(`"${name}" must be a list of strings`);
   return list;
 }
 

@@ -136,7 +136,10 @@ async function itemsOf(
     throw new EnxameError('invalid-argument', "checksum can't be specified for non-HTTP sources");
   // The agent would fetch it from the node's own network, including loopback.
   if (step.request.confinement !== undefined && kind === 'ADD' && (place !== undefined || isUrl(path)))
-    throw new EnxameError('forbidden', 'ADD from a URL needs the role admin: download it in a RUN step');
+    throw new EnxameError(
+      'forbidden',
+      'ADD from a URL needs the role admin: download the file in a RUN step instead',
+    );
   if (place !== undefined) {
     const { keepGitDir } = instruction;
     const { outbound } = deps.images;
@@ -173,7 +176,7 @@ export function checkSum(bytes: Buffer, wanted: string, url: string): void {
   if (digest !== wanted)
     throw new EnxameError(
       'invalid-argument',
-      `ADD failed: digest mismatch of ${url}: ${digest}, not ${wanted}`,
+      `ADD failed: digest mismatch for ${url}: got ${digest}, expected ${wanted}`,
     );
 }
 

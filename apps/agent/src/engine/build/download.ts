@@ -94,7 +94,10 @@ async function bounded(body: AsyncIterable<Uint8Array>, shown: string): Promise<
   for await (const chunk of body) {
     length += chunk.length;
     if (length > bytesMax)
-      throw new EnxameError('invalid-argument', `Get "${shown}": over ${bytesMax} bytes`);
+      throw new EnxameError(
+        'invalid-argument',
+        `Get "${shown}": the response is larger than ${bytesMax} bytes`,
+      );
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

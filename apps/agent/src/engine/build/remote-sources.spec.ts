@@ -29,7 +29,10 @@ describe('the address of a repository', () => {
       'https://host/a.git?commit=0a1b',
       { url: 'https://host/a.git', ref: '0a1b', folder: '', commit: '0a1b' },
     ],
-    ['https://host/a.git?tag=a&branch=b', 'only one of ref, tag and branch may be given for a repository'],
+    [
+      'https://host/a.git?tag=a&branch=b',
+      'a repository URL may have only one of the parameters "ref", "tag" and "branch"',
+    ],
     ['https://host/a.git?tga=a', 'unknown parameter "tga"'],
     ['https://host/a.git?tag=a#b', 'not both'],
     ['https://host/a.tar?b=c.git', undefined],

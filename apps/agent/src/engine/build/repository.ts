@@ -50,7 +50,7 @@ function placeInQuery(query: string): Partial<Pick<GitPlace, 'ref' | 'folder' | 
     if (prefix !== undefined && place.ref !== undefined)
       throw new EnxameError(
         'invalid-argument',
-        'only one of ref, tag and branch may be given for a repository',
+        'a repository URL may have only one of the parameters "ref", "tag" and "branch"',
       );
     if (prefix !== undefined) place.ref = value.startsWith('refs/') ? value : prefix + value;
     else if (name === 'subdir') place.folder = value.replace(/^\/+/, '');
@@ -143,7 +143,7 @@ export async function fetchRepository(
     if (other !== undefined)
       throw new EnxameError(
         'invalid-argument',
-        `expected checksum to match ${other}, got ${commit} of ${ref}`,
+        `expected checksum to match ${other}, got ${commit} for ${ref}`,
       );
     options.onCommit?.(commit);
     if (existsSync(join(checkout, '.gitmodules')))

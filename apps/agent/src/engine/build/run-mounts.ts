@@ -84,7 +84,10 @@ async function sourceOf(
 ): Promise<CopyItem> {
   const [item, ...more] = await filesOf(deps, step, { verb: 'RUN', from, path: source });
   if (item === undefined || more.length > 0)
-    throw new EnxameError('invalid-argument', `RUN failed: a mount needs one source: ${source}`);
+    throw new EnxameError(
+      'invalid-argument',
+      `RUN failed: the mount source ${source} must match exactly one file or directory`,
+    );
   return { ...item, keepsOwner: true };
 }
 

@@ -182,7 +182,7 @@ export class ClientBuild {
   filesAt(reference: string): SourceTree {
     const files = this.#files.get(reference);
     if (files === undefined)
-      throw new EnxameError('not-found', `no files of the result ${reference} in this build`);
+      throw new EnxameError('not-found', `this build has no files for result ${reference}`);
     return files;
   }
 
@@ -243,7 +243,7 @@ export class ClientBuild {
     const files = this.#files.get(result.reference);
     const found = files === undefined ? this.#results.get(result.reference) : await this.#imageOf(files);
     if (found === undefined && result.reference !== '')
-      throw new EnxameError('not-found', `no result ${result.reference} in this build`);
+      throw new EnxameError('not-found', `this build has no result ${result.reference}`);
     this.#verdict.resolve({ result: found });
   }
 

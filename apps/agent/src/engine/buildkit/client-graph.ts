@@ -57,7 +57,7 @@ export function filesOfGraph(
   const filesOf = (digest = ''): Promise<SourceTree> => {
     const operation = operations.get(digest);
     if (operation === undefined)
-      throw new EnxameError('invalid-argument', 'invalid build graph: an operation in it is missing');
+      throw new EnxameError('invalid-argument', 'invalid build graph: it refers to a missing operation');
     const files = made.get(digest) ?? run(operation);
     made.set(digest, files);
     return files;

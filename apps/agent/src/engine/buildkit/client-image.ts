@@ -33,7 +33,10 @@ export async function takeClientImage(
   for (const [place, blob] of manifest.layers.entries()) {
     const diffId = diffIds[place];
     if (diffId === undefined)
-      throw new EnxameError('invalid-argument', `${digest} has more layers than its configuration names`);
+      throw new EnxameError(
+        'invalid-argument',
+        `the manifest of image ${digest} lists more layers than the image's config`,
+      );
     parent = await work.addImage({
       ...(parent === undefined ? {} : { parent }),
       config,

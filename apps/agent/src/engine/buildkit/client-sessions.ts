@@ -71,7 +71,8 @@ export class ClientSessions {
 
 function idOf(headers: IncomingHttpHeaders): string {
   const [id = ''] = [headers[header.id] ?? []].flat();
-  if (id === '') throw new EnxameError('invalid-argument', `${header.id} must name the session`);
+  if (id === '')
+    throw new EnxameError('invalid-argument', `the ${header.id} header must contain the session ID`);
   return id;
 }
 

@@ -117,7 +117,7 @@ function ulimitsOf(query: URLSearchParams): string {
 function exporterOf(query: URLSearchParams): Exporter {
   const outputs = jsonOf(query, 'outputs') ?? [];
   if (!Array.isArray(outputs) || !outputs.every(isRecord))
-    throw new EnxameError('invalid-argument', 'outputs must be a list of objects');
+    throw new EnxameError('invalid-argument', '"outputs" must be a list of objects');
   if (outputs.length > 1)
     throw new EnxameError('invalid-argument', 'multiple outputs not supported by this endpoint');
   const { Type: type = 'moby', Attrs: attrs } = outputs[0] ?? {};

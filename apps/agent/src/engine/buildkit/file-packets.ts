@@ -205,7 +205,7 @@ export async function sendFolder(packets: PacketStream, tree: SourceTree): Promi
     if (type === PacketType.FINISHED) break;
     const entry = entries[id];
     if (type !== PacketType.REQUEST || entry?.type !== 'file')
-      throw new EnxameError('invalid-argument', `no file has the number ${id}`);
+      throw new EnxameError('invalid-argument', `the client requested an unknown file ID: ${id}`);
     for await (const bytes of tree.content(entry)) {
       for (let at = 0; at < bytes.length; at += sentBytes)
         await packets.send(packetOf({ type: PacketType.DATA, id, data: bytes.subarray(at, at + sentBytes) }));

@@ -44,7 +44,10 @@ export function attachRoutes(deps: ContainerRouteDependencies): Route[] {
       async handler(request) {
         const config = attachable(deps, request);
         if (typeof request.headers['sec-websocket-key'] !== 'string')
-          throw new EnxameError('invalid-argument', 'not a web socket: Sec-WebSocket-Key is missing');
+          throw new EnxameError(
+            'invalid-argument',
+            'not a WebSocket request: the Sec-WebSocket-Key header is missing',
+          );
         await attach(
           deps,
           request,
@@ -97,7 +100,7 @@ async function attach(
     ? runtime.attach(config.id, { stdin, signal: request.signal })
     : undefined;
   attaching?.catch((error: unknown) => {
-    if (!isEnxameError(error)) log(error, `attach to container ${config.id}`);
+    if (!isEnxameError(error)) log(error, `cannot attach to container ${config.id}`);
   });
   const connection = take();
   connection.on('error', () => connection.destroy());

@@ -55,7 +55,7 @@ export class AutoRemover {
       .then(() => runtime.remove(id))
       .then(() => this.removeAnonymousVolumes(state.config))
       .catch((error: unknown) => {
-        if (runtime.get(id) !== undefined) log(error, `remove container ${id} after it exited`);
+        if (runtime.get(id) !== undefined) log(error, `cannot remove container ${id} after it exited`);
       });
   }
 
@@ -74,7 +74,7 @@ export class AutoRemover {
         });
       } catch (error) {
         if (isEnxameError(error) && (error.code === 'conflict' || options.quietly)) continue;
-        log(error, `remove volume ${mount.name} of container ${config.id}`);
+        log(error, `cannot remove volume ${mount.name} of container ${config.id}`);
       }
     }
   }

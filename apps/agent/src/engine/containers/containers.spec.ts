@@ -522,7 +522,7 @@ describe('container routes', function () {
         { NetworkingConfig: { EndpointsConfig: { a: { IPAMConfig: { LinkLocalIPs: ['fe80::9'] } } } } },
         {},
         501,
-        'EndpointsConfig.a.IPAMConfig.LinkLocalIPs: only IPv4, not fe80::9',
+        'EndpointsConfig.a.IPAMConfig.LinkLocalIPs: only IPv4 addresses are supported, not fe80::9',
       ],
       [{}, { NetworkMode: 'mine' }, 400, 'network mine not found'],
       [{ Image: 'nope' }, {}, 404, 'No such image: nope:latest'],

@@ -195,7 +195,7 @@ async function dropVolumes(
     try {
       await volumes.remove(mount.name);
     } catch (error) {
-      log(error, `remove volume ${mount.name} of a container that was refused`);
+      log(error, `cannot remove volume ${mount.name} after container creation failed`);
     }
   }
 }

@@ -313,7 +313,7 @@ function secondsOf(text: string | null): number | undefined {
   if (text === null || text === '') return undefined;
   const seconds = Number(text);
   if (!Number.isInteger(seconds))
-    throw new EnxameError('invalid-argument', 'invalid t: must be a whole number of seconds');
+    throw new EnxameError('invalid-argument', 'invalid "t" parameter: must be a whole number of seconds');
   return seconds < 0 ? -1 : seconds * 1_000;
 }
 

@@ -41,7 +41,7 @@ export interface Peer {
 /** Reads a verified certificate; `unauthorized` when it is not one of this cluster's nodes. */
 export function peerOf(connection: Duplex, clusterId: string, roster: ManagerRoster): Peer {
   if (!(connection instanceof TLSSocket) || !connection.authorized) {
-    throw new EnxameError('unauthorized', "a certificate of this cluster's CA is required");
+    throw new EnxameError('unauthorized', "a certificate issued by this cluster's CA is required");
   }
   const { subject, valid_from: validFrom } = connection.getPeerCertificate() ?? {};
   const identity = subject && identityFromSubject(subject);
@@ -70,7 +70,7 @@ export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: Know
     throw new EnxameError('forbidden', `node ${peer.nodeId} is not a manager of this cluster`);
   }
   const role = peer.asManager === undefined ? 'worker' : 'manager';
-  throw new EnxameError('forbidden', `a ${role} node may not call ${path} of another node`);
+  throw new EnxameError('forbidden', `a ${role} node may not call ${path} on another node`);
 }
 
 /** True for paths of the manager's Docker API. Its private routes (`/_enxame/`) are closed to other nodes. */

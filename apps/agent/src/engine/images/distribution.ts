@@ -49,7 +49,7 @@ async function mayFetch(
   if (access === undefined) {
     throw new EnxameError(
       'unavailable',
-      `cannot check the access of node ${nodeId}: this node has no leader`,
+      `cannot check whether node ${nodeId} may access images: this node is not connected to a leader`,
     );
   }
   if (!access.isMember) throw new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`);
@@ -95,7 +95,10 @@ async function send(
   }
   if (from > 0 && from >= blob.sizeBytes) {
     blob.stream.destroy();
-    throw new EnxameError('invalid-argument', `the range begins after the blob's ${blob.sizeBytes} bytes`);
+    throw new EnxameError(
+      'invalid-argument',
+      `the requested range starts past the end of the blob (${blob.sizeBytes} bytes)`,
+    );
   }
   const headers: Record<string, string> = {
     'Content-Type': blob.mediaType,

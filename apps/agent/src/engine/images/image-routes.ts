@@ -113,7 +113,8 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       path: '/images/get',
       async handler(request, response) {
         const names = request.query.getAll('names').filter((name) => name !== '');
-        if (names.length === 0) throw new EnxameError('invalid-argument', 'names must not be empty');
+        if (names.length === 0)
+          throw new EnxameError('invalid-argument', 'the "names" parameter must not be empty');
         await sendArchive(images, names, request, response);
       },
     },
@@ -171,7 +172,8 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       async handler(request, response) {
         const repository = request.query.get('repo') ?? '';
         const tag = request.query.get('tag') ?? '';
-        if (repository === '') throw new EnxameError('invalid-argument', 'repo must not be empty');
+        if (repository === '')
+          throw new EnxameError('invalid-argument', 'the "repo" parameter must not be empty');
         await images.tag(nameOf(request), tag === '' ? repository : `${repository}:${tag}`);
         response.empty(201);
       },
@@ -273,7 +275,7 @@ async function sendArchive(
 /** `fromImage` and `tag` as one reference; a repository alone means all of its tags. */
 function pullReferenceOf(query: URLSearchParams): { name: string; isRepository: boolean } {
   const name = query.get('fromImage') ?? '';
-  if (name === '') throw new EnxameError('invalid-argument', 'fromImage must not be empty');
+  if (name === '') throw new EnxameError('invalid-argument', 'the "fromImage" parameter must not be empty');
   const tag = query.get('tag') ?? '';
   if (tag !== '') {
     return { name: `${name}${tag.startsWith('sha256:') ? '@' : ':'}${tag}`, isRepository: false };

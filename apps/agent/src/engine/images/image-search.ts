@@ -15,7 +15,7 @@ export interface Search {
 
 export function searchOf(query: URLSearchParams): Search {
   const term = query.get('term')?.trim() ?? '';
-  if (term === '') throw new EnxameError('invalid-argument', 'term must not be empty');
+  if (term === '') throw new EnxameError('invalid-argument', 'the "term" parameter must not be empty');
   const limit = Number(query.get('limit') || limitDefault);
   if (!Number.isInteger(limit) || limit < 1 || limit > limitMax) {
     throw new EnxameError(

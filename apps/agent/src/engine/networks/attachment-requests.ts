@@ -52,7 +52,10 @@ export function attachmentOf(network: string, value: unknown, at: string): Attac
   const linkLocalAddresses = stringsIn(addresses?.LinkLocalIPs, `${at}.IPAMConfig.LinkLocalIPs`);
   for (const each of linkLocalAddresses) {
     if (isIpv6(each))
-      throw new EnxameError('not-implemented', `${at}.IPAMConfig.LinkLocalIPs: only IPv4, not ${each}`);
+      throw new EnxameError(
+        'not-implemented',
+        `${at}.IPAMConfig.LinkLocalIPs: only IPv4 addresses are supported, not ${each}`,
+      );
     if (parseIpv4(each) === undefined)
       throw new EnxameError('invalid-argument', `invalid link-local IP address: ${each}`);
   }

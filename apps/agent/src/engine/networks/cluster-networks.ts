@@ -222,7 +222,7 @@ export class ClusterNetworks {
       const mustMove = config.network.interfaces.some((link) => this.#newAddressOf(link) !== undefined);
       if (!mustMove || pid === 0 || this.#joining.has(config.id)) continue;
       inTurn(config.id, (state) => this.#move(state)).catch((error: unknown) => {
-        log(describeError(error), `move container ${config.id} to its new addresses`);
+        log(describeError(error), `cannot move container ${config.id} to its new addresses`);
       });
     }
   }

@@ -253,7 +253,7 @@ export class ContainerNetworks {
       const left = config.network.interfaces.flatMap(({ network }) => (network?.cluster ? [network.id] : []));
       for (const id of pid === 0 ? [] : left)
         await this.disconnect(config.id, id).catch((error: unknown) =>
-          log(error, `disconnect container ${config.id} from network ${id}`),
+          log(error, `cannot disconnect container ${config.id} from network ${id}`),
         );
     }
   }
@@ -429,7 +429,7 @@ export class ContainerNetworks {
 
   #refresh(): void {
     this.apply().catch((error: unknown) => {
-      this.#options.log(describeError(error), "apply the node's local networks");
+      this.#options.log(describeError(error), "cannot configure this node's local networks");
     });
   }
 }

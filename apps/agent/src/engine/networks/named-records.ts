@@ -35,7 +35,7 @@ export class NamedRecords<T extends { id: string; name: string }> {
     } catch (error) {
       const kept = `${file}.damaged`;
       renameSync(file, kept);
-      log('error', "the list of this node's local networks is damaged; create them again", {
+      log('error', "the list of this node's local networks is damaged; create the networks again", {
         kept,
         error,
       });

@@ -68,13 +68,12 @@ export function checkLocalRequest(body: LocalNetworkCreateDto): void {
       'ipv4 pool is empty: the null IPAM driver provides no addresses (use --ipv4=false)',
     );
   if (ipam && ipam !== 'default' && !isPluginDriver(driver))
-    throw missing(`the IPAM driver ${ipam} with networks of the driver ${driver}`);
+    throw missing(`using the IPAM driver ${ipam} on a ${driver} network`);
   const ipv6Count = configs.filter(isIpv6Config).length;
   if (ipv6Count <= 1 && configs.length - ipv6Count <= 1) return;
   if (driver === 'bridge')
     throw new EnxameError('forbidden', "bridge driver doesn't support multiple subnets");
-  if (isPluginDriver(driver))
-    throw missing(`more than one subnet of an address family with networks of the driver ${driver}`);
+  if (isPluginDriver(driver)) throw missing(`more than one subnet per address family on a ${driver} network`);
 }
 
 function missing(what: string): EnxameError {

@@ -111,7 +111,7 @@ function requireOwnRange(driver: string, { IPAM }: LocalNetworkCreateDto, isOfCl
   if (!hasPool && !IPAM?.Config?.some(({ IPRange }) => IPRange))
     throw new EnxameError(
       'failed-precondition',
-      `network plugin ${driver} has global scope: each node needs its own --ip-range (--config-from), or an --ipam-driver`,
+      `network plugin ${driver} has global scope: each node needs its own --ip-range (set through --config-from), or the network needs an --ipam-driver`,
     );
 }
 
@@ -126,7 +126,7 @@ async function unseenSubnet(findSubnet: (subnet: string) => Promise<string> | st
   }
   throw new EnxameError(
     'resource-exhausted',
-    `the limit of ${unseenSubnetsMax} networks without IPv4 is reached`,
+    `this node has reached its limit of ${unseenSubnetsMax} networks without IPv4`,
   );
 }
 

@@ -167,7 +167,7 @@ export class NetworkMaker {
       .take(async () => {
         for (const record of unused()) await this.remove(record);
       })
-      .catch((error: unknown) => log(error, "remove this node's part of a cluster network"));
+      .catch((error: unknown) => log(error, "cannot remove this node's part of a cluster network"));
   }
 
   async #createByPlugin(record: LocalNetworkRecord): Promise<void> {

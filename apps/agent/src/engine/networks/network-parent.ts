@@ -71,6 +71,6 @@ export function requireParent({ parent }: LocalNetworkItem, hasDevice: (name: st
   if (parent === undefined || parent.kind === 'moved' || hasDevice(parent.device)) return;
   throw new EnxameError(
     'internal',
-    `failed to create the interface ${parent.device}: VLANs need the module 8021q in this node's kernel`,
+    `failed to create the interface ${parent.device}: VLANs need the kernel module 8021q on this node`,
   );
 }

@@ -119,7 +119,7 @@ function mountOf(
   if (Type === 'tmpfs') return tmpfsOf(target, options.join(','));
   const recursive = options.includes('rbind');
   if (Type !== 'bind' && !recursive && !options.includes('bind'))
-    throw invalidArgument(`mount ${Name}: plugins can mount the types bind and tmpfs, not "${Type}"`);
+    throw invalidArgument(`mount ${Name}: the mount type must be "bind" or "tmpfs", not "${Type}"`);
   if (Source === null) throw invalidArgument('mount source is not specified');
   const isState = `${Source}/`.startsWith(`${dockerPlugins}/`);
   const propagation = options.find((option) => propagations.includes(option));

@@ -59,7 +59,7 @@ export class PluginDisk {
       try {
         return [JSON.parse(readFileSync(join(this.#folder, id, recordFile), 'utf8')) as PluginRecord];
       } catch (error) {
-        log(error, `read the record of plugin ${id}, whose files are kept in ${join(this.#folder, id)}`);
+        log(error, `cannot read the record of plugin ${id}; its files are kept in ${join(this.#folder, id)}`);
         return [];
       }
     });

@@ -85,7 +85,8 @@ export function pluginRoutes(plugins: Plugins): Route[] {
       path: '/plugins/:name+/enable',
       async handler(request, response) {
         const timeout = request.query.get('timeout') || '0';
-        if (!/^\d{1,9}$/.test(timeout)) throw invalidArgument('timeout: must be a number of seconds');
+        if (!/^\d{1,9}$/.test(timeout))
+          throw invalidArgument('the "timeout" parameter must be a number of seconds');
         await plugins.enable(nameOf(request), Math.min(Number(timeout), answerSecondsMax));
         response.empty(200);
       },

@@ -102,7 +102,7 @@ export class Plugins {
         if (record.isEnabled && !this.#runner.isRunning(record)) await this.#runner.start(record);
       });
     } catch (error) {
-      this.#options.log(error, `start plugin ${id}`);
+      this.#options.log(error, `cannot start plugin ${id}`);
       setTimeout(() => void this.#startAgain(id), startPauseMs).unref();
     }
   }

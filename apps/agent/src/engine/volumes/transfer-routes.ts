@@ -92,7 +92,7 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
         try {
           await packTree(source, output, signal);
         } catch (error) {
-          if (!signal.aborted) log('warn', 'reading a volume failed', { volume: name, error });
+          if (!signal.aborted) log('warn', 'cannot read a volume', { volume: name, error });
           output.addTrailers({ Error: encodeURIComponent(describeError(error)) });
         }
         output.end();

@@ -17,7 +17,8 @@ export function commitRoute(deps: ContainerRouteDependencies): Route {
       const { query } = request;
       const raw = await request.json();
       const reference = query.get('container') ?? '';
-      if (reference === '') throw new EnxameError('invalid-argument', 'no container given to commit');
+      if (reference === '')
+        throw new EnxameError('invalid-argument', 'cannot commit: the "container" parameter is required');
       const { config } = existingContainer(runtime, reference);
       const body = validateBody(ContainerCreateDto, raw ?? {});
       const changes = query.getAll('changes').filter((change) => change !== '');

@@ -266,7 +266,7 @@ async function volumeOf(
   if (!isPlain && asked.labels?.[plainVolumeLabel] !== undefined) {
     throw new EnxameError(
       'forbidden',
-      `volume ${name} has a plugin or driver options on this node, and only an admin may deploy a service that mounts it`,
+      `volume ${name} uses a plugin or driver options on this node, so only an admin may deploy a service that mounts it`,
     );
   }
   return {
@@ -284,7 +284,7 @@ function checkTarget(target: string): void {
   if (!isClean) {
     throw new EnxameError(
       'invalid-argument',
-      `invalid mount target "${target}": must be an absolute path below / without ..`,
+      `invalid mount target "${target}": must be an absolute path other than "/" and must not contain ".."`,
     );
   }
 }
