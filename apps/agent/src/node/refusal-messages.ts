@@ -19,7 +19,7 @@ export function clockMessage(
   refusal: EnxameError | undefined,
   nowMs: number,
 ): string | undefined {
-  const fix = 'If this node's clock is wrong, run "timedatectl set-ntp true"';
+  const fix = `If this node's clock is wrong, run "timedatectl set-ntp true"`;
   const root = notYetValid("the cluster's root certificate", identity.rootCertificatePem, nowMs);
   if (root !== undefined)
     return `${root}. ${fix}; otherwise the cluster was created with a clock that was ahead`;
