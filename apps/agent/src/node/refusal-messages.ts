@@ -24,7 +24,8 @@ export function clockMessage(
   if (root !== undefined)
     return `${root}. ${fix}; otherwise the cluster was created with a clock that was ahead`;
   const own = notYetValid("this node's certificate", identity.certificatePem, nowMs);
-  if (own !== undefined) return `${own}. ${fix}; otherwise a manager with the correct time will renew the certificate`;
+  if (own !== undefined)
+    return `${own}. ${fix}; otherwise a manager with the correct time will renew the certificate`;
   if (refusal === undefined || !isClockError(refusal)) return undefined;
   return `${refusal.message}; this clock says ${new Date(nowMs).toISOString()}. ${fix}`;
 }
