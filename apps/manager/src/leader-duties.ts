@@ -131,7 +131,7 @@ export class LeaderDuties {
       if (lost.aborted) return;
     }
     leaders.leading = true;
-    log('info', 'this manager leads the cluster', { term });
+    log('info', 'this manager is now the leader', { term });
   }
 
   /**
@@ -149,7 +149,7 @@ export class LeaderDuties {
         if (corrections.length > 0) await store.propose(corrections, { ifTerm: term });
         return role === 'leader';
       } catch (error) {
-        log('info', "cannot start the leader's loops yet", { error });
+        log('info', "cannot start the leader's control loops yet", { error });
         await sleep(readAgainMs);
       }
     }

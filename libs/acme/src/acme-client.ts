@@ -211,7 +211,7 @@ function nonceOf({ headers }: Answer): string | undefined {
 }
 
 function locationOf({ headers: { location } }: Answer): string {
-  if (location === undefined) throw new Error('the answer of the CA has no Location header');
+  if (location === undefined) throw new Error('the response from the CA has no Location header');
   return location;
 }
 
@@ -222,7 +222,7 @@ function refusalOf(what: string, { status, headers, text }: Answer): AcmeError {
 
 function jsonOf<T>({ text }: Answer, url: string): T {
   const value = parsed<T>(text);
-  if (value === undefined) throw new Error(`the answer of ${url} is not a JSON object`);
+  if (value === undefined) throw new Error(`the response from ${url} is not a JSON object`);
   return value;
 }
 

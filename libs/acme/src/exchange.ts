@@ -34,7 +34,8 @@ export async function exchange(url: string, { method, body, caPem, signal }: Exc
     let text = '';
     for await (const chunk of response.setEncoding('utf8')) {
       text += chunk;
-      if (text.length > answerBytesMax) throw new Error(`the answer is larger than ${answerBytesMax} bytes`);
+      if (text.length > answerBytesMax)
+        throw new Error(`the response is larger than ${answerBytesMax} bytes`);
     }
     return { status: response.statusCode ?? 0, headers: response.headers, text };
   } catch (cause) {

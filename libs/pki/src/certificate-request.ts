@@ -75,7 +75,7 @@ export interface CheckedRequest {
 
 /** Reads a PKCS#10 request; `invalid-argument` when it is damaged, forged, or not for a P-256 key. */
 export async function checkCertificateRequest(requestPem: string): Promise<CheckedRequest> {
-  if (Buffer.byteLength(requestPem) > requestBytesMax) throw refusal(`over ${requestBytesMax} bytes`);
+  if (Buffer.byteLength(requestPem) > requestBytesMax) throw refusal(`larger than ${requestBytesMax} bytes`);
   try {
     const [, text = ''] =
       /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]+)-----END/.exec(requestPem) ?? [];

@@ -101,7 +101,7 @@ export function acceptNodeCertificate(
   const certificate = new X509Certificate(certificatePem);
   for (const name of [nodeId, roleUnits[role]]) {
     if (certificate.checkHost(name, { subject: 'never' }) === undefined)
-      refuse(`its alternative names lack ${name}`);
+      refuse(`its subject alternative names do not include ${name}`);
   }
   // Absent, which Node's types do not know, it allows every use.
   const keyUsage: string[] | undefined = certificate.keyUsage;

@@ -45,7 +45,7 @@ export class ExternalSigner {
     request: SigningRequest,
     accept: (certificatePem: string) => string,
   ): Promise<string> {
-    return this.#first(cas, 'has signed', async (url, waitMs) => {
+    return this.#first(cas, 'has signed the certificate', async (url, waitMs) => {
       const { status, text } = await this.#post(url, root, JSON.stringify(request), waitMs);
       // CFSSL says what it refuses in the same form, with another status.
       if (status !== 200 && !text.startsWith('{'))
@@ -56,7 +56,7 @@ export class ExternalSigner {
 
   /** Resolves when one of them, showing a certificate of this root, answers to ours: whatever it says to no request. */
   async reach(cas: readonly ExternalCa[], root: RootCa): Promise<void> {
-    await this.#first(cas, 'answers', (url, waitMs) => this.#post(url, root, '{}', waitMs));
+    await this.#first(cas, 'has responded', (url, waitMs) => this.#post(url, root, '{}', waitMs));
   }
 
   async #first<Result>(

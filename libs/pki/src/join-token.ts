@@ -45,7 +45,8 @@ export function parseJoinToken(text: string): JoinToken {
   const [prefix, version, caHash = '', secret = ''] = parts;
   if (prefix === 'SWMKEY') refuse('this is an unlock key (SWMKEY), not a join token (SWMTKN)');
   if (prefix !== 'SWMTKN') refuse('it must begin with SWMTKN-1-');
-  if (version !== '1') refuse(`version ${JSON.stringify(version ?? '')} is not known, only 1 is`);
+  if (version !== '1')
+    refuse(`version ${JSON.stringify(version ?? '')} is not supported (expected version 1)`);
   if (parts.length !== 4) refuse('it must have four parts separated by dashes');
   if (caHash.length !== hashLength || !/^[0-9a-z]+$/.test(caHash)) {
     refuse(`the third part must be ${hashLength} characters of 0-9 and a-z`);

@@ -118,7 +118,7 @@ export function holderOfEarlyCertificate(options: {
   const nowMs = Math.max(options.nowMs, Date.parse(certificate.validFrom));
   const { identity } = verifyNodeCertificate({ ...options, nowMs });
   if (!certificate.publicKey.export({ type: 'spki', format: 'der' }).equals(options.request.publicKey))
-    throw new EnxameError('unauthorized', 'node certificate: the request is for another key');
+    throw new EnxameError('unauthorized', 'node certificate: the certificate request is for another key');
   return identity;
 }
 

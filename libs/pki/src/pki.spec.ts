@@ -165,7 +165,7 @@ describe('pki', () => {
     [' ', 'a join token is necessary; `docker swarm join-token worker` shows it on a manager'],
     ['hello', 'it must begin with SWMTKN-1-'],
     ['SWMKEY-1-abc', 'this is an unlock key (SWMKEY), not a join token (SWMTKN)'],
-    [`SWMTKN-2-${hash}-${secret}`, 'version "2" is not known, only 1 is'],
+    [`SWMTKN-2-${hash}-${secret}`, 'version "2" is not supported (expected version 1)'],
     [`SWMTKN-1-${hash}`, 'it must have four parts separated by dashes'],
     [`SWMTKN-1-${hash}-${secret}-x`, 'it must have four parts separated by dashes'],
     [`SWMTKN-1-${hash}x-${secret}`, 'the third part must be 50 characters of 0-9 and a-z'],

@@ -85,7 +85,7 @@ export async function checkRootCa(given: {
   if (constraints?.pathLength === 0)
     refuse('SigningCACert', 'it allows no intermediate CA (pathlen 0), so it could never be rotated');
   if (usages !== undefined && (usages & x509.KeyUsageFlags.keyCertSign) === 0)
-    refuse('SigningCACert', 'it may not sign certificates (keyUsage)');
+    refuse('SigningCACert', 'it is not allowed to sign certificates (keyUsage)');
   if (!openssl.checkIssued(openssl) || !openssl.verify(openssl.publicKey))
     refuse('SigningCACert', 'it is not self-signed');
   if (Date.parse(openssl.validFrom) > given.nowMs)
@@ -94,7 +94,10 @@ export async function checkRootCa(given: {
       `it is not valid before ${openssl.validFrom}, and this clock says ${new Date(given.nowMs).toISOString()}`,
     );
   if (Date.parse(openssl.validTo) < given.nowMs + rootCaLifeMsMin)
-    refuse('SigningCACert', `it expires too soon, at ${openssl.validTo}: it must be valid for a year`);
+    refuse(
+      'SigningCACert',
+      `it expires too soon, at ${openssl.validTo}: it must be valid for at least a year`,
+    );
   const certificatePem = `${certificate.toString('pem')}\n`;
   if (given.keyPem === '') return { certificatePem, keyPem: '' };
   try {

@@ -62,7 +62,9 @@ export function readSiteCertificate(text: string): SiteCertificate {
   if (pems.size === 0) throw invalidArgument('it contains no PEM certificate (BEGIN CERTIFICATE)');
   if (keyBlock === undefined) throw invalidArgument('it contains no PEM private key (BEGIN PRIVATE KEY)');
   if (/ENCRYPTED PRIVATE KEY|Proc-Type:4,ENCRYPTED/.test(keyBlock.pem))
-    throw invalidArgument('its private key has a passphrase. Remove it with: openssl pkey -in KEY_FILE');
+    throw invalidArgument(
+      'its private key has a passphrase. Remove the passphrase with: openssl pkey -in KEY_FILE',
+    );
   const key = orRefuse('its private key is damaged', () => createPrivateKey(keyBlock.pem));
   const all = [...pems].map((pem) =>
     orRefuse('one of its certificates is damaged', () => new X509Certificate(pem)),
@@ -72,7 +74,7 @@ export function readSiteCertificate(text: string): SiteCertificate {
   const certificate = siteCertificateOf([leaf, ...all.filter((other) => other !== leaf)], key);
   const { pem } = certificate;
   if (pem.length > pemBytesMax)
-    throw invalidArgument(`its chain and key have ${pem.length} bytes, and the limit is ${pemBytesMax}`);
+    throw invalidArgument(`its chain and key total ${pem.length} bytes, and the limit is ${pemBytesMax}`);
   // Level 2 is the default of Debian's and Ubuntu's OpenSSL.
   orRefuse(
     'it is too weak for TLS: use RSA of at least 2048 bits or ECDSA, signed with SHA-256 or better',

@@ -19,10 +19,11 @@ const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => strin
     `it does not satisfy ${constraints.filter((one) => !satisfiesConstraints(node, [one])).join(', ')}`,
   platform: (_, { node: { description } }) =>
     `the image does not support ${description.platform.os}/${description.platform.architecture}`,
-  'encrypted networks': () => 'it has no WireGuard, which an encrypted network needs',
+  'encrypted networks': () => 'it does not have WireGuard, which encrypted networks require',
   'host port': ({ hostPorts }, { hostPortsInUse }) =>
     `another task uses host port ${hostPorts.filter((port) => hostPortsInUse.has(port)).join(', ')}`,
-  'max replicas': ({ maxReplicasPerNode }) => `it has reached the limit of ${maxReplicasPerNode} per node`,
+  'max replicas': ({ maxReplicasPerNode }) =>
+    `it has reached the limit of ${maxReplicasPerNode} ${maxReplicasPerNode === 1 ? 'replica' : 'replicas'} per node`,
   near: ({ near }, load) =>
     near
       .filter((neighbour) => !hasTaskOf(load, neighbour))

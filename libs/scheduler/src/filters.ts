@@ -98,13 +98,13 @@ const demandFilters: readonly Required<Filter>[] = [
     name: 'near',
     concerns: ({ near }) => near.length > 0,
     accepts: ({ near }, load) => near.every((neighbour) => hasTaskOf(load, neighbour)),
-    explain: (nodes) => `no task of a service in enxame.near on ${nodesText(nodes)}`,
+    explain: (nodes) => `a service listed in enxame.near has no task on ${nodesText(nodes)}`,
   },
   {
     name: 'apart',
     concerns: ({ apart }) => apart.length > 0,
     accepts: ({ apart }, load) => !apart.some((neighbour) => hasTaskOf(load, neighbour)),
-    explain: (nodes) => `a task of a service in enxame.apart on ${nodesText(nodes)}`,
+    explain: (nodes) => `a service listed in enxame.apart has a task on ${nodesText(nodes)}`,
   },
 ];
 

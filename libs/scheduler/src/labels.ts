@@ -88,7 +88,7 @@ export const placementLabels: LabelGroup = {
     const { Labels: labels = {}, Mode: mode } = spec;
     const strategy = labels[placementLabel];
     if (strategy !== undefined && !['spread', 'pack'].includes(strategy.trim()))
-      throw invalidLabel(placementLabel, strategy, 'it must be spread or pack');
+      throw invalidLabel(placementLabel, strategy, 'it must be "spread" or "pack"');
     for (const label of [nearLabel, apartLabel]) checkNames(label, labels[label]);
     const used = [placementLabel, nearLabel, apartLabel].find((label) => labels[label] !== undefined);
     if (used !== undefined && (mode?.Global ?? mode?.GlobalJob) !== undefined)
@@ -107,7 +107,7 @@ export const placementLabels: LabelGroup = {
       );
     const both = near.find(({ name }) => apart.some((other) => other.name === name));
     if (both !== undefined)
-      throw invalidLabel(apartLabel, labels[apartLabel]!, `${nearLabel} names ${both.name} too`);
+      throw invalidLabel(apartLabel, labels[apartLabel]!, `${both.name} is also listed in ${nearLabel}`);
   },
   warnings(spec, view) {
     // A stack's services are created in any order.

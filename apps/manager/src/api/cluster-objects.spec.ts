@@ -367,7 +367,11 @@ describe('cluster objects of the API', () => {
       [{ Name: 'enc', Driver: 'overlay', Options: { encrypted: '' } }, 501, 'encrypted'],
       [{ Name: 'icc', Driver: 'overlay', Options: { [`${bridge}enable_icc`]: 'false' } }, 501, 'enable_icc'],
       [{ Name: 'mtu', Driver: 'overlay', Options: { [mtu]: '12' } }, 400, 'from 68 to 65535'],
-      [{ Name: 'gw', Driver: 'overlay', IPAM: { Config: [{ Gateway: '10.5.0.1' }] } }, 400, 'needs a Subnet'],
+      [
+        { Name: 'gw', Driver: 'overlay', IPAM: { Config: [{ Gateway: '10.5.0.1' }] } },
+        400,
+        'require "Subnet"',
+      ],
       [
         { Name: 'gw', Driver: 'overlay', IPAM: { Config: [{ Subnet: '10.5.0.0/24', Gateway: '10.6.0.1' }] } },
         400,

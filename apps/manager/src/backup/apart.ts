@@ -25,7 +25,7 @@ export async function mayBegin(
   const restored = JSON.parse(readFileSync(file, 'utf8')) as RestoredManager;
   const answered = restored.answered ?? (await findLivingManager(restored.managers, restored.clusterId));
   if (answered === undefined) {
-    log('info', 'no former manager responds: the restored cluster takes over', {
+    log('info', 'no former manager responded, so the restored cluster is taking over', {
       asked: restored.managers,
     });
     rmSync(file);
@@ -42,6 +42,6 @@ export async function mayBegin(
 function apartWords(answered: string): string {
   return (
     `This cluster was restored from a backup and stays isolated: the manager at ${answered} responds, so the original ` +
-    'cluster is still running. To replace it, stop this node and restore with --take-over'
+    'cluster is still running. To replace the original cluster, stop this node and restore with --take-over'
   );
 }

@@ -31,7 +31,8 @@ export class BackupController {
     const { leadership, store, engines, clock, snapshot } = this.deps;
     await leadership.current();
     const { cluster } = store.view();
-    if (cluster === undefined) throw new EnxameError('unavailable', 'the cluster is not known yet');
+    if (cluster === undefined)
+      throw new EnxameError('unavailable', 'this manager has not loaded the cluster state yet');
     const { keyPem, certificatePem } = engines.tls();
     // The lines are produced as they are sent, but show this moment whatever is applied meanwhile.
     const { chunks, ...position } = snapshot();
@@ -60,7 +61,10 @@ export class BackupController {
   async record(request: ApiRequest, response: ApiResponse): Promise<void> {
     const { to, keep, daily, lastAtMs, lastBytes } = ((await request.json()) ?? {}) as Partial<BackupPlan>;
     if (typeof to !== 'string' || typeof keep !== 'number' || typeof lastAtMs !== 'number') {
-      throw new EnxameError('invalid-argument', 'a backup report needs to, keep and lastAtMs');
+      throw new EnxameError(
+        'invalid-argument',
+        'a backup report requires the fields "to", "keep" and "lastAtMs"',
+      );
     }
     const { store } = this.deps;
     const before = store.view().cluster?.backup;

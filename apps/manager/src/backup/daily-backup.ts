@@ -78,7 +78,8 @@ export class DailyBackup {
 
 export async function keepPlan(store: DailyBackupOptions['store'], backup: BackupPlan): Promise<void> {
   const { cluster } = store.view();
-  if (cluster === undefined) throw new EnxameError('unavailable', 'the cluster is not known yet');
+  if (cluster === undefined)
+    throw new EnxameError('unavailable', 'this manager has not loaded the cluster state yet');
   await store.propose([{ op: 'patch', table: 'clusters', id: cluster.id, fields: { backup } }]);
 }
 

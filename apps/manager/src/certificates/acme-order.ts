@@ -208,7 +208,9 @@ export class NameOrder {
     }
     if (authorization.status === 'valid') return;
     const detail =
-      offer === undefined ? 'the CA does not offer it' : `the authorization is ${authorization.status}`;
+      offer === undefined
+        ? 'the CA does not offer this challenge type'
+        : `the authorization is ${authorization.status}`;
     throw new ValidationFailure(
       new AcmeError(`${type.toUpperCase()} failed`, offerIn(authorization)?.error ?? { detail }).message,
     );

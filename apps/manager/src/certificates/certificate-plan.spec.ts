@@ -95,7 +95,7 @@ describe('the plan of certificates', () => {
       [
         own('new', 'x.test'),
         dayMs,
-        "the certificate in secret tls is for x.test, and for none of the service's names",
+        "the certificate in secret tls does not match any of the service's host names (it covers x.test)",
       ],
       [own('new', 'a.test'), -1, 'the certificate in secret tls is not valid before 1970-01-01'],
       [own('new', 'a.test'), 90 * dayMs, 'the certificate in secret tls expired on 1970-04-01. Replace it'],

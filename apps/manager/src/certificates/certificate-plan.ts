@@ -136,7 +136,7 @@ function judgeOwn({ names, own }: Site, nowMs: number): { certificate?: SiteCert
   const day = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
   if (!names.some((name) => coversName(subjects, name)))
     return {
-      problem: `${subject} is for ${subjects.slice(0, 5).join(', ') || 'no host name'}, and for none of the service's names`,
+      problem: `${subject} does not match any of the service's host names (it covers ${subjects.slice(0, 5).join(', ') || 'no host name'})`,
     };
   if (nowMs < notBeforeMs) return { problem: `${subject} is not valid before ${day(notBeforeMs)}` };
   if (nowMs >= notAfterMs) return { problem: `${subject} expired on ${day(notAfterMs)}. Replace it` };

@@ -22,7 +22,7 @@ export class CertificatesController {
     if (ca === undefined)
       throw new EnxameError(
         'not-found',
-        'the gateway has no CA yet: it is created with the first route. Give a service the label enxame.http=HOST',
+        'the gateway has no CA yet: the CA is created with the first route. To add a route, give a service the label enxame.http=HOST',
       );
     return { certificate: ca.certificatePem };
   }

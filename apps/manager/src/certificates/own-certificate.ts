@@ -73,7 +73,11 @@ export const certificateLabels: LabelGroup = {
     if (value === undefined) return;
     const names = certificateSecretsOf(spec);
     if (value.includes('-----BEGIN'))
-      throw invalidLabel(label, '...', 'put the certificate into a secret, and name that here');
+      throw invalidLabel(
+        label,
+        '...',
+        'store the certificate in a secret, and set this label to the name of the secret',
+      );
     if (
       names.length === 0 ||
       names.length > secretsMax ||

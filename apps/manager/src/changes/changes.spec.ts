@@ -124,7 +124,9 @@ describe('lists and changes', function () {
     expect(await page({ offset: 7 })).to.deep.equal([12, '9,10,11,12,1']);
     expect(await page({ offset: 0, limit: 2, ended: false, search: 'WEB.1' })).to.deep.equal([3, '10,11']);
     expect(await page({ offset: 0, search: 'failed' })).to.deep.equal([1, '1']);
-    expect(await page({ offset: 0, service: undefined }).catch(String)).to.include('needs service or node');
+    expect(await page({ offset: 0, service: undefined }).catch(String)).to.include(
+      'requires "service" or "node"',
+    );
   });
 
   it("streams from a list's position, and resumes from a line's", async () => {

@@ -3,7 +3,9 @@ import { Field } from '../api/routing/index.js';
 
 export class CronRunDto {
   @Field('integer') number!: number;
-  @Field('string', { description: 'When the run was due. For a manual run, when it was requested' })
+  @Field('string', {
+    description: 'The time the run was due or, for a manual run, the time it was requested',
+  })
   scheduledAt!: string;
   @Field('string', { values: runTriggers }) trigger!: (typeof runTriggers)[number];
   @Field('string', { values: runStates }) state!: (typeof runStates)[number];

@@ -35,7 +35,10 @@ describe('the cron API', () => {
       [{ 'enxame.cron': '@daily', 'enxame.rollout': 'canary' }, 'enxame.rollout=canary'],
       [{ 'enxame.placement': 'binpack' }, 'enxame.placement=binpack'],
       [{ 'enxame.near': 'wrong' }, 'enxame.near=wrong: a service cannot be near itself'],
-      [{ 'enxame.near': 'db', 'enxame.apart': 'x, db' }, 'enxame.apart=x, db: enxame.near names db too'],
+      [
+        { 'enxame.near': 'db', 'enxame.apart': 'x, db' },
+        'enxame.apart=x, db: db is also listed in enxame.near',
+      ],
       [{ 'enxame.apart': 'a/b' }, 'enxame.apart=a/b'],
       [{ 'enxame.apart': 'db' }, 'enxame.apart=db: a global service', { Global: {} }],
     ];

@@ -83,7 +83,8 @@ export class FeatureGate implements ReplicatedStore {
   async #markUsed(feature: string): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const { cluster } = await this.#store.currentView();
-      if (cluster === undefined) throw new EnxameError('unavailable', 'the cluster is not known yet');
+      if (cluster === undefined)
+        throw new EnxameError('unavailable', 'this manager has not loaded the cluster state yet');
       if (cluster.features?.[feature] !== undefined) return;
       this.#requireSupport(feature);
       const features = { ...cluster.features, [feature]: this.#features[feature]! };

@@ -49,7 +49,7 @@ export async function takeIn(
   request: group.JoinRequest,
 ): Promise<group.JoinReply> {
   if (caller?.role !== 'manager') {
-    throw new EnxameError('forbidden', "a manager's certificate is required to join the managers");
+    throw new EnxameError('forbidden', 'a manager certificate is required to join as a manager');
   }
   const { raftId, address } = request;
   if (!raftIdPattern.test(raftId)) {

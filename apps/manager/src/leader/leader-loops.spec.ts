@@ -149,7 +149,7 @@ describe('the runner of the leader loops', () => {
     await until(() => tries >= 3);
     await runner.stop();
     expect(planned).to.be.at.least(3);
-    expect(errors).to.deep.equal(['the broken loop failed to plan']);
+    expect(errors).to.deep.equal(['the broken loop failed to plan its changes']);
   });
 
   it('wakes at the time a loop asks for', async () => {

@@ -61,7 +61,7 @@ export class LeaderLoops {
       retryMs,
       failed: (error) => {
         if (!(error instanceof LoopFailure))
-          this.#logOnce('writing the plan of the leader loops failed', error);
+          this.#logOnce('cannot store the changes planned by the control loops', error);
       },
       nowMs: options.clock.nowMs,
     });
@@ -125,7 +125,7 @@ export class LeaderLoops {
       // A write may call for another, as placing a task does; an empty plan ends the chain.
       this.reconciler.kick('the last pass made changes');
     }
-    if (plan.failedLoop) throw new LoopFailure('a control loop failed to plan');
+    if (plan.failedLoop) throw new LoopFailure('a control loop failed to plan its changes');
     if (plan.changes.length > 0) this.#loggedErrors.clear();
     return Math.min(planningMs, restEndMs - clock.nowMs());
   }
@@ -134,7 +134,7 @@ export class LeaderLoops {
     const newId = neighbouringIds(this.#options.newId);
     try {
       return planPass(this.#loops, { view, nowMs, newId, scope }, (loop, error) => {
-        this.#logOnce(`the ${loop.name} failed to plan`, error);
+        this.#logOnce(`the ${loop.name} failed to plan its changes`, error);
       });
     } catch (error) {
       this.#logOnce('the plans of the control loops conflict', error);

@@ -61,7 +61,7 @@ export class RaftSettingsReconciler {
         log('error', "cannot apply the cluster's Raft settings", { error });
       });
     } catch (error) {
-      log('error', 'the storage keys could not be written; trying again with the next change', { error });
+      log('error', 'cannot write the storage keys; retrying at the next cluster change', { error });
     }
   }
 

@@ -268,7 +268,7 @@ export class Membership {
         },
       }),
     );
-    log('info', 'cluster made', { cluster: store.view().cluster?.id, node: nodeId });
+    log('info', 'cluster created', { cluster: store.view().cluster?.id, node: nodeId });
   }
 
   async #issue(
@@ -294,7 +294,7 @@ export class Membership {
 
   #cluster(): Readonly<Cluster> {
     const { cluster } = this.#options.store.view();
-    if (!cluster) throw new EnxameError('unavailable', 'the cluster is not known yet');
+    if (!cluster) throw new EnxameError('unavailable', 'this manager has not loaded the cluster state yet');
     return cluster;
   }
 }

@@ -174,7 +174,7 @@ export class OwnCertificate {
 
   #renewInTime(): void {
     this.#renew().catch((error: unknown) => {
-      this.#options.log('error', 'renewing the manager certificate failed; trying again', { error });
+      this.#options.log('error', 'cannot renew the manager certificate; retrying', { error });
       this.#renewal.follow(this.#validity);
     });
   }
@@ -190,7 +190,7 @@ function expired(notAfterMs: number, cause: unknown): EnxameError {
   return new EnxameError(
     'unavailable',
     `the certificate of this manager expired at ${new Date(notAfterMs).toISOString()} and cannot be renewed: ` +
-      `${describeError(cause)}. Let the external CA accept requests without a client certificate until this manager is back ` +
-      '(cfssl serve without -mutual-tls-ca), or, if other managers are running, run "docker swarm leave --force" here and join again',
+      `${describeError(cause)}. Let the external CA accept requests without a client certificate until this manager has recovered ` +
+      '(cfssl serve without -mutual-tls-ca). Alternatively, if other managers are running, run "docker swarm leave --force" here and join again',
   );
 }

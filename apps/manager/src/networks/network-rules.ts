@@ -87,7 +87,10 @@ function withoutEmpty({ Subnet = '', IPRange, Gateway, AuxiliaryAddresses }: Add
 function checkConfig(config: AddressConfig): void {
   const { Subnet: subnet = '', Gateway, IPRange } = config;
   if (subnet === '' && (Gateway || IPRange))
-    throw new EnxameError('invalid-argument', 'invalid IPAM.Config: a Gateway or an IPRange needs a Subnet');
+    throw new EnxameError(
+      'invalid-argument',
+      'invalid IPAM.Config: "Gateway" and "IPRange" require "Subnet"',
+    );
   // A subnet that is written as an address in it has always been taken here.
   const prefix = parsePrefix(subnet);
   if (subnet !== '')
@@ -114,7 +117,7 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
     if (!hasRoomFor({ ...pair, ipv6Subnet: IPRange ?? Subnet ?? '' }, length))
       throw new EnxameError(
         'invalid-argument',
-        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} has fewer addresses than the IPv4 subnet${number === 0 ? '' : 's'}: /${96 + length} at most`,
+        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} has fewer addresses than the IPv4 subnet${number === 0 ? '' : 's'}: use a prefix length of /${96 + length} or shorter`,
       );
   }
   // The allocator looks once more: another network may be made at the same moment.
@@ -129,7 +132,10 @@ function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
   if (body.Ingress === true)
     throw new EnxameError('invalid-argument', `invalid Ingress: not supported with the driver ${Driver}`);
   if (body.ConfigOnly === true)
-    throw new EnxameError('invalid-argument', 'invalid ConfigOnly: configuration networks have scope local');
+    throw new EnxameError(
+      'invalid-argument',
+      'invalid ConfigOnly: config-only networks must have local scope',
+    );
   const from = ConfigFrom?.Network ?? '';
   if (from !== '' && (Object.keys(Options ?? {}).length > 0 || (IPAM?.Config ?? []).length > 0)) {
     throw new EnxameError(
@@ -162,7 +168,7 @@ function refuseMissing(body: NetworkCreateDto): void {
     throw missing(`cluster networks with the driver ${driver || 'bridge'}`);
   }
   if (body.Scope !== undefined && body.Scope !== '' && body.Scope !== 'swarm') {
-    throw new EnxameError('invalid-argument', 'invalid Scope: an overlay network has scope swarm');
+    throw new EnxameError('invalid-argument', 'invalid Scope: an overlay network must have swarm scope');
   }
   if (body.ConfigOnly === true || (body.ConfigFrom?.Network ?? '') !== '') {
     throw missing('config-only networks (ConfigOnly, ConfigFrom)');
@@ -216,7 +222,7 @@ const trueOfOverlays: Readonly<Record<string, readonly string[]>> = {
 function checkOverlayOptions(options: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(options)) {
     const isTrue = !Object.hasOwn(trueOfOverlays, name) || trueOfOverlays[name]?.includes(value);
-    if (!isTrue) throw missing(`the option ${name}=${value} of overlay networks (Options.${name})`);
+    if (!isTrue) throw missing(`the overlay network option ${name}=${value} (Options.${name})`);
   }
   const mtu = options[mtuOption] ?? '';
   if (mtu === '') return;

@@ -48,7 +48,7 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
   const services = specs.map(({ Name }) => view.serviceByName(Name)!);
   const total = services.reduce((sum, service) => sum + countOf(view, service), 0);
   if (total > tasksMax)
-    throw invalidArgument(`services: ${total} tasks, but at most ${tasksMax} can be checked at once`);
+    throw invalidArgument(`the services have ${total} tasks, but at most ${tasksMax} can be checked at once`);
   for (const service of services) apply(taskChanges({ view, nowMs, newId }, service));
 
   const { placements, unplaced } = schedule(view, { nowMs, dataOf: (task) => dataPlacementOf(view, task) });

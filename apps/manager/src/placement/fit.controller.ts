@@ -34,12 +34,12 @@ export class FitController {
   })
   checkPlacement(@Caller() access: Access, @Body() { services, remove = [] }: FitRequestDto): FitDto {
     if (services.length > servicesMax)
-      throw invalidArgument(`services: at most ${servicesMax} can be checked at once`);
+      throw invalidArgument(`at most ${servicesMax} services can be checked at once`);
     const view = this.store.view();
     const specs = services.map(readSpec);
     const names = specs.map(({ Name }) => Name);
     const repeated = names.find((name, index) => names.indexOf(name) < index);
-    if (repeated !== undefined) throw invalidArgument(`services: ${repeated} is listed twice`);
+    if (repeated !== undefined) throw invalidArgument(`service ${repeated} is listed twice`);
     const existing = [...names, ...remove].flatMap((name) => view.serviceByName(name)?.spec ?? []);
     const neighbours = specs.flatMap((spec) => {
       const { near, apart } = placementRules(view, spec);
@@ -53,7 +53,7 @@ export class FitController {
 function readSpec(sent: object, index: number): ServiceSpec {
   try {
     const spec = documentOf(ServiceSpecDto, sent) as ServiceSpec;
-    if (!spec.Name) throw invalidArgument('Name is missing');
+    if (!spec.Name) throw invalidArgument('"Name" is missing');
     return spec;
   } catch (error) {
     throw invalidArgument(`services[${index}]: ${describeError(error)}`);

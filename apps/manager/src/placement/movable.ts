@@ -37,7 +37,7 @@ function whyFixed(
     ({ Type, ReadOnly }) => !ReadOnly && Type !== 'tmpfs' && Type !== 'image',
   );
   if (isWritable || isWriter(view, first)) return 'it has a writable mount';
-  if (localVolumesOf(view, first).length > 0) return 'it reads a volume on its node';
+  if (localVolumesOf(view, first).length > 0) return 'it uses a local volume';
   if (restart?.Condition === 'none') return 'its restart condition is none';
   if (service.updateStatus?.state.endsWith('completed') === false) return 'its update has not finished';
   const isSettled =

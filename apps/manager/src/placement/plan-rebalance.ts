@@ -135,7 +135,8 @@ function followMove({ view, nowMs }: RebalanceInput, move: Readonly<TaskMove>): 
   });
   if (successor === undefined || hasEnded(successor) || !isWanted(successor))
     return fail(
-      successor?.status.error ?? 'the new task did not start, or the service or a node changed meanwhile',
+      successor?.status.error ??
+        'the new task did not start, or the service or a node changed during the move',
     );
   const runs = successor.status.state === 'running';
   // The old task may take long to stop, or its node may be lost.

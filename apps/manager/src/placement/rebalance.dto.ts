@@ -32,7 +32,7 @@ export class RebalanceStatusDto {
   @Field('integer', {
     optional: true,
     description:
-      'Set while a manually requested rebalance is running. The moves of that rebalance have numbers above this value',
+      'Set while a manually requested rebalance is running. Moves numbered higher than this value belong to that rebalance',
   })
   requestedAfter?: number;
   @Field([TaskMoveDto], { description: 'The last 100 moves, oldest first' }) moves!: TaskMoveDto[];

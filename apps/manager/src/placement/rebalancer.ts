@@ -31,7 +31,7 @@ export class Rebalancer implements Duty {
       name: 'rebalancing',
       run: () => this.#step(),
       retryMs: { first: 100, max: 30_000 },
-      failed: (error) => log('warn', 'cannot rebalance, will retry', { error }),
+      failed: (error) => log('warn', 'cannot rebalance; retrying', { error }),
       nowMs: () => clock.nowMs(),
     });
   }

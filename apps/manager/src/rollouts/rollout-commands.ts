@@ -41,7 +41,10 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
   const entry = to === undefined ? lastGood(name, history) : history.find(({ number }) => number === to);
   if (entry === undefined) {
     const numbers = history.map(({ number }) => number).join(', ');
-    throw new EnxameError('not-found', `service ${name} has no spec ${to} in its history. It has ${numbers}`);
+    throw new EnxameError(
+      'not-found',
+      `service ${name} has no spec ${to} in its history. Available specs: ${numbers}`,
+    );
   }
   if (entry === history.at(-1)) throw refusal(`spec ${to} is the current spec of service ${name}`);
   for (const { Target = '' } of entry.spec.TaskTemplate.Networks ?? []) {

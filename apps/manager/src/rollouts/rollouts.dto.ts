@@ -10,7 +10,7 @@ export class VersionFiguresDto {
   errors!: number;
   @Field('number', {
     optional: true,
-    description: 'The time within which 95% of the responses began, in milliseconds',
+    description: 'The 95th percentile of the time until a response starts, in milliseconds',
   })
   p95Ms?: number;
 }

@@ -99,8 +99,8 @@ async function rotateTo(
   } catch (error) {
     throw new EnxameError(
       'invalid-argument',
-      `the current root must cross-sign the new one: ${describeError(error)}. Given its key, the managers can do this ` +
-        'themselves: docker swarm ca --rotate --ca-cert PRESENT --ca-key ITS-KEY',
+      `the current root must cross-sign the new one: ${describeError(error)}. To let the managers cross-sign it, give them the current root's key: ` +
+        'docker swarm ca --rotate --ca-cert CURRENT_CERT --ca-key CURRENT_KEY',
       { cause: error },
     );
   }
@@ -120,7 +120,7 @@ async function requireSigner(root: RootCa, next: NextCas, { signer }: RootSource
 
 function noSigner(): EnxameError {
   return invalid(
-    'ExternalCAs: there must be an external CA for the root certificate whose key the managers do not have',
+    'ExternalCAs: an external CA is required, because the managers do not have the key of the root certificate',
   );
 }
 

@@ -49,7 +49,7 @@ describe('service labels', () => {
     expect(labelWarnings(view, spec, groups)).to.deep.equal([
       'unknown label enxame.zoo.sizes is ignored (did you mean enxame.zoo.size?)',
       'unknown label Enxame.Zoo is ignored (did you mean enxame.zoo?)',
-      'label enxame.zoo is ignored on containers. Set it on the service: --label, or deploy.labels in a compose file',
+      'label enxame.zoo is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file',
     ]);
   });
 

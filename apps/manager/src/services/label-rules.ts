@@ -48,7 +48,7 @@ export function labelWarnings(
       .filter((name) => known.includes(name) && spec.Labels?.[name] === undefined)
       .map(
         (name) =>
-          `label ${name} is ignored on containers. Set it on the service: --label, or deploy.labels in a compose file`,
+          `label ${name} is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file`,
       ),
     ...groups.flatMap((group) => group.warnings?.(spec, view) ?? []),
   ];

@@ -43,7 +43,7 @@ type UncheckedTask = TaskSpec & {
 
 export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId?: string): void {
   if (JSON.stringify(spec).length > specBytesMax) {
-    throw invalidArgument(`service spec: larger than ${specBytesMax} bytes`);
+    throw invalidArgument(`the service spec is larger than ${specBytesMax} bytes`);
   }
   checkName(spec.Name);
   checkMode(spec);
@@ -110,7 +110,9 @@ function checkContainer(container: NonNullable<TaskSpec['ContainerSpec']>): void
   const privileges: Record<string, unknown> = { ...container.Privileges };
   if (privileges['CredentialSpec'] !== undefined) throw missing(`${at}.Privileges.CredentialSpec`);
   if (container.Privileges?.Seccomp?.Mode === 'custom' && !container.Privileges.Seccomp.Profile) {
-    throw invalidArgument(`invalid ${at}.Privileges.Seccomp.Profile: mode custom needs a profile`);
+    throw invalidArgument(
+      `invalid ${at}.Privileges.Seccomp.Profile: the seccomp mode "custom" requires a profile`,
+    );
   }
   checkTemplates(container);
   checkHealth(container.Healthcheck ?? {});

@@ -254,7 +254,7 @@ export class ServiceWriter {
       const name = randomName(random, attempt);
       if (view.serviceByName(name) === undefined) return name;
     }
-    throw new EnxameError('conflict', 'no free name was found; give the service a name');
+    throw new EnxameError('conflict', 'cannot generate an unused service name; give the service a name');
   }
 }
 

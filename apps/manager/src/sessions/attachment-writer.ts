@@ -78,7 +78,7 @@ export class AttachmentWriter {
       retryMs,
       failed(error) {
         if (isEnxameError(error) && error.code === 'not-found') return;
-        log('warn', 'writing attachments failed; trying again', { error });
+        log('warn', 'cannot store network attachments; retrying', { error });
       },
       nowMs: clock.nowMs,
     });

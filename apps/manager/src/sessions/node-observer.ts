@@ -109,7 +109,7 @@ export class NodeObserver {
       }
     } catch (error) {
       this.#isLookDue = true;
-      log('warn', 'writing node states failed; trying again', { error });
+      log('warn', 'cannot store node states; retrying', { error });
     } finally {
       this.#writing = false;
     }

@@ -221,14 +221,18 @@ export class SessionServer {
     }
     const stream = new SessionStream(call);
     let live: LiveSession | undefined;
-    const waiting = setTimeout(() => stream.end(protocolError('nothing was registered')), registerTimeoutMs);
+    const waiting = setTimeout(
+      () => stream.end(protocolError('the node did not register in time')),
+      registerTimeoutMs,
+    );
     stream.open({
       message: (body) => {
         if (live) {
           this.#receive(live, body);
           return;
         }
-        if (body.$case !== 'register') throw protocolError(`expected register, got ${body.$case}`);
+        if (body.$case !== 'register')
+          throw protocolError(`expected a "register" message, got ${body.$case}`);
         clearTimeout(waiting);
         live = this.#register(caller.nodeId, stream, body.register, hostOf(call));
       },
@@ -250,7 +254,9 @@ export class SessionServer {
     const previous = this.#sessions.get(nodeId);
     if (previous) {
       this.#sessions.delete(nodeId);
-      previous.stream.end(new EnxameError('unavailable', 'replaced by a newer session of this node'));
+      previous.stream.end(
+        new EnxameError('unavailable', 'this session was replaced by a newer session from the same node'),
+      );
     }
     this.#nodes.registered(nodeId, registration);
     const periodMs = this.heartbeatPeriodMs();
@@ -287,7 +293,7 @@ export class SessionServer {
   #mayUseKey(claimant: Claimant, linkKey: string): boolean {
     const { store, log } = this.#options;
     if (!isLinkKeyTaken(store.view(), claimant, linkKey)) return true;
-    log('warn', "ignoring a node's WireGuard key: another node has the same", { node: claimant.nodeId });
+    log('warn', "ignoring a node's WireGuard key: another node has the same key", { node: claimant.nodeId });
     return false;
   }
 
@@ -298,7 +304,7 @@ export class SessionServer {
     if (observation) observation.lastHeardMs = live.lastHeardMs;
     switch (body.$case) {
       case 'register':
-        throw protocolError('registered twice');
+        throw protocolError('the node registered twice in one session');
       case 'heartbeat':
         live.periodMs = this.heartbeatPeriodMs();
         live.stream.sendReady(this.#heartbeat(live.periodMs));

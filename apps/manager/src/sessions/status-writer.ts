@@ -71,7 +71,7 @@ export class StatusWriter {
       name: 'task statuses',
       run: () => this.#write(),
       retryMs,
-      failed: (error) => options.log('warn', 'writing task statuses failed; trying again', { error }),
+      failed: (error) => options.log('warn', 'cannot store task statuses; retrying', { error }),
       nowMs: options.clock.nowMs,
     });
   }

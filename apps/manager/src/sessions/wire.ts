@@ -101,7 +101,7 @@ export function decodeTls(tls: session.HeldTls | undefined): HeldTls | undefined
   if (tls === undefined) return undefined;
   const { trustRootPem, issuerSubject, issuerPublicKey } = tls;
   if (trustRootPem.length + issuerSubject.length + issuerPublicKey.length > tlsLengthMax) {
-    throw new EnxameError('invalid-argument', `tls: over ${tlsLengthMax} characters`);
+    throw new EnxameError('invalid-argument', `tls: longer than ${tlsLengthMax} characters`);
   }
   return { trustRootPem, issuerSubject, issuerPublicKey };
 }
@@ -136,7 +136,7 @@ export function decodeMachineStop(reason: string): MachineStop {
 
 export function decodeDescription(bytes: Buffer): NodeDescription {
   if (bytes.length > documentBytesMax)
-    throw protocolError(`node description: over ${documentBytesMax} bytes`);
+    throw protocolError(`node description: larger than ${documentBytesMax} bytes`);
   const value = parse(bytes, 'node description');
   const part = (name: string): Record<string, unknown> => (value[name] ?? {}) as Record<string, unknown>;
   return {
@@ -172,10 +172,10 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
   const status = value['status'] as Partial<TaskStatusReport['status']> | undefined;
   const state = status?.state;
   if (typeof value['taskId'] !== 'string' || !state || !(state in taskStateOrder)) {
-    throw new EnxameError('invalid-argument', 'task status: taskId and a known state are required');
+    throw new EnxameError('invalid-argument', 'task status: "taskId" and a valid "state" are required');
   }
   if (taskStateOwner[state] !== 'agent') {
-    throw new EnxameError('invalid-argument', `task status: an agent may not report ${state}`);
+    throw new EnxameError('invalid-argument', `task status: an agent may not report the state ${state}`);
   }
   const { container } = status;
   const taskId = value['taskId'] as TaskStatusReport['taskId'];
@@ -216,7 +216,7 @@ const claimsBytesMax = 2 * 1024 * 1024;
 
 export function decodeClaims(claims: readonly Buffer[]): AttachmentClaim[] {
   if (claims.reduce((sum, { length }) => sum + length, 0) > claimsBytesMax)
-    throw protocolError(`attachments: over ${claimsBytesMax} bytes`);
+    throw protocolError(`attachments: larger than ${claimsBytesMax} bytes`);
   return claims.map(decodeClaim);
 }
 
@@ -224,7 +224,7 @@ function decodeClaim(bytes: Buffer): AttachmentClaim {
   const value = parse(bytes, 'attachment');
   const { id, networkId, containerId } = value as Partial<AttachmentClaim>;
   if (typeof id !== 'string' || typeof networkId !== 'string' || typeof containerId !== 'string') {
-    throw new EnxameError('invalid-argument', 'attachment: id, networkId and containerId are required');
+    throw new EnxameError('invalid-argument', 'attachment: "id", "networkId" and "containerId" are required');
   }
   if (id === '' || Math.max(id.length, containerId.length) > idLengthMax)
     throw protocolError(`attachment: ids must have 1 to ${idLengthMax} characters`);
@@ -248,7 +248,7 @@ export function decodeEvent(bytes: Buffer): ClusterEvent | undefined {
   if (bytes.length > documentBytesMax) return undefined;
   const value = parse(bytes, 'event') as unknown as ClusterEvent;
   if (typeof value.Type !== 'string' || typeof value.Actor?.ID !== 'string') {
-    throw new EnxameError('invalid-argument', 'event: Type and Actor.ID are required');
+    throw new EnxameError('invalid-argument', 'event: "Type" and "Actor.ID" are required');
   }
   return value.scope === 'local' && !clusterEventTypes.has(value.Type) ? value : undefined;
 }

@@ -30,7 +30,7 @@ export class StatsController {
     if (query.of === 'cluster' && access.stacks !== undefined)
       throw forbidden(
         access,
-        `is limited to ${describeStacks(access)}, and of=cluster covers the whole cluster`,
+        `is limited to ${describeStacks(access)}, and the query "of=cluster" covers the whole cluster`,
       );
     const scoped = { ...query, stack: stacksWithin(access, query.stack) };
     return this.leader.get('/enxame/v1/stats', scoped, () => this.stats.page(scoped));

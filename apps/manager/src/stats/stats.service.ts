@@ -37,7 +37,9 @@ export class StatsService {
     const { stats, telemetry, clock } = this.deps;
     if (query.of === 'cluster') return this.#clusterPage(query.history);
     if (query.history !== undefined && query.id === undefined)
-      throw invalidArgument('history needs id: it is returned for one node, service or task at a time');
+      throw invalidArgument(
+        'the "history" parameter requires "id": history is available for one node, service or task at a time',
+      );
     const subject = (query.of ?? 'services').slice(0, -1) as Subject;
     const page = await pageOf(await this.#rows(subject, query), query, {
       matches: () => true,
@@ -112,7 +114,8 @@ export class StatsService {
       requireVisible(owner, 'task', id);
       return this.#watched(task.serviceId, [{ id: task.id, name: taskNameOf(owner.Name, task) }]);
     }
-    if (service === undefined) throw invalidArgument('listing tasks needs service or id');
+    if (service === undefined)
+      throw invalidArgument('listing tasks requires the "service" or "id" parameter');
     const { id: serviceId, spec } = findService(view, service);
     requireVisible(spec, 'service', service);
     const running = view.tasksOfService(serviceId).filter(({ status }) => status.state === 'running');

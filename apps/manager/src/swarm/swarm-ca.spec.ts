@@ -116,7 +116,7 @@ describe('the root of a cluster through the API', () => {
         ExternalCAs: [{ Protocol: 'cfssl', URL: 'https://ca.example' }],
       }),
       400,
-      /there must be an external CA/,
+      /an external CA is required/,
     ],
     [
       'an external root whose CA does not answer',
@@ -137,7 +137,7 @@ describe('the root of a cluster through the API', () => {
       'the certificate has no key',
       () => ({ SigningCACert: own.certificatePem }),
       400,
-      /there must be an external CA/,
+      /an external CA is required/,
     ],
     [
       'a key of another certificate',

@@ -54,7 +54,8 @@ export class TaskListController {
     if (offset === undefined)
       return { ...(await pageOf(candidates, query, { matches, present })), position: view.index };
     // Sorting all tasks of a large cluster would hold up the manager.
-    if ((serviceId ?? nodeId) === undefined) throw invalidArgument('offset needs service or node');
+    if ((serviceId ?? nodeId) === undefined)
+      throw invalidArgument('the "offset" parameter requires "service" or "node"');
     const found = [...candidates].filter(matches).sort((a, b) => compareForPeople(view, a, b));
     return {
       items: found.slice(offset, offset + limit).map(present),

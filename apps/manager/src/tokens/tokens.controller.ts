@@ -46,7 +46,8 @@ export class TokensController {
   async createToken(@Caller() access: Access, @Body() body: CreateTokenDto): Promise<CreatedTokenDto> {
     const { name, role, stacks, expiresInSeconds } = body;
     access.audit.object = `token ${name} (${[role, ...(stacks ?? [])].join(', ')})`;
-    if (stacks?.length === 0) throw invalidArgument('invalid stacks: name at least one, or omit the field');
+    if (stacks?.length === 0)
+      throw invalidArgument('invalid stacks: list at least one stack, or omit the field');
     if (stacks !== undefined && role === 'admin')
       throw invalidArgument('an admin token cannot be limited to stacks: use the role deployer');
     const root = requireCluster(this.store.view()).rootCa.certificatePem;

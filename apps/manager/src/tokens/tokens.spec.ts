@@ -41,7 +41,7 @@ describe('API tokens', function () {
       [{ name: 'ci', role: 'viewer' }, 409, 'ci'],
       [{ name: 'a b', role: 'viewer' }, 400, 'invalid name'],
       [{ name: 'x', role: 'root' }, 400, 'invalid role'],
-      [{ name: 'x', role: 'viewer', stacks: [] }, 400, 'name at least one'],
+      [{ name: 'x', role: 'viewer', stacks: [] }, 400, 'list at least one stack'],
       [{ name: 'x', role: 'viewer', stacks: 'shop' }, 400, 'invalid stacks'],
       // A misspelled limit must not give a token without it.
       [{ name: 'x', role: 'viewer', stack: ['shop'] }, 400, 'unknown field stack'],

@@ -24,16 +24,19 @@ const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1e6)} MB`;
 
 /** Why a node cannot list or copy volumes now; undefined if it can. */
 export function whyUnreachable({ status, description }: Readonly<Node>): string | undefined {
-  if (status.state === 'down') return 'it is down';
-  return description.features?.includes(volumesFeature) ? undefined : 'it needs Enxame 0.3.0 or newer';
+  if (status.state === 'down') return 'the node is down';
+  return description.features?.includes(volumesFeature) ? undefined : 'the node needs Enxame 0.3.0 or newer';
 }
 
 /** Checks what the store knows. */
 export function checkNodes(view: ClusterView, move: MoveRequest): void {
   for (const { id, hostname } of [move.from, move.to]) {
     const node = view.nodes.get(id);
-    const reason = node === undefined ? 'it has left the cluster' : whyUnreachable(node);
-    if (reason !== undefined) throw refuse(`cannot move volume ${move.id} with node ${hostname}: ${reason}`);
+    const reason = node === undefined ? 'the node has left the cluster' : whyUnreachable(node);
+    if (reason !== undefined)
+      throw refuse(
+        `cannot move volume ${move.id} ${id === move.from.id ? 'from' : 'to'} node ${hostname}: ${reason}`,
+      );
   }
 }
 
@@ -49,7 +52,7 @@ export function checkTarget(view: ClusterView, move: MoveRequest, target: Readon
     const constraints = view.serviceByName(location.service)?.spec.TaskTemplate.Placement?.Constraints;
     if (!isMovedBy(view, location, move) || satisfiesConstraints(target, constraints)) continue;
     throw refuse(
-      `service ${location.service} cannot run on node ${hostname} because of its constraints (${constraints?.join(', ')}). Change them first; the task stays with its volume`,
+      `service ${location.service} cannot run on node ${hostname} because of its constraints (${constraints?.join(', ')}). Change the constraints first, because the task must move with its volume`,
     );
   }
 }
@@ -74,11 +77,13 @@ export function checkVolumes(
       return isRunning && (task === undefined || !isHeldBy(view, task, move));
     });
     if (user !== undefined)
-      throw refuse(`volume ${name} on node ${hostname} is in use by container ${user.name}. Stop that first`);
+      throw refuse(
+        `volume ${name} on node ${hostname} is in use by container ${user.name}. Stop the container first`,
+      );
   }
   if (target.volume?.isEmpty === false && !move.replace && target.volume.moveId !== move.moveId) {
     throw refuse(
-      `node ${to.hostname} already has a volume ${name} with data. Use --replace to keep that one under another name`,
+      `node ${to.hostname} already has a volume ${name} with data. Use --replace to rename the existing volume and continue`,
     );
   }
   if (source.volume.diskBytes > target.freeBytes) {

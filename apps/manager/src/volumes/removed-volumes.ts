@@ -35,7 +35,7 @@ export class RemovedVolumes implements Duty {
   start(): void {
     this.#stopping = new AbortController();
     this.#follow(this.#stopping.signal).catch((error: unknown) =>
-      this.log('warn', 'following volume events failed', { error }),
+      this.log('warn', 'cannot follow volume events', { error }),
     );
   }
 
@@ -54,7 +54,10 @@ export class RemovedVolumes implements Duty {
       const plan = (): Change[] => planRemoval(this.store.view(), Actor.ID, nodeId);
       if (plan().length === 0) continue;
       await proposeInSequence(this.store, plan).catch((error: unknown) =>
-        this.log('warn', 'forgetting the location of a removed volume failed', { volume: Actor.ID, error }),
+        this.log('warn', 'cannot delete the recorded location of a removed volume', {
+          volume: Actor.ID,
+          error,
+        }),
       );
     }
   }

@@ -68,7 +68,7 @@ export class VolumeMover implements Duty {
       await this.#move(move, signal);
       this.log('info', 'volume moved', fields);
     } catch (error) {
-      if (!signal.aborted) this.log('warn', 'moving a volume failed', { ...fields, error });
+      if (!signal.aborted) this.log('warn', 'cannot move a volume', { ...fields, error });
       // The tasks stay stopped until the failure is stored.
       while (!signal.aborted) {
         await this.#update(move, { state: 'failed', error: describeError(error) }, signal).catch(() =>

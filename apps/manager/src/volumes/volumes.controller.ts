@@ -47,7 +47,7 @@ export class VolumesController {
   @Get('volume-locations')
   @Permission('viewer')
   @Operation({
-    summary: "List which node has each service slot's local volumes",
+    summary: 'List the node that holds the local volumes of each service slot',
     response: VolumeLocationListDto,
   })
   listVolumeLocations(): VolumeLocationListDto {

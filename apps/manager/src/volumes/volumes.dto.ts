@@ -56,7 +56,7 @@ export class MoveRequestDto {
   @Field('boolean', {
     optional: true,
     description:
-      'Whether to rename a non-empty volume of the same name on the target node. Otherwise, such a volume makes the move fail',
+      'Whether to rename a non-empty volume of the same name on the target node. If false, the move fails when such a volume exists',
   })
   replace?: boolean;
 }
@@ -80,6 +80,6 @@ export class MoveDto {
     description: 'The new name of the volume that was replaced on the target node',
   })
   replacedVolume?: string;
-  @Field([WaitingTaskDto], { description: "The volume's tasks that are not running yet" })
+  @Field([WaitingTaskDto], { description: 'The tasks that use the volume and are not running yet' })
   waitingTasks!: WaitingTaskDto[];
 }

@@ -122,9 +122,9 @@ export class VolumesService {
       const locations = locationsOfVolume(view, checkName(volume));
       const move = volumeMoves.rows(view).get(volume);
       if (locations.length === 0)
-        throw new EnxameError('not-found', `no location of volume ${volume} is recorded`);
+        throw new EnxameError('not-found', `no location is recorded for volume ${volume}`);
       if (isActiveMove(move))
-        throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel that first`);
+        throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
       const changes = locations.map(({ id, version }) => volumeLocations.delete(id, version));
       return move === undefined ? changes : [...changes, volumeMoves.delete(volume, move.version)];
     });

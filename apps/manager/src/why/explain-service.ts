@@ -101,7 +101,7 @@ function portCauses(service: string, conflicts: readonly NodePortConflict[]): Ca
   const harmful = conflicts.filter(({ isKept, address }) => isKept && !address?.startsWith('127.'));
   const portOf = ({ port, protocol }: PortConflict): string => `${port}/${protocol}`;
   return [...new Set(harmful.map(portOf))].map((port) =>
-    cause('port', `Port ${port} is taken on some nodes, so the service does not get it there.`, {
+    cause('port', `Port ${port} is taken on some nodes, so the service cannot publish it on those nodes.`, {
       details: harmful
         .filter((each) => portOf(each) === port)
         .map(({ node, holder }) => `${node}: used by ${holder}`),
@@ -121,7 +121,7 @@ function scheduleCauses(
   if (run?.state !== 'failed') return [];
   const suggestions = [
     suggest('See the earlier runs', `enxame cron history ${spec.Name}`),
-    suggest('Run it again now', `enxame cron run --wait ${spec.Name}`),
+    suggest('Run the service again now', `enxame cron run --wait ${spec.Name}`),
   ];
   return [
     cause('schedule', `Run ${run.number} failed${hasSuspects ? '.' : `: ${run.reason}`}`, { suggestions }),
@@ -135,7 +135,9 @@ function placementCauses(view: ClusterView, { id, spec }: Readonly<Service>): Ca
     const reason = whyTaskIsMisplaced(view, task);
     if (reason === undefined) continue;
     const [name, node] = [`${spec.Name}.${task.slot}`, view.nodes.get(task.nodeId!)?.description.hostname];
-    const suggestions = [suggest('Move it to a node that suits it', 'enxame rebalance')];
+    const suggestions = [
+      suggest('Move the task to a node that meets its placement rules', 'enxame rebalance'),
+    ];
     return [
       cause('placement', `Task ${name} should not be on ${node}: ${reason}`, {
         task: name,

@@ -17,7 +17,7 @@ const fixes: Readonly<Record<string, (service: string) => SuggestionDto[]>> = {
   starts: () => [suggest('Find out why containers do not start', 'enxame check')],
   resources: (service) => [
     suggest(
-      'Reserve less, or add a node',
+      'Reserve less CPU or memory, or add a node',
       `docker service update --reserve-cpu CPUS --reserve-memory SIZE ${service}`,
     ),
   ],
@@ -31,7 +31,9 @@ const fixes: Readonly<Record<string, (service: string) => SuggestionDto[]>> = {
     suggest('Load the WireGuard kernel module on the nodes', 'modprobe wireguard'),
   ],
   'host port': () => [
-    suggest('A host-mode port serves one task per node: run fewer replicas, or publish it in ingress mode'),
+    suggest(
+      'Only one task per node can use a host-mode port: run fewer replicas, or publish the port in ingress mode',
+    ),
   ],
   'max replicas': (service) => [
     suggest(
@@ -41,12 +43,15 @@ const fixes: Readonly<Record<string, (service: string) => SuggestionDto[]>> = {
   ],
   near: (service) => [
     suggest(
-      'Start the other service, or remove the rule',
+      'Start the service named in enxame.near, or remove the label',
       `docker service update --label-rm enxame.near ${service}`,
     ),
   ],
   apart: (service) => [
-    suggest('Add a node, or remove the rule', `docker service update --label-rm enxame.apart ${service}`),
+    suggest(
+      'Add a node, or remove the enxame.apart label',
+      `docker service update --label-rm enxame.apart ${service}`,
+    ),
   ],
 };
 
@@ -72,7 +77,7 @@ export function explainRefusals(
     return `${names.slice(0, namesShownMax).join(', ')}${more}: ${reason}`;
   });
   if (nodes.length > nodesExplainedMax)
-    details.push(`These are the first ${nodesExplainedMax} of ${nodes.length} nodes.`);
+    details.push(`Only the first ${nodesExplainedMax} of ${nodes.length} nodes are shown.`);
   const service = view.services.get(task.serviceId)?.spec.Name ?? '';
   return {
     details,

@@ -44,7 +44,7 @@ function ended(facts: Case): CauseDto {
     return cause('exit', message, {
       suggestions: [
         suggest('Run the program in the foreground, not as a daemon'),
-        suggest('If it is meant to run once, create the service with --mode replicated-job'),
+        suggest('If the program is meant to run once, create the service with --mode replicated-job'),
       ],
     });
   }
@@ -81,11 +81,11 @@ function couldNotStart({ view, task, trouble, service, subject, where }: Case): 
       suggestions: [
         suggest("Check the image's name and tag", `docker service update --image IMAGE ${service}`),
         suggest(
-          'For a private image, run "docker login" and pass the credentials on',
+          'For a private image, run "docker login" and send the credentials to the nodes',
           `docker service update --with-registry-auth ${service}`,
         ),
         suggest(
-          'For an image that is in no registry, build or load it on a manager',
+          'If the image is not in a registry, build or load it on a manager',
           'docker load -i IMAGE.tar',
         ),
       ],
@@ -135,7 +135,7 @@ function notStarted(facts: Case): CauseDto {
       : `is in state "${trouble.state}"`;
   return cause(
     'starting',
-    `${subject} ${activity}${where}, for ${Math.floor(trouble.sinceMs / 1000)} s so far.`,
+    `${subject} ${activity}${where} (${Math.floor(trouble.sinceMs / 1000)} s so far).`,
     {
       details: trouble.error ? [trouble.error] : [],
       suggestions: [listTasks(service)],
@@ -144,11 +144,11 @@ function notStarted(facts: Case): CauseDto {
 }
 
 function readLogs(service: string): SuggestionDto {
-  return suggest('Read more of its output', `docker service logs --tail 50 ${service}`);
+  return suggest('Read more of the service logs', `docker service logs --tail 50 ${service}`);
 }
 
 function listTasks(service: string): SuggestionDto {
-  return suggest('See all its tasks', `docker service ps --no-trunc ${service}`);
+  return suggest('List all tasks of the service', `docker service ps --no-trunc ${service}`);
 }
 
 function checkCommand(service: string): SuggestionDto {

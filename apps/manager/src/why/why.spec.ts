@@ -119,7 +119,7 @@ describe('why a service is not as declared', () => {
       [task('running')],
       { service: publishing, portConflicts: [conflict, { ...conflict, service: 'other', port: 81 }] },
       [
-        'port: Port 80/tcp is taken on some nodes, so the service does not get it there.',
+        'port: Port 80/tcp is taken on some nodes, so the service cannot publish it on those nodes.',
         'node-1: used by nginx (pid 7)',
         'node-2: used by nginx (pid 7)',
       ],
@@ -134,9 +134,7 @@ describe('why a service is not as declared', () => {
       'a slow pull',
       [task('preparing')],
       {},
-      [
-        'starting: Task shop_web.1 is pulling its image or preparing its container on node-1, for 2 s so far.',
-      ],
+      ['starting: Task shop_web.1 is pulling its image or preparing its container on node-1 (2 s so far).'],
     ],
     [
       'an update that was rolled back',
@@ -175,6 +173,6 @@ describe('why a service is not as declared', () => {
     const refusal = await explain([], { access: { stacks: ['blog'] } }).catch(
       (error: Error) => error.message,
     );
-    expect(refusal).to.contain('is outside it');
+    expect(refusal).to.contain('is outside that scope');
   });
 });

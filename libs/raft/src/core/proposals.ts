@@ -39,7 +39,7 @@ export function proposeMembership(state: CoreState, ref: number, entry: Membersh
   const { hasCommittedInTerm } = state;
   if (!state.rules.mayChangeMembership({ isPending, hasCommittedInTerm })) {
     const detail = isPending
-      ? 'another change is not applied yet'
+      ? 'another membership change has not been applied yet'
       : 'this leader has not yet committed an entry in its term';
     return state.refuse(ref, 'membership-pending', detail);
   }

@@ -93,7 +93,7 @@ export class Proposer {
     if (!isFull) return undefined;
     return new EnxameError(
       'resource-exhausted',
-      `raft: ${this.#pending.size} proposals of ${this.#bytes} bytes are waiting, try again`,
+      `raft: ${this.#pending.size} proposals (${this.#bytes} bytes in total) are already waiting, try again`,
     );
   }
 

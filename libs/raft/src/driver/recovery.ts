@@ -11,7 +11,7 @@ export function recover(dir: string, snapshot: SnapshotMeta | undefined, content
   if ((content.snapshot?.index ?? 0) > base) {
     throw new EnxameError(
       'data-damaged',
-      `raft data directory ${dir}: the log follows a snapshot at ${content.snapshot?.index}, which is missing`,
+      `raft data directory ${dir}: the log requires the snapshot at index ${content.snapshot?.index}, which is missing`,
     );
   }
   const { outline, entries } = content;
@@ -29,7 +29,7 @@ export function recover(dir: string, snapshot: SnapshotMeta | undefined, content
   if (hardState.commit > last) {
     throw new EnxameError(
       'data-damaged',
-      `raft data directory ${dir}: entries through ${hardState.commit} were committed, the log ends at ${last}`,
+      `raft data directory ${dir}: entries through ${hardState.commit} were committed, but the log ends at ${last}`,
     );
   }
   return {

@@ -290,8 +290,8 @@ describe('raft transport over gRPC', function () {
       }
       expect(answers.map((words) => words.replace(/^\d+ \w+: /, ''))).to.deep.equal([
         'raft: the peer speaks protocol version 9, this member speaks 1',
-        'raft: this is member a, not c',
-        "raft: the peer has this member's own id a",
+        'raft: the peer tried to reach member c, but this is member a',
+        'raft: the peer uses the same ID as this member (a)',
         'raft: the peer belongs to another cluster, other',
         'raft: received a message before the hello',
       ]);
@@ -304,7 +304,7 @@ describe('raft transport over gRPC', function () {
       const a = await peer('a', { limits: { helloTimeoutMs: 200 } });
       a.transport.setPeers(new Map([['b', `127.0.0.1:${await silent.open(1)}`]]));
       await eventually(() => a.logged.length > 0);
-      expect(a.logged[0]).to.contain('no hello within 200 ms');
+      expect(a.logged[0]).to.contain('no hello message within 200 ms');
     });
   });
 

@@ -60,7 +60,7 @@ export function checkHello(
   hello: raft.Hello | undefined,
   expected: { clusterId: string; self: MemberId; from?: MemberId; to?: MemberId },
 ): raft.Hello {
-  if (hello === undefined) throw protocolError('a hello is missing');
+  if (hello === undefined) throw protocolError('the peer sent no hello message');
   if (hello.protocolVersion !== protocolVersion) {
     throw protocolError(
       `the peer speaks protocol version ${hello.protocolVersion}, this member speaks ${protocolVersion}`,
@@ -70,12 +70,13 @@ export function checkHello(
     throw protocolError(`the peer belongs to another cluster, ${hello.clusterId}`);
   }
   if (hello.from === '') throw protocolError('the peer sent no member ID');
-  if (hello.from === expected.self) throw protocolError(`the peer has this member's own id ${hello.from}`);
+  if (hello.from === expected.self)
+    throw protocolError(`the peer uses the same ID as this member (${hello.from})`);
   if (expected.from !== undefined && hello.from !== expected.from) {
-    throw protocolError(`reached member ${hello.from}, not ${expected.from}`);
+    throw protocolError(`expected to reach member ${expected.from}, but reached member ${hello.from}`);
   }
   if (expected.to !== undefined && hello.to !== expected.to) {
-    throw protocolError(`this is member ${expected.to}, not ${hello.to}`);
+    throw protocolError(`the peer tried to reach member ${hello.to}, but this is member ${expected.to}`);
   }
   return hello;
 }

@@ -59,7 +59,12 @@ export class PeerStream {
 
     this.#outbox = new Outbox(limits);
     this.#helloTimer = setTimeout(() => {
-      this.end(new EnxameError('deadline-exceeded', `raft: no hello within ${limits.helloTimeoutMs} ms`));
+      this.end(
+        new EnxameError(
+          'deadline-exceeded',
+          `raft: the peer sent no hello message within ${limits.helloTimeoutMs} ms`,
+        ),
+      );
     }, limits.helloTimeoutMs);
     const { stream } = call;
     stream.on('data', (envelope: raft.Envelope) => this.#take(envelope));

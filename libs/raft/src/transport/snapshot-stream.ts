@@ -49,7 +49,8 @@ export async function writeSnapshotStream(
     const message = Buffer.from(JSON.stringify(snapshot.message), 'utf8');
     await write({ $case: 'header', header: { hello, message, id: snapshot.id } });
     const begin = await answer();
-    if (begin.$case !== 'wanted') throw protocolError(`expected a number, got ${begin.$case}`);
+    if (begin.$case !== 'wanted')
+      throw protocolError(`expected the number of the first snapshot chunk to send, got ${begin.$case}`);
     for (let number = begin.wanted; ; number++) {
       const chunk = await snapshot.read(number);
       if (chunk === undefined) break;
@@ -59,7 +60,7 @@ export async function writeSnapshotStream(
     }
     await write({ $case: 'end', end: {} });
     const end = await answer();
-    if (end.$case !== 'taken') throw protocolError(`expected the end, got ${end.$case}`);
+    if (end.$case !== 'taken') throw protocolError(`expected confirmation of the snapshot, got ${end.$case}`);
   } catch (error) {
     throw stall.hasFired
       ? new EnxameError(

@@ -31,7 +31,7 @@ function listen(server: Server, name: string, dir: string): Promise<void> {
       reject(
         cause.code === 'EADDRINUSE'
           ? new EnxameError('conflict', `the raft data directory ${dir} is in use by another process`)
-          : new EnxameError('internal', `lock of the raft data directory ${dir}`, { cause }),
+          : new EnxameError('internal', `cannot lock the raft data directory ${dir}`, { cause }),
       );
     });
     server.listen(name, resolve);

@@ -62,7 +62,7 @@ export function readLog(disk: Disk, dir: string, owner: FileOwner, visit: VisitB
     if (previous !== undefined && sequence !== previous.sequence + 1) {
       throw new EnxameError(
         'data-damaged',
-        `${dir}: segment ${previous.sequence + 1} is missing, ${name} follows ${previous.sequence}`,
+        `${dir}: segment ${previous.sequence + 1} is missing (${name} comes directly after segment ${previous.sequence})`,
       );
     }
     const place = { path: join(dir, name), sequence, isLast: position === names.length - 1 };
@@ -90,11 +90,11 @@ function readSegment(
   const header = readHeader(file, path, owner);
   const { fields, cipher, keyId } = header;
   if (!isSegmentHeader(fields) || fields.sequence !== sequence) {
-    throw damaged(path, 0, `this is not segment ${sequence}`);
+    throw damaged(path, 0, `the file is not segment ${sequence}`);
   }
   const previous = log.segments.at(-1);
   if (log.end !== undefined && fields.chain !== log.end.chain) {
-    throw damaged(path, 0, 'the segment does not continue the one before it');
+    throw damaged(path, 0, 'the segment is not the continuation of the previous segment');
   }
   if (keyId === undefined && previous?.keyId !== undefined) {
     throw damaged(path, 0, 'an unencrypted segment follows an encrypted one');

@@ -132,7 +132,7 @@ export class SnapshotFileReader {
     try {
       const header = readHeader(this.#file, path, owner);
       const { fields } = header;
-      if (!isSnapshotHeader(fields)) throw damaged(path, 0, 'this is not a snapshot');
+      if (!isSnapshotHeader(fields)) throw damaged(path, 0, 'the file is not a snapshot');
       this.meta = fields.meta;
       this.keyId = header.keyId;
       this.#cipher = header.cipher;

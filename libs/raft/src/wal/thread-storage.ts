@@ -40,7 +40,7 @@ async function startWorker(workerData: WorkerData): Promise<{ worker: Worker; co
         } else if (reply.kind === 'failed') {
           reject(new EnxameError(reply.code, reply.message));
         } else {
-          reject(new Error(`the raft storage's thread answered ${reply.kind} first`));
+          reject(new Error(`the raft storage thread sent an unexpected first reply: ${reply.kind}`));
         }
       });
     });

@@ -10,7 +10,7 @@ export function requireWireGuard(view: Pick<ClusterView, 'nodes'>, what: string)
   const names = without.map(({ description }) => description.hostname).sort();
   throw new EnxameError(
     'not-implemented',
-    `${what} WireGuard on every node, and ${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} none ` +
-      '(package wireguard-tools, and the kernel module; then restart enxame there)',
+    `${what} WireGuard on every node, and ${names.join(', ')} ${names.length === 1 ? 'does' : 'do'} not have it. ` +
+      'Install wireguard-tools and the WireGuard kernel module there, then restart enxame',
   );
 }

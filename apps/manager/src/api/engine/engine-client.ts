@@ -74,7 +74,7 @@ export class EngineClient {
             : { 'content-type': 'application/json', 'content-length': payload.length }),
         },
       });
-      const deadline = setTimeout(() => call.destroy(new Error(`no answer in ${waitMs} ms`)), waitMs);
+      const deadline = setTimeout(() => call.destroy(new Error(`no answer within ${waitMs} ms`)), waitMs);
       call.once('response', (answer) => {
         clearTimeout(deadline);
         resolve(answer);

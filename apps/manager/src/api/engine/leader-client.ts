@@ -37,7 +37,7 @@ export class LeaderClient {
     const [code = 'unavailable'] =
       Object.entries(errorCatalogue).find(([, { http }]) => http === status) ?? [];
     const message =
-      (body as { message?: string } | undefined)?.message ?? `the leader answered with ${status}`;
+      (body as { message?: string } | undefined)?.message ?? `the leader returned status ${status}`;
     throw new EnxameError(code as ErrorCode, message);
   }
 }

@@ -68,7 +68,7 @@ export function requireInScope(access: Access, noun: string, spec: Named): void 
   if (!inScope(access, spec))
     throw forbidden(
       access,
-      `is limited to ${describeStacks(access)}, and ${noun} ${spec.Name} is outside it`,
+      `is limited to ${describeStacks(access)}, and ${noun} ${spec.Name} is outside that scope`,
     );
 }
 
@@ -111,6 +111,6 @@ export const Caller = createParamDecorator((_data: unknown, context: ExecutionCo
 export function stacksWithin(access: Access, asked: string[] | undefined): string[] | undefined {
   const foreign = asked?.find((stack) => access.stacks?.includes(stack) === false);
   if (foreign !== undefined)
-    throw forbidden(access, `is limited to ${describeStacks(access)}, and ${foreign} is outside it`);
+    throw forbidden(access, `is limited to ${describeStacks(access)}, and ${foreign} is outside that scope`);
   return asked ?? access.stacks?.slice();
 }

@@ -13,20 +13,21 @@ export class PageQueryDto {
     description: `Page size. Default: ${limitDefault}`,
   })
   limit?: number;
-  @Field('string', { optional: true, description: '`next` of the previous page' }) after?: string;
+  @Field('string', { optional: true, description: 'The `next` value from the previous page' }) after?: string;
 }
 
 export class PageDto {
   @Field('string', {
     optional: true,
-    description: 'Pass as `after` for the next page. Absent on the last page',
+    description: 'Pass this value as `after` to get the next page. Omitted on the last page',
   })
   next?: string;
 }
 
 export class StorePageDto extends PageDto {
   @Field('integer', {
-    description: 'The state that this page shows. Pass it as `since` to /enxame/v1/changes',
+    description:
+      'The position in the change stream when this page was read. Pass it as `since` to /enxame/v1/changes',
   })
   position!: number;
 }

@@ -51,7 +51,7 @@ export class Authenticator {
     if (parseApiToken(secret) !== undefined) await this.leadership.current();
     const token = tokenTable.find(this.store.view(), 'hash', hashApiToken(secret));
     if (token === undefined) {
-      this.#warn('warn', 'refused a wrong API token', { address });
+      this.#warn('warn', 'refused an invalid API token', { address });
       await sleep(this.#slowDown.failed(address, this.clock.nowMs()), undefined, { ref: false });
       throw unauthorized(
         exchange,

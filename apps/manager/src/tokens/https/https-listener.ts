@@ -123,7 +123,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     api.attach(server);
     Object.assign(server, limits);
     await once(server.listen({ host, port }), 'listening').catch((cause: unknown) => {
-      const message = `cannot open port ${port} on ${config.nodeName}: ${describeError(cause)}. Free it or set api-addr`;
+      const message = `cannot open port ${port} on ${config.nodeName}: ${describeError(cause)}. Free the port or change the api-addr setting`;
       throw new EnxameError('conflict', message, { cause });
     });
     server.on('error', (error) => this.#report(error));

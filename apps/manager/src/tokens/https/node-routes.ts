@@ -225,7 +225,7 @@ export class NodeRoutes {
     const template = view.revisions.get(container.task.revisionId)?.taskTemplate;
     const refusal =
       template === undefined ? 'a spec that is no longer known' : templateRefusal(view, template);
-    if (refusal !== undefined) throw forbidden(call.access, `may not enter a container with ${refusal}`);
+    if (refusal !== undefined) throw forbidden(call.access, `may not access a container that has ${refusal}`);
     return container;
   }
 

@@ -64,7 +64,7 @@ export class Ownership {
       const allowed = '.Service.Name, .Service.ID, .Task.Slot, .Task.ID, .Node.ID and .Node.Hostname';
       throw forbidden(
         this.#access,
-        `may not name a volume ${source}: the placeholders allowed are ${allowed}`,
+        `may not name a volume ${source}: the allowed placeholders are ${allowed}`,
       );
     }
     this.requireOwnName('volume', pattern);
@@ -97,7 +97,7 @@ export class Ownership {
       const specs = [service.spec, service.previousSpec ?? [], past].flat().filter(uses);
       if (specs.length === 0) continue;
       if (!inScope(this.#access, service.spec))
-        throw forbidden(this.#access, `may not ${action}: a service outside its stacks uses it`);
+        throw forbidden(this.#access, `may not ${action}: a service outside the token's stacks uses it`);
       const refusal = specs.map((spec) => templateRefusal(this.#view, spec.TaskTemplate)).find(Boolean);
       if (refusal !== undefined)
         throw forbidden(

@@ -173,7 +173,7 @@ const network = fields('Name Labels Internal Attachable EnableIPv6', {
   Driver: oneOf(['overlay'], 'the network driver'),
   Ingress: never('the ingress network'),
   // A chosen subnet could cover the addresses of nodes or of other systems, and attract their traffic.
-  IPAM: fields('', { Driver: oneOf(['default'], 'the IPAM driver'), Config: never('a chosen subnet') }),
+  IPAM: fields('', { Driver: oneOf(['default'], 'the IPAM driver'), Config: never('a custom subnet') }),
   Options: keys((key) => ['encrypted', 'com.docker.network.driver.mtu'].includes(key), 'the network option'),
 });
 

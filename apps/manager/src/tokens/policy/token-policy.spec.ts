@@ -229,16 +229,16 @@ describe('what a token may write', function () {
       ].map((path) => `GET /${path}`),
       'POST /containers/container-of/exec',
     ])
-      expectRefusal(await api.call(ofShop, line), 'is outside it');
+      expectRefusal(await api.call(ofShop, line), 'is outside that scope');
     expectRefusal(
       await api.call(ofShop, 'POST /services/shop_eu_db/update?version=1', spec()),
-      'is outside it',
+      'is outside that scope',
     );
     expectRefusal(await api.call(ofShop, 'GET /enxame/v1/stats?of=cluster'), 'covers the whole cluster');
     const near = spec({}, {}, { Labels: { [stackLabel]: 'shop', 'enxame.near': 'shop_eu_db' } });
     expectRefusal(
       await api.call(ofShop, 'POST /enxame/v1/placement/check', { services: [near] }),
-      'shop_eu_db is outside it',
+      'shop_eu_db is outside that scope',
     );
     const File = { Name: 'f' };
     for (const [reason, body] of [
@@ -251,18 +251,18 @@ describe('what a token may write', function () {
       ],
       ['belongs to stack shop_eu', volume('shop_eu_data')],
       ['does not start with', volume('data')],
-      ['a service outside its stacks uses it', volume('shop_shared')],
-      ['a service outside its stacks uses it', volume('shop_{{.Node.Hostname}}')],
-      ['placeholders allowed', volume('shop_{{index .Service.Labels "x"}}')],
+      ["a service outside the token's stacks uses it", volume('shop_shared')],
+      ["a service outside the token's stacks uses it", volume('shop_{{.Node.Hostname}}')],
+      ['allowed placeholders', volume('shop_{{index .Service.Labels "x"}}')],
       ['belongs to stack shop_eu', spec({ Image: 'registry.test:5000/shop_eu_db:1' })],
       ['belongs to stack shop_eu', spec({ Mounts: [{ Type: 'image', Source: 'shop_eu_db', Target: '/i' }] })],
       ['belongs to no stack', spec({ Image: '0123abcd' })],
       ['does not start with', spec({}, {}, { Name: 'db', Labels: { [stackLabel]: 'shop' } })],
-      ['is outside it', spec({}, {}, { Labels })],
+      ['is outside that scope', spec({}, {}, { Labels })],
     ] as const)
       expectRefusal(await create(ofShop, body), reason);
     await create(ofShop, spec());
-    expectRefusal(await update(ofShop, spec({}, {}, { Labels })), 'is outside it');
+    expectRefusal(await update(ofShop, spec({}, {}, { Labels })), 'is outside that scope');
     expectRefusal(
       await api.call(ofShop, 'POST /secrets/create', { Name: 'shop_eu_new', Data: 'eA==' }),
       'belongs to stack shop_eu',
@@ -279,7 +279,7 @@ describe('what a token may write', function () {
     for (const verb of ['exec', 'attach'])
       expectRefusal(
         await api.call(deployer, `POST /containers/container-of-proxy/${verb}`),
-        'a container with a bind mount',
+        'a container that has a bind mount',
       );
   });
 
@@ -310,7 +310,7 @@ describe('what a token may write', function () {
     const network = (more: object): Promise<Reply> =>
       api.call(deployer, 'POST /networks/create', { Name: 'n', Driver: 'overlay', ...more });
     expectRefusal(await network({ Driver: 'macvlan' }), 'the network driver macvlan');
-    expectRefusal(await network({ IPAM: { Config: [{ Subnet: '192.168.7.0/24' }] } }), 'a chosen subnet');
+    expectRefusal(await network({ IPAM: { Config: [{ Subnet: '192.168.7.0/24' }] } }), 'a custom subnet');
     expectRefusal(await api.call(deployer, 'DELETE /networks/ingress'), 'the ingress network');
     expect((await network({ Attachable: true })).status).to.equal(201);
   });

@@ -54,8 +54,8 @@ describe('raft: changes of membership', () => {
   for (const [now, change, reason] of [
     ['a', '-a', 'no voter would be left'],
     ['a', '~a', 'no voter would be left'],
-    ['a b c', '+d +e', 'more than one voter changes without a joint phase'],
-    ['a b c', '-a +d', 'more than one voter changes without a joint phase'],
+    ['a b c', '+d +e', 'changing more than one voter requires a joint phase'],
+    ['a b c', '-a +d', 'changing more than one voter requires a joint phase'],
     ['a b / c d', '+e', 'a joint membership change is already in progress'],
   ] as const) {
     it(`refuses ${change} of ${now} in one step: ${reason}`, () => {

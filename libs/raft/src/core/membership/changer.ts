@@ -33,7 +33,7 @@ export function changeOneVoter(now: Membership, changes: readonly MembershipChan
   for (const change of changes) draft.make(change);
   const membership = draft.membership(false);
   if (symmetricDifference(now.voters, membership.voters) > 1) {
-    return refused('more than one voter changes without a joint phase');
+    return refused('changing more than one voter requires a joint phase');
   }
   return checked(membership);
 }

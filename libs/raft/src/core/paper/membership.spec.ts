@@ -66,7 +66,7 @@ describe('raft: thesis 4.1, safety of changes', () => {
       const member = leader(rules);
       ask(member, [{ kind: 'add-voter', id: 'm4' }]);
       expect(ask(member, [{ kind: 'add-voter', id: 'm5' }])).to.deep.equal([
-        refused(9, 'membership-pending', 'another change is not applied yet'),
+        refused(9, 'membership-pending', 'another membership change has not been applied yet'),
       ]);
       commitChange(member, 'm2');
       expect(ask(member, [{ kind: 'add-voter', id: 'm5' }])[0]).to.deep.include({ kind: 'proposed' });
