@@ -33,6 +33,8 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
       // A request's headers may take 24 KiB, and the middlewares may add 8 KiB.
       'tune.bufsize 32768',
       'tune.maxrewrite 8192',
+      // Each thread keeps this much freed memory. The default holds only 16 such buffers, and the rest cost page faults.
+      'tune.memory.hot-size 8388608',
       'ssl-default-bind-options ssl-min-ver TLSv1.2',
       host.user && `uid ${host.user.uid}`,
       host.user && `gid ${host.user.gid}`,
