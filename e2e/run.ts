@@ -21,6 +21,8 @@ import {
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const node = process.execPath;
+/** With this variable, each of the thousands of Node.js processes starts 0.2 s later. Only the README's test downloads anything. */
+const { NODE_EXTRA_CA_CERTS: extraCertificates, ...inherited } = process.env;
 
 interface Totals {
   passes: number;
@@ -112,7 +114,7 @@ async function runCommand(
     cwd: root,
     stdio: ['ignore', stdout, stderr],
     env: {
-      ...process.env,
+      ...inherited,
       PATH: `${join(root, 'build/tools/bin')}${delimiter}${process.env.PATH ?? ''}${delimiter}/usr/sbin:/sbin`,
       // Fresh worlds of the Raft simulation, besides the fixed ones.
       ENXAME_SIM_SECONDS: process.env.ENXAME_SIM_SECONDS ?? '60',
@@ -162,7 +164,12 @@ async function runMocha(run: MochaRun): Promise<Record<string, FileTotals> | und
   const reporter = ['--reporter', 'e2e/harness/count-reporter.cjs'];
   const except = (run.except ?? []).flatMap((files) => ['--ignore', files]);
   const command = [node, 'node_modules/mocha/bin/mocha.js', ...options, ...reporter, ...except, ...run.files];
-  await runCommand(command, run.output, { ENXAME_TEST_TOTALS: totalsFile, ...run.environment });
+  const downloads = extraCertificates !== undefined && run.files.includes(pathOf('readme'));
+  await runCommand(command, run.output, {
+    ENXAME_TEST_TOTALS: totalsFile,
+    ...(downloads && { NODE_EXTRA_CA_CERTS: extraCertificates }),
+    ...run.environment,
+  });
   if (!existsSync(totalsFile)) return undefined;
   const totals = JSON.parse(readFileSync(totalsFile, 'utf8')) as Record<string, FileTotals>;
   rmSync(totalsFile);

@@ -52,6 +52,8 @@ const benches: Record<string, () => Promise<void>> = {
 };
 
 process.env.PATH = `${join(fileURLToPath(new URL('../../..', import.meta.url)), 'build/tools/bin')}${delimiter}${process.env.PATH}${delimiter}/usr/sbin:/sbin`;
+// With this variable, Node.js takes up to 0.2 s longer to start. Most machines do not set it.
+delete process.env.NODE_EXTRA_CA_CERTS;
 const names = process.argv.slice(2).filter((argument) => argument !== '--quick');
 if (names.length === 0 || names.some((name) => !(name in benches))) {
   console.error(`usage: npm run bench -- ${Object.keys(benches).join(' | ')} [--quick]`);
