@@ -51,7 +51,7 @@ const isIpv6Cidr = (text: string): boolean => {
 
 const flag = rule('true or false', (value) => typeof value === 'boolean');
 const text = rule('a string', isText);
-const texts = listOf('texts', () => true);
+const texts = listOf('strings', () => true);
 const path = rule('an absolute path', (value) => isText(value) && value.startsWith('/'));
 const count = rule('a non-negative integer', (value) => Number.isInteger(value) && (value as number) >= 0);
 const textsByName = rule(
@@ -187,7 +187,7 @@ export const settings = {
   tlskey: works(path, 'The key of `tlscert`. Default: `/etc/docker/key.pem`', exclusive),
   'swarm-default-advertise-addr': works(
     text,
-    'Address or interface that other nodes use to reach this one. Default: that of the default route',
+    "Address or interface that other nodes use to reach this one. Default: the default route's interface",
   ),
   debug: works(flag, 'Same as `log-level` debug', reloads),
   'log-level': works(
@@ -282,19 +282,19 @@ export const settings = {
       (value) => isIP(value) !== 0 || /^(\*\.)?[a-z0-9][a-z0-9.-]*$/i.test(value),
     ),
     state: 'own',
-    meaning: "Extra names for that port's certificate, such as a DNS name or a public address behind NAT",
+    meaning: "Extra names for the API's certificate, such as a DNS name or a public address behind NAT",
   },
   'api-tlscert': {
     rule: path,
     state: 'own',
-    meaning: "That port's certificate chain. Default: one from the cluster's CA",
+    meaning: "The API's certificate chain. Default: a certificate from the cluster's CA",
   },
   'api-tlskey': { rule: path, state: 'own', meaning: 'The key of `api-tlscert`' },
   'live-restore': always(flag, 'Containers keep running while Enxame is stopped'),
   'ip-forward': always(flag, 'Containers reach the network through the machine'),
   'ip-masq': always(flag, "Outgoing traffic uses the machine's address"),
   iptables: always(flag, 'Firewall rules are written with nftables'),
-  ip6tables: always(flag, 'The same for IPv6'),
+  ip6tables: always(flag, 'IPv6 firewall rules are written with nftables'),
   'storage-driver': always(oneOf('overlay2', 'overlay', 'overlayfs'), 'overlay2'),
   'exec-opts': always(
     listOf('native.cgroupdriver=cgroupfs or =systemd', (value) =>
@@ -324,9 +324,9 @@ export const settings = {
   ),
   bridge: works(
     rule('a name', isText),
-    '`none`: there is no network `bridge`, and containers that name no other get only loopback; other names have no effect',
+    '`none` disables the `bridge` network, so containers without another network get only loopback. Other values have no effect',
   ),
-  mtu: works(count, 'MTU of containers on `bridge`. Default: that of the outgoing interface'),
+  mtu: works(count, "MTU of containers on `bridge`. Default: the outgoing interface's MTU"),
   bip: works(
     rule('an address with its prefix, such as 172.17.0.1/16', (value) => isText(value) && isCidr(value)),
     'Address and subnet of the `bridge` network. Default: the first free subnet of `default-address-pools`',
@@ -334,7 +334,7 @@ export const settings = {
   ipv6: works(flag, 'Enable IPv6 on `bridge`'),
   'fixed-cidr-v6': works(
     rule('an IPv6 subnet such as fd00:1::/64', (value) => isText(value) && isIpv6Cidr(value)),
-    'IPv6 subnet of `bridge` if `ipv6` is true. Default: one specific to this machine',
+    'IPv6 subnet of `bridge` if `ipv6` is true. Default: a subnet specific to this machine',
   ),
   'default-address-pools': works(
     rule(

@@ -30,7 +30,7 @@ export interface AuditEntry {
 }
 
 export interface AuditPage {
-  /** Pass as `after` for the next page. Absent on the last page */
+  /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
   items: Array<AuditEntry>;
 }
@@ -54,7 +54,7 @@ export interface Autoscaling {
 }
 
 export interface AutoscalingPage {
-  /** Pass as `after` for the next page. Absent on the last page */
+  /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
   items: Array<Autoscaling>;
 }
@@ -160,7 +160,7 @@ export interface CronJobList {
 
 export interface CronRun {
   number: number;
-  /** When the run was due. For a manual run, when it was requested */
+  /** The time the run was due or, for a manual run, the time it was requested */
   scheduledAt: string;
   trigger: 'schedule' | 'manual';
   state: 'running' | 'succeeded' | 'failed' | 'replaced' | 'skipped';
@@ -322,7 +322,7 @@ export interface Move {
   error?: string;
   /** The new name of the volume that was replaced on the target node */
   replacedVolume?: string;
-  /** The volume's tasks that are not running yet */
+  /** The tasks that use the volume and are not running yet */
   waitingTasks: Array<WaitingTask>;
 }
 
@@ -331,7 +331,7 @@ export interface MoveRequest {
   to: string;
   /** The source node. Required if the volume has data on several nodes */
   from?: string;
-  /** Whether to rename a non-empty volume of the same name on the target node. Otherwise, such a volume makes the move fail */
+  /** Whether to rename a non-empty volume of the same name on the target node. If false, the move fails when such a volume exists */
   replace?: boolean;
 }
 
@@ -349,9 +349,9 @@ export interface NamedRates {
 }
 
 export interface NodePage {
-  /** Pass as `after` for the next page. Absent on the last page */
+  /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
-  /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
+  /** The position in the change stream when this page was read. Pass it as `since` to /enxame/v1/changes */
   position: number;
   items: Array<NodeSummary>;
 }
@@ -407,7 +407,7 @@ export interface RebalancePlan {
 
 export interface RebalanceStatus {
   auto: boolean;
-  /** Set while a manually requested rebalance is running. The moves of that rebalance have numbers above this value */
+  /** Set while a manually requested rebalance is running. Moves numbered higher than this value belong to that rebalance */
   requestedAfter?: number;
   /** The last 100 moves, oldest first */
   moves: Array<TaskMove>;
@@ -525,9 +525,9 @@ export interface ServiceFit {
 }
 
 export interface ServicePage {
-  /** Pass as `after` for the next page. Absent on the last page */
+  /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
-  /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
+  /** The position in the change stream when this page was read. Pass it as `since` to /enxame/v1/changes */
   position: number;
   items: Array<ServiceSummary>;
 }
@@ -589,7 +589,7 @@ export interface Stats {
 }
 
 export interface StatsPage {
-  /** Pass as `after` for the next page. Absent on the last page */
+  /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
   items: Array<Stats>;
   /** Why the configured Redis is not storing history */
@@ -631,9 +631,9 @@ export interface TaskMove {
 }
 
 export interface TaskPage {
-  /** Pass as `after` for the next page. Absent on the last page */
+  /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
-  /** The state that this page shows. Pass it as `since` to /enxame/v1/changes */
+  /** The position in the change stream when this page was read. Pass it as `since` to /enxame/v1/changes */
   position: number;
   items: Array<TaskSummary>;
   /** The number of matching tasks. Returned only if `offset` is set */
@@ -732,7 +732,7 @@ export interface VersionFigures {
   requests: number;
   /** The number of requests that got a 5xx status or no response */
   errors: number;
-  /** The time within which 95% of the responses began, in milliseconds */
+  /** The 95th percentile of the time until a response starts, in milliseconds */
   p95Ms?: number;
 }
 
@@ -782,7 +782,7 @@ export interface Operations {
       query?: {
         /** Page size. Default: 100 */
         limit?: number;
-        /** `next` of the previous page */
+        /** The `next` value from the previous page */
         after?: string;
         /** Return only requests made with the named token */
         token?: string;
@@ -796,7 +796,7 @@ export interface Operations {
       query?: {
         /** Page size. Default: 100 */
         limit?: number;
-        /** `next` of the previous page */
+        /** The `next` value from the previous page */
         after?: string;
         /** Return only the service with this name or ID */
         service?: string;
@@ -914,7 +914,7 @@ export interface Operations {
       query?: {
         /** Page size. Default: 100 */
         limit?: number;
-        /** `next` of the previous page */
+        /** The `next` value from the previous page */
         after?: string;
         /** Return only nodes whose host name contains this text */
         name?: string;
@@ -1044,7 +1044,7 @@ export interface Operations {
       query?: {
         /** Page size. Default: 100 */
         limit?: number;
-        /** `next` of the previous page */
+        /** The `next` value from the previous page */
         after?: string;
         /** Return only services whose name contains this text */
         name?: string;
@@ -1062,7 +1062,7 @@ export interface Operations {
       query?: {
         /** Page size. Default: 100 */
         limit?: number;
-        /** `next` of the previous page */
+        /** The `next` value from the previous page */
         after?: string;
         /** The kind of object to list. Defaults to `services`. `cluster` returns one item with the traffic of all services */
         of?: 'nodes' | 'services' | 'tasks' | 'cluster';
@@ -1089,7 +1089,7 @@ export interface Operations {
       query?: {
         /** Page size. Default: 100 */
         limit?: number;
-        /** `next` of the previous page */
+        /** The `next` value from the previous page */
         after?: string;
         /** Return only tasks of the service with this name or ID */
         service?: string;
@@ -1138,7 +1138,7 @@ export interface Operations {
     };
     response: void;
   };
-  /** List which node has each service slot's local volumes */
+  /** List the node that holds the local volumes of each service slot */
   listVolumeLocations: {
     request: object;
     response: VolumeLocationList;

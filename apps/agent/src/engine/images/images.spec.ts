@@ -326,7 +326,7 @@ describe('image routes', () => {
       method: 'POST',
       body: archive('team/other:1', 'other'),
     });
-    expect(await other.body.text()).to.contain('invalid image archive: no image for linux/s390x in it');
+    expect(await other.body.text()).to.contain('invalid image archive: it contains no image for linux/s390x');
     expect(store.find('team/other:1')).to.equal(undefined);
     expect((await call('POST', '/images/team/hello:1/tag?repo=localhost:5000/x/y&tag=2')).status).to.equal(
       201,
