@@ -4,6 +4,7 @@
  */
 import { build } from 'esbuild';
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -12,12 +13,15 @@ import { basename, join } from 'node:path';
 const programs = {
   enxame: 'dist/apps/cli/src/main.js',
   agent: 'dist/apps/agent/src/main.js',
-  manager: 'dist/apps/manager/src/main.js',
+  manager: 'dist/apps/manager/src/loader/main.js',
   // The manager's thread that writes the Raft log.
   'storage-worker': 'dist/libs/raft/src/wal/storage-worker.js',
   // The agent's thread that checks passwords for the gateway.
   'password-worker': 'dist/apps/agent/src/gateway/password-worker.js',
 };
+
+/** A script whose value is a function, which `manager.js` calls. */
+const managerBundle = { 'manager-bundle': 'dist/apps/manager/src/main.js' };
 
 /** The part of enxame-runtime that is not C. It is started for each container, so it is what Node starts quickest: a script. */
 const scripts = { 'runtime-translator': 'dist/libs/runtime/src/oci/main.js' };
@@ -82,14 +86,9 @@ export async function bundlePrograms(root) {
     outExtension: { '.js': '.cjs' },
     minify: true,
   });
-  const { metafile } = await build({
+  /** @satisfies {import('esbuild').BuildOptions} */
+  const large = {
     ...common,
-    entryPoints: programs,
-    format: 'esm',
-    // Packages written for require() ask for Node's own modules with it.
-    banner: {
-      js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
-    },
     external: absent,
     // The CommonJS build of jsonc-parser resolves its files at run time, so take the ESM one.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
@@ -100,8 +99,30 @@ export async function bundlePrograms(root) {
     sourcemap: 'linked',
     sourcesContent: false,
     plugins: [namesOfPackageFiles, withoutPhoneNumbers],
+  };
+  const manager = await build({
+    ...large,
+    entryPoints: managerBundle,
+    format: 'cjs',
+    banner: { js: '(function (require, bundleUrl) {' },
+    footer: { js: '})' },
+    define: { 'import.meta.url': 'bundleUrl' },
+    supported: { 'dynamic-import': false },
   });
-  const inputs = [...Object.keys(metafile.inputs), ...Object.keys(small.metafile.inputs)];
+  const bundleHash = createHash('sha256')
+    .update(readFileSync(join(folder, 'manager-bundle.js')))
+    .digest('hex');
+  const modules = await build({
+    ...large,
+    entryPoints: programs,
+    format: 'esm',
+    // Packages written for require() ask for Node's own modules with it.
+    banner: {
+      js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
+    },
+    define: { bundleHash: JSON.stringify(bundleHash) },
+  });
+  const inputs = [small, manager, modules].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^empty:/.test(input));
   writeFileSync(
     inputsFile,

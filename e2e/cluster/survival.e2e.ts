@@ -169,6 +169,16 @@ describe('survival of kill -9', function () {
     expect(await containerIds()).to.have.length(6);
   });
 
+  it('of the manager, which starts without its cache of compiled code if that is damaged', async () => {
+    const file = `/run/enxame/${cluster.name}/node-1/manager.code-cache`;
+    const saved = await eventually('the cache', 30_000, async () => readFileSync(file));
+    const damaged = saved.fill(0xff, 1_000);
+    writeFileSync(file, damaged);
+    for (const pid of managers()) process.kill(pid, 'SIGKILL');
+    await eventually('a new cache', 60_000, async () => !readFileSync(file).equals(damaged));
+    expect(await containerIds()).to.have.length(6);
+  });
+
   it('keeps every acknowledged write when the manager is killed among writes', async () => {
     const acknowledged: string[] = [];
     let stop = false;

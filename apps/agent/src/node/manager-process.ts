@@ -126,12 +126,12 @@ export class ManagerProcess {
     // The journal has all that a node says, and bounds it. Its stream outlives this process.
     const output = isJournal() ? 1 : openSync(this.#logFile, 'a', 0o600);
     const startedAt = performance.now();
-    const child = spawn(
-      process.execPath,
-      [...managerHeapFlags(), mainFile, '--config', this.#configFile],
+    const child = spawn(process.execPath, [...managerHeapFlags(), mainFile, '--config', this.#configFile], {
       // A session of its own: it must not end with this process or with the terminal.
-      { detached: true, stdio: ['ignore', output, output] },
-    );
+      detached: true,
+      stdio: ['ignore', output, output],
+      env: { ...process.env, ENXAME_CODE_CACHE: join(config.runDir, 'manager.code-cache') },
+    });
     if (output !== 1) closeSync(output);
     child.once('error', (error) => {
       log('error', 'cannot start the manager process', { error });
