@@ -84,6 +84,34 @@ configs: {settings: {file: settings.txt}}
     expect(await cluster.docker(['stack', 'services', '--format', '{{.Name}}', 'both'])).to.equal('both_db');
   });
 
+  it('plans without changing anything, refuses a wrong label first, and deploys canaries, cron jobs and autoscaled services', async () => {
+    const labelled = (labels: string): string => `
+    image: ${busyboxImage}
+    command: sleep 1d
+    stop_signal: SIGKILL
+    deploy: {update_config: {monitor: 1s}, labels: {${labels}}}`;
+    const project = projectOf({
+      'compose.yaml': `services:
+  report:${labelled('enxame.cron: "0 3 1 1 *"')}
+  worker:${labelled('enxame.scale: 1..3, enxame.scale.cpu: "70"')}
+  web:${labelled('enxame.rollout: cannary, enxame.rollout.step-time: 1s')}
+    environment: {RELEASE: "1"}
+`,
+    });
+    const refused = await project.tryDeploy('-p', 'labels', '--yes');
+    expect(refused.code).to.equal(1);
+    expect(refused.stderr).to.match(/compose\.yaml:12: service web: invalid label enxame\.rollout=cannary/);
+    project.edit('compose.yaml', 'cannary', 'canary');
+    expect(await project.deploy('-p', 'labels', '--dry-run')).to.match(/3 to create[^]*All tasks fit/);
+    expect(await cluster.docker(['service', 'ls', '-q', '-f', 'name=labels_'])).to.equal('');
+
+    expect(await project.deploy('-p', 'labels', '--yes')).to.match(/report +scheduled/);
+    project.edit('compose.yaml', 'RELEASE: "1"', 'RELEASE: "2"');
+    expect(await project.deploy('-p', 'labels', '--yes')).to.include('canary step');
+    expect(await inside('labels_web', 'echo $RELEASE')).to.equal('2');
+    expect(await project.deploy('-p', 'labels')).to.include('labels: 3 unchanged');
+  });
+
   it('ships bound files, applies host settings, continues after Ctrl-C, and exits 1 after a rollback', async () => {
     const project = projectOf({
       'compose.yaml': `

@@ -57,6 +57,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
     fit: await checkFit(client.api, plan, options.prune),
   };
   for (const { file, line, message } of report.warnings) terminal.warn(`${file}:${line}: ${message}`);
+  requireValidLabels(report);
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
   if (options.dryRun || (options.json && !options.yes)) return;
@@ -94,6 +95,14 @@ async function checkFit(
     throw new UserError(
       '"enxame deploy" needs Enxame 0.4.0 or newer on the cluster: run "enxame upgrade", or use "docker stack deploy"',
     );
+  }
+}
+
+/** Otherwise the manager would refuse the service halfway through the deployment. */
+function requireValidLabels({ plan, fit }: Report): void {
+  for (const { spec, service } of plan.services) {
+    const error = fit?.services.find(({ name }) => name === spec.Name)?.labelError;
+    if (error !== undefined) throw new ComposeError(service.at, `service ${service.key}: ${error}`);
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import {
   invalidArgument,
+  isEnxameError,
   isTerminal,
   isWanted,
   satisfiesConstraints,
@@ -24,6 +25,9 @@ import { findPortConflict } from '#libs/network';
 import { dataPlacementOf, TemplateComparison } from '#libs/orchestrator';
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
+import { certificateLabels } from '../certificates/own-certificate.js';
+import { labelGroups } from '../services/label-groups.js';
+import { checkLabels } from '../services/label-rules.js';
 import { explainRefusals } from '../why/node-refusals.js';
 import type { FitDto, ServiceFitDto } from './fit.dto.js';
 
@@ -61,14 +65,24 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
       fields: { ...fields, status },
     })),
   );
-  const results = services.map((service) =>
-    presentFit(
-      view,
-      service,
-      unplaced.find(({ task }) => task.serviceId === service.id),
-    ),
-  );
+  const results = services.map((service) => {
+    const refused = unplaced.find(({ task }) => task.serviceId === service.id);
+    const labelError = labelErrorOf(view, service.spec, input.view.services.get(service.id)?.spec);
+    return { ...presentFit(view, service, refused), ...(labelError !== undefined && { labelError }) };
+  });
   return { fits: results.every(({ fits }) => fits), services: results };
+}
+
+function labelErrorOf(view: ClusterView, spec: ServiceSpec, current?: ServiceSpec): string | undefined {
+  // A certificate's secret may be created together with the service.
+  const groups = labelGroups.filter((group) => group !== certificateLabels);
+  try {
+    checkLabels(view, spec, current, groups);
+    return undefined;
+  } catch (error) {
+    if (isEnxameError(error)) return error.message;
+    throw error;
+  }
 }
 
 function removal(view: ClusterView, name: string): Change[] {

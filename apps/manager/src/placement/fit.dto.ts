@@ -25,6 +25,8 @@ export class ServiceFitDto {
   nodes!: NodeTasksDto[];
   @Field('string', { optional: true }) reason?: string;
   @Field(['string'], { description: 'Why each node cannot take the remaining tasks' }) details!: string[];
+  @Field('string', { optional: true, description: 'Why the manager would refuse the labels of this spec' })
+  labelError?: string;
 }
 
 export class FitDto {

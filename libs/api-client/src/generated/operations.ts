@@ -522,6 +522,8 @@ export interface ServiceFit {
   reason?: string;
   /** Why each node cannot take the remaining tasks */
   details: Array<string>;
+  /** Why the manager would refuse the labels of this spec */
+  labelError?: string;
 }
 
 export interface ServicePage {
