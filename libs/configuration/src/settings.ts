@@ -170,45 +170,68 @@ export const settings = {
     "Directory for the node's sockets and pid files. Default: `/run/enxame/node`",
     exclusive,
   ),
-  hosts: works(hosts, 'Addresses of the Docker API. Default: `unix:///run/docker.sock`', exclusive),
-  group: works(text, 'Group that may use the unix sockets, besides root. Default: `docker`'),
+  hosts: works(
+    hosts,
+    'Addresses that the Docker API listens on. Default: `unix:///run/docker.sock`',
+    exclusive,
+  ),
+  group: works(
+    text,
+    'Group whose members may use the unix sockets in `hosts`. Root always has access. Default: `docker`',
+  ),
   tls: works(
     flag,
-    'TLS with client certificates on `tcp://`. False allows an unencrypted port on addresses other than loopback',
+    'Applies if `tlsverify` is not set. `true` requires TLS and a client certificate on the `tcp://` addresses in `hosts`. `false` allows plain HTTP, even on addresses other than loopback',
     exclusive,
   ),
   tlsverify: works(
     flag,
-    'Turns TLS on. True requires a client certificate signed by `tlscacert`; false admits anyone',
+    'Either value turns TLS on. `true` requires a client certificate signed by `tlscacert`; `false` admits any client',
     exclusive,
   ),
   tlscacert: works(path, 'CA that signs client certificates. Default: `/etc/docker/ca.pem`', exclusive),
-  tlscert: works(path, "The API's certificate. Default: `/etc/docker/cert.pem`", exclusive),
-  tlskey: works(path, 'The key of `tlscert`. Default: `/etc/docker/key.pem`', exclusive),
+  tlscert: works(
+    path,
+    'Server certificate for the `tcp://` addresses in `hosts`. Default: `/etc/docker/cert.pem`',
+    exclusive,
+  ),
+  tlskey: works(path, 'Private key for `tlscert`. Default: `/etc/docker/key.pem`', exclusive),
   'swarm-default-advertise-addr': works(
     text,
-    "Address or interface that other nodes use to reach this one. Default: the default route's interface",
+    "Address or interface that other nodes use to reach this node. Default: the default route's interface",
   ),
-  debug: works(flag, 'Same as `log-level` debug', reloads),
+  debug: works(flag, '`true` is the same as setting `log-level` to `debug`', reloads),
   'log-level': works(
     oneOf('debug', 'info', 'warn', 'error', 'fatal'),
     'Lowest level that is logged. Default: `info`',
     reloads,
   ),
-  labels: works(labels, 'Labels for `engine.labels` constraints, also shown in `docker info`', reloads),
+  labels: works(
+    labels,
+    'Labels of this node that `engine.labels` placement constraints can match. `docker info` shows them',
+    reloads,
+  ),
   'node-generic-resources': works(
     genericResources,
     'Resources that `docker service create --generic-resource` can reserve',
     reloads,
   ),
-  'insecure-registries': works(texts, 'Registries without TLS, as `host:port` or CIDRs', reloads),
+  'insecure-registries': works(
+    texts,
+    'Registries that may be used without TLS, each given as `host:port` or as a subnet in CIDR notation',
+    reloads,
+  ),
   'registry-mirrors': works(urls, 'Mirrors to try before Docker Hub', reloads),
   proxies: works(proxies, 'Proxies for reaching registries'),
   'metrics-addr': works(
     rule('ADDRESS:PORT', (value) => isText(value) && /^(\[[\da-f:]+\]|[\w.-]*):\d{1,5}$/i.test(value)),
     'Address that serves `/metrics` for Prometheus. Default: none',
   ),
-  'log-driver': works(logDriver, 'Log driver of containers. Default: `json-file`', reloads),
+  'log-driver': works(
+    logDriver,
+    'Log driver for containers that do not specify one. Default: `json-file`',
+    reloads,
+  ),
   'log-opts': works(
     textsByName,
     'Options of the default log driver, such as `max-size` and `max-file`',
@@ -222,9 +245,13 @@ export const settings = {
   'dns-search': works(texts, 'Default DNS search domains of containers', reloads),
   'dns-opts': works(texts, 'Default resolver options of containers', reloads),
   init: works(flag, 'Run an init process in containers by default', reloads),
-  ip: works(address, 'Address for published ports that specify none. Default: all addresses', reloads),
+  ip: works(
+    address,
+    'Host address on which a port is published if `-p` gives no address. Default: all addresses',
+    reloads,
+  ),
   'default-runtime': works(text, 'OCI runtime of containers. Default: `enxame`', reloads),
-  'default-shm-size': works(size, 'Size of `/dev/shm`. Default: 64M', reloads),
+  'default-shm-size': works(size, 'Size of `/dev/shm` in containers. Default: 64M', reloads),
   'default-ulimits': works(ulimits, 'Default ulimits of containers', reloads),
   'default-cgroupns-mode': works(
     oneOf('private', 'host'),
@@ -245,7 +272,7 @@ export const settings = {
   'cgroup-parent': works(text, 'Default parent cgroup of containers', reloads),
   'userns-remap': works(
     text,
-    'Map container user IDs to a host range: `default`, `user`, `user:group`, or `auto` for one range per container',
+    'Map container user IDs to a range of host IDs. `default`, `USER` and `USER:GROUP` work as in Docker. `auto` gives each container its own range',
   ),
   'image-cleanup-threshold': {
     state: 'own',
@@ -254,7 +281,7 @@ export const settings = {
       (value) => typeof value === 'number' && value >= 0 && value <= 100,
     ),
     meaning:
-      'Disk use above which [unused images are removed](images.md#cleaning-up); 100 for never. Default: 85',
+      '[Unused images are removed](images.md#cleaning-up) when the disk is fuller than this percentage. 100 turns the cleanup off. Default: 85',
   },
   redis: {
     state: 'own',
@@ -263,18 +290,18 @@ export const settings = {
       (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value),
     ),
     meaning:
-      'Where managers store [events and stats](metrics.md#redis), so that they survive a leader change. Default: in memory',
+      'Redis server in which managers store [events and stats](metrics.md#redis), so that this data survives a leader change. By default, the data is kept in memory',
   },
   encryption: {
     rule: oneOf(...trafficEncryptions),
     state: 'own',
     meaning:
-      'Encrypt [traffic between nodes](networking.md#encryption) in a cluster that this node creates: all, none, or only for public addresses. Default: `auto`',
+      'Which [traffic between nodes](networking.md#encryption) is encrypted. Applies when this node creates a cluster. `on`: all traffic. `off`: only networks with `--opt encrypted`. `auto`: those networks, and traffic between two nodes if either has a public address or they are behind different routers. Default: `auto`',
   },
   'api-addr': {
     rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
     state: 'own',
-    meaning: 'Address where a manager accepts [API tokens](api.md). Default: `:7443`',
+    meaning: 'Address on which a manager serves HTTPS to clients with [API tokens](api.md). Default: `:7443`',
   },
   'api-names': {
     rule: listOf(
@@ -282,66 +309,73 @@ export const settings = {
       (value) => isIP(value) !== 0 || /^(\*\.)?[a-z0-9][a-z0-9.-]*$/i.test(value),
     ),
     state: 'own',
-    meaning: "Extra names for the API's certificate, such as a DNS name or a public address behind NAT",
+    meaning:
+      'Extra names to include in the server certificate for `api-addr`, such as a DNS name or a public address behind NAT',
   },
   'api-tlscert': {
     rule: path,
     state: 'own',
-    meaning: "The API's certificate chain. Default: a certificate from the cluster's CA",
+    meaning: "Your own certificate chain for `api-addr`. Default: a certificate from the cluster's CA",
   },
-  'api-tlskey': { rule: path, state: 'own', meaning: 'The key of `api-tlscert`' },
+  'api-tlskey': { rule: path, state: 'own', meaning: 'Private key for `api-tlscert`' },
   'live-restore': always(flag, 'Containers keep running while Enxame is stopped'),
-  'ip-forward': always(flag, 'Containers reach the network through the machine'),
-  'ip-masq': always(flag, "Outgoing traffic uses the machine's address"),
+  'ip-forward': always(flag, 'The machine forwards network traffic for its containers'),
+  'ip-masq': always(flag, "Outgoing traffic from containers uses the machine's address"),
   iptables: always(flag, 'Firewall rules are written with nftables'),
   ip6tables: always(flag, 'IPv6 firewall rules are written with nftables'),
-  'storage-driver': always(oneOf('overlay2', 'overlay', 'overlayfs'), 'overlay2'),
+  'storage-driver': always(oneOf('overlay2', 'overlay', 'overlayfs'), 'The storage driver is overlay2'),
   'exec-opts': always(
     listOf('native.cgroupdriver=cgroupfs or =systemd', (value) =>
       /^native\.cgroupdriver=(cgroupfs|systemd)?$/.test(value),
     ),
-    'The node creates its cgroups itself, in /enxame/node; on cgroup v2, limits of enxame.service do not apply to containers',
+    'Enxame creates cgroups under `/enxame/node` without using systemd. On cgroup v2, resource limits that you set on `enxame.service` do not apply to containers',
     (value) =>
       (value as string[]).some((one) => one.endsWith('=systemd'))
         ? 'requests the systemd cgroup driver, but Enxame manages cgroups itself'
         : undefined,
   ),
-  'firewall-backend': always(oneOf('nftables'), 'nftables'),
+  'firewall-backend': always(oneOf('nftables'), 'Firewall rules are written with nftables'),
   'userland-proxy': always(flag, 'The kernel forwards published ports, without a proxy', () => undefined),
   'userland-proxy-path': always(path, 'There is no userland proxy'),
-  features: always(flagsByName, 'Clients choose their builder, and there is one image store', (value) =>
-    (value as Record<string, boolean>)['cdi'] ? 'requests CDI devices, which are not supported' : undefined,
+  features: always(
+    flagsByName,
+    'Each client chooses between BuildKit and the classic builder. Enxame has only one image store',
+    (value) =>
+      (value as Record<string, boolean>)['cdi'] ? 'requests CDI devices, which are not supported' : undefined,
   ),
   builder: {
-    ...works(builder, '`gc` prunes the build cache to these limits after builds. Default: no limit'),
+    ...works(
+      builder,
+      '`gc` sets size limits for the build cache, which is pruned to those limits after each build. Default: no limit',
+    ),
     objection: (value) =>
       'entitlements' in (value as object) ? 'has entitlements, which have no effect' : undefined,
   },
   runtimes: works(
     runtimes,
-    'Extra runtimes for `--runtime`. Installed `crun` and `runc` are found automatically',
+    'Extra runtimes for `--runtime`. `crun` and `runc` are found automatically if they are installed',
     reloads,
   ),
   bridge: works(
     rule('a name', isText),
     '`none` disables the `bridge` network, so containers without another network get only loopback. Other values have no effect',
   ),
-  mtu: works(count, "MTU of containers on `bridge`. Default: the outgoing interface's MTU"),
+  mtu: works(count, "MTU of containers on the `bridge` network. Default: the outgoing interface's MTU"),
   bip: works(
     rule('an address with its prefix, such as 172.17.0.1/16', (value) => isText(value) && isCidr(value)),
     'Address and subnet of the `bridge` network. Default: the first free subnet of `default-address-pools`',
   ),
-  ipv6: works(flag, 'Enable IPv6 on `bridge`'),
+  ipv6: works(flag, 'Enable IPv6 on the `bridge` network'),
   'fixed-cidr-v6': works(
     rule('an IPv6 subnet such as fd00:1::/64', (value) => isText(value) && isIpv6Cidr(value)),
-    'IPv6 subnet of `bridge` if `ipv6` is true. Default: a subnet specific to this machine',
+    'IPv6 subnet of the `bridge` network, used if `ipv6` is true. Default: a subnet specific to this machine',
   ),
   'default-address-pools': works(
     rule(
       'a list such as [{"base": "10.10.0.0/16", "size": 24}]',
       (value) => Array.isArray(value) && value.every(isPool),
     ),
-    'IPv4 subnets for `bridge` and other local networks. Default: 172.17.0.0/16 and the following ones',
+    'Address ranges from which `bridge` and other local networks get their IPv4 subnets. By default, subnets start at 172.17.0.0/16',
   ),
   'default-network-opts': works(
     rule(
@@ -350,16 +384,24 @@ export const settings = {
     ),
     'Default options of local networks, by driver. `docker network create -o` overrides them',
   ),
-  icc: works(flag, 'Containers on `bridge` can reach each other. Default: true'),
+  icc: works(flag, 'Allow containers on the `bridge` network to reach each other. Default: true'),
   'shutdown-timeout': works(
     count,
-    'Seconds a container gets to stop during `enxame sweep` or removal. Default: its own timeout, at most 10',
+    'Maximum number of seconds to wait for each container to stop when you run `enxame sweep` or uninstall Enxame. A container with a shorter stop timeout keeps that timeout. Default: 10',
   ),
-  'max-concurrent-downloads': works(count, 'Layers downloaded in parallel; 0 for no limit', reloads),
-  'max-concurrent-uploads': works(count, 'Layers uploaded in parallel; 0 for no limit', reloads),
+  'max-concurrent-downloads': works(
+    count,
+    'Maximum number of layers to download in parallel; 0 for no limit',
+    reloads,
+  ),
+  'max-concurrent-uploads': works(
+    count,
+    'Maximum number of layers to upload in parallel; 0 for no limit',
+    reloads,
+  ),
   'max-download-attempts': works(
     rule('a positive integer', (value) => Number.isInteger(value) && (value as number) > 0),
-    'Download attempts per layer',
+    'Maximum number of attempts to download each layer',
     reloads,
   ),
 } as const satisfies Record<string, Setting>;

@@ -16,12 +16,13 @@ export const stackLabels: LabelGroup = {
     {
       name: aliasesLabel,
       summary:
-        'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links`.',
+        'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links` in the Compose file.',
       example: 'postgres,database',
     },
     {
       name: buildLabel,
-      summary: 'A hash of the build sources and the digest of the resulting image. Set by `enxame deploy`.',
+      summary:
+        'Set by `enxame deploy`. Records two values: a hash of the build sources, and the digest of the image that was built from them.',
       example: 'HASH@sha256:DIGEST',
     },
   ],

@@ -69,7 +69,8 @@ export const placementLabels: LabelGroup = {
   labels: [
     {
       name: placementLabel,
-      summary: '`spread` puts tasks on the emptiest nodes. `pack` fills the fullest node first.',
+      summary:
+        '`spread` puts tasks on the emptiest nodes. `pack` puts each task on the fullest node that still has room for it.',
       example: 'pack',
       default: 'spread',
     },

@@ -64,7 +64,7 @@ export const certificateLabels: LabelGroup = {
     {
       name: label,
       summary:
-        "The secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, list both.",
+        "The name of the secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, list both secrets.",
       example: 'shop_tls',
     },
   ],

@@ -21,7 +21,7 @@ export const gatewayLabels: LabelGroup = {
     {
       name: httpLabel,
       summary:
-        'Host names that the gateway routes to the service, separated by commas. Each may start with `*.` and end with a path.',
+        'Host names that the gateway routes to the service, separated by commas. Each name may start with `*.` and may be followed by a path.',
       example: 'example.com,*.example.com,example.org/api',
     },
     {
@@ -37,7 +37,7 @@ export const gatewayLabels: LabelGroup = {
     },
     {
       name: redirectLabel,
-      summary: 'Redirect plain HTTP to HTTPS once the host has a certificate.',
+      summary: 'Redirect plain HTTP to HTTPS once the gateway has a certificate for the host name.',
       example: 'false',
       default: 'true',
     },

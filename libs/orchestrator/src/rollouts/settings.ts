@@ -115,7 +115,7 @@ export const rolloutLabels: LabelGroup = {
     },
     {
       name: `${strategyLabel}.steps`,
-      summary: "The canary's share of the traffic at each step, in percent.",
+      summary: 'The percentage of traffic that the new version receives at each canary step.',
       example: '5,25,50',
       default: defaults.steps,
     },
@@ -128,20 +128,20 @@ export const rolloutLabels: LabelGroup = {
     {
       name: `${strategyLabel}.max-errors`,
       summary:
-        "How far the new version's rate of 5xx responses may exceed the old version's rate, in percentage points.",
+        "The new version's rate of 5xx responses may exceed the old version's rate by at most this many percentage points.",
       example: '0.5%',
       default: defaults['max-errors'],
     },
     {
       name: `${strategyLabel}.promote`,
       summary:
-        '`manual` waits for `enxame rollout promote` after the last canary step, or before the blue-green switch.',
+        'With `manual`, the rollout waits until you run `enxame rollout promote`. A canary rollout waits after its last step, and a blue-green rollout waits before it switches traffic.',
       example: 'manual',
       default: defaults.promote,
     },
     {
       name: `${strategyLabel}.deadline`,
-      summary: `Fail a rollout in which no new task starts for this long. Without \`${strategyLabel}\` there is no default.`,
+      summary: `An update fails if no new task starts for this long. The default applies only if \`${strategyLabel}\` is set.`,
       example: '2m',
       default: defaults.deadline,
     },

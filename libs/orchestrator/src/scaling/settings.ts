@@ -137,14 +137,14 @@ export const scaleLabels: LabelGroup = {
     {
       name: label.cpu,
       summary:
-        "Target CPU use per task, as a percentage of the task's CPU reservation. Without a reservation, the limit is used. Without either, one CPU is used. The default applies if no other target is set.",
+        "Target CPU use per task, as a percentage of the task's CPU reservation. If the task has no reservation, the percentage refers to its CPU limit, or to one CPU if it has no limit either. The default applies only if the service has no other scaling target.",
       example: '50',
       default: String(defaults.cpu),
     },
     {
       name: label.memory,
       summary:
-        "Target memory use per task, as a percentage of the task's memory reservation. Without a reservation, the limit is used.",
+        "Target memory use per task, as a percentage of the task's memory reservation. If the task has no reservation, the percentage refers to its memory limit.",
       example: '80',
     },
     { name: label.requests, summary: 'Target number of open requests per task.', example: '10' },
@@ -156,20 +156,21 @@ export const scaleLabels: LabelGroup = {
     },
     {
       name: label.urlTarget,
-      summary: 'Target value per task for the number reported at `enxame.scale.url`.',
+      summary:
+        'How much of the number reported at `enxame.scale.url` one task should handle, such as 100 queued jobs per task.',
       example: '100',
       default: String(defaults.urlTarget),
     },
     {
       name: label.downAfter,
-      summary: 'How long the load must stay lower before replicas are removed.',
+      summary: 'How long to wait after the load drops before removing replicas.',
       example: '1m',
       default: defaults.downAfter,
     },
     {
       name: label.idle,
       summary:
-        'How long the service keeps running after its last request. Applies only with a minimum of 0 replicas.',
+        'How long the service keeps running after its last request. Applies only if the minimum in `enxame.scale` is 0.',
       example: '30m',
       default: defaults.idle,
     },

@@ -8,7 +8,7 @@ export const volumeLabels: LabelGroup = {
     {
       name: volumesLabel,
       summary:
-        'With `pinned`, a task waits for the node that has its volumes. The task never starts on another node with empty volumes.',
+        'With `pinned`, a task runs only on the node that has its volumes. If that node is unavailable, the task waits instead of starting with empty volumes on another node.',
       example: 'pinned',
     },
   ],
