@@ -81,7 +81,7 @@ describe('a node that gives containers users of their own', function () {
       }
       const intoMemory = await cluster.tryDocker(['cp', file, 'files:/memory/']);
       expect(intoMemory.stderr).to.contain(
-        'cannot write to a tmpfs of a container that uses a user namespace',
+        'cannot copy files into a tmpfs mount, because the container uses a user namespace',
       );
       expect(await docker('diff', 'files')).to.contain('A /etc/of-root');
     } finally {

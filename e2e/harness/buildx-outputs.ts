@@ -112,7 +112,9 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
     await cluster.docker(['rm', 'other']);
     writeFileSync(join(path, 'sh'), programFor(other), { mode: 0o755 });
     const refused = await build('--platform', `linux/${other}`, '-f', join(path, 'foreign.Dockerfile'), path);
-    expect(refused.stderr).to.match(new RegExp(`cannot run programs for linux/${other}. Emulate them`));
+    expect(refused.stderr).to.match(
+      new RegExp(`cannot run programs for linux/${other}. Install qemu-user-static`),
+    );
   });
 }
 

@@ -73,7 +73,7 @@ function refuseMissing(query: URLSearchParams): void {
     throw invalidArgument('the "session" parameter needs BuildKit (version=2)');
   if (queryFlag(query, 'squash')) {
     throw invalidArgument(
-      'squash is only supported with experimental mode, which this version does not have',
+      'squash is only supported with experimental mode, which this version of Enxame does not have',
     );
   }
   if (!['', '[]', 'null'].includes(query.get('outputs') ?? '')) {
@@ -98,7 +98,9 @@ export function jsonOf(query: URLSearchParams, name: string): unknown {
   try {
     return JSON.parse(text) ?? undefined;
   } catch (error) {
-    throw new EnxameError('invalid-argument', `error reading ${name}: not JSON`, { cause: error });
+    throw new EnxameError('invalid-argument', `error reading ${name}: the value is not JSON`, {
+      cause: error,
+    });
   }
 }
 

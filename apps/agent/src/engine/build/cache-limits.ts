@@ -27,7 +27,9 @@ export class CacheLimits {
     if (limits.length === 0 || this.#timer !== undefined) return;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
-      this.keep().catch((error: unknown) => log(error, 'cannot prune the build cache to its limits'));
+      this.keep().catch((error: unknown) =>
+        log(error, 'cannot prune the build cache to keep it within the configured limits'),
+      );
     }, pauseMs).unref();
   }
 

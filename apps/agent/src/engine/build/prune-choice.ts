@@ -127,7 +127,7 @@ function bytesOf(query: URLSearchParams, name: string): number {
   if (!/^\d{1,15}$/.test(text))
     throw new EnxameError(
       'invalid-argument',
-      `${name} must be a number of bytes, not ${JSON.stringify(text)}`,
+      `the "${name}" parameter must be a number of bytes, not ${JSON.stringify(text)}`,
     );
   return Number(text);
 }

@@ -92,7 +92,7 @@ describe('docker builder prune', () => {
     ['filters={"id":["a","b"]}', "filter 'id' takes one value"],
     ['filters={"colour":["red"]}', "invalid filter 'colour'"],
     ['filters={"id":["("]}', "invalid filter 'id~=('"],
-    ['keep-storage=1GB', 'keep-storage must be a number of bytes'],
+    ['keep-storage=1GB', '"keep-storage" parameter must be a number of bytes'],
   ];
   for (const [query, message] of refused) {
     it(`refuses ${query}`, () =>

@@ -32,7 +32,10 @@ export function gitPlaceOf(text: string): GitPlace | undefined {
   const [before = '', fragment = ''] = text.split('#', 2);
   const [address = '', query] = before.split('?', 2);
   if (query !== undefined && fragment !== '')
-    throw new EnxameError('invalid-argument', `${text}: select a revision with either "?" or "#", not both`);
+    throw new EnxameError(
+      'invalid-argument',
+      `invalid repository URL ${text}: select a revision with either "?" or "#", not both`,
+    );
   const [inFragment = '', folderInFragment = ''] = fragment.split(':', 2);
   const { ref = inFragment, folder = folderInFragment, commit } = placeInQuery(query ?? '');
   if (ref.startsWith('-')) throw new EnxameError('invalid-argument', `invalid refspec: ${ref}`);

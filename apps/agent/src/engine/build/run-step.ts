@@ -86,7 +86,7 @@ function withPlatform(error: unknown, image: Image | undefined): unknown {
     return error;
   return new EnxameError(
     error.code,
-    `${error.message}: this node (${platformText(host)}) cannot run programs for ${platformText(image)}. Emulate them by installing qemu-user-static and binfmt-support, or run the step in a stage that starts with FROM --platform=$BUILDPLATFORM`,
+    `${error.message}: this node (${platformText(host)}) cannot run programs for ${platformText(image)}. Install qemu-user-static and binfmt-support to emulate that platform, or run the step in a stage that starts with FROM --platform=$BUILDPLATFORM`,
     { cause: error },
   );
 }

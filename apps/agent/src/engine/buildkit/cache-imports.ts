@@ -186,11 +186,14 @@ async function readWhole(
   { digest, size }: Pick<ContentDescriptor, 'digest' | 'size'>,
 ): Promise<Buffer> {
   if (size > configBytesMax)
-    throw new EnxameError('invalid-argument', `the cache's config has more than ${configBytesMax} bytes`);
+    throw new EnxameError(
+      'invalid-argument',
+      `the imported cache's config is larger than ${configBytesMax} bytes`,
+    );
   const chunks: Buffer[] = [];
   for await (const chunk of source.blob(digest)) chunks.push(chunk);
   const bytes = Buffer.concat(chunks);
   if (digestOf(bytes) !== digest)
-    throw new EnxameError('data-damaged', `the cache's config does not match its digest ${digest}`);
+    throw new EnxameError('data-damaged', `the imported cache's config does not match its digest ${digest}`);
   return bytes;
 }

@@ -66,7 +66,8 @@ export class ClientBuilds {
 
   /** The build of that reference, whether it has begun or not. */
   at(reference: string): ClientBuild {
-    if (reference === '') throw new EnxameError('invalid-argument', 'a build needs a reference');
+    if (reference === '')
+      throw new EnxameError('invalid-argument', 'the request has no build reference (build ID)');
     const present = this.#builds.get(reference);
     if (present !== undefined) return present;
     const build = new ClientBuild(this.#deps, this.#sessions, () => this.#builds.delete(reference));
@@ -105,7 +106,7 @@ export class ClientBuild {
   #end(): void {
     clearTimeout(this.#idle);
     // Rejecting changes nothing where the build has begun.
-    this.#begun.reject(new EnxameError('not-found', 'the build was never requested'));
+    this.#begun.reject(new EnxameError('not-found', 'the client never started this build'));
     this.progress.end();
     setTimeout(this.#forget, endedKeptMs).unref();
   }
@@ -120,7 +121,7 @@ export class ClientBuild {
   /** Lasts until all is exported. Returns what the client is told of the result. */
   async run(order: BuildOrder): Promise<Record<string, string>> {
     const { session, frontend, exporters, cacheExports = [], signal, context, entitlements = [] } = order;
-    if (this.#isAsked) throw new EnxameError('conflict', 'this build has already been requested');
+    if (this.#isAsked) throw new EnxameError('conflict', 'the client has already started this build');
     this.#isAsked = true;
     clearTimeout(this.#idle);
     const work = this.#deps.images.work();
@@ -182,7 +183,7 @@ export class ClientBuild {
   filesAt(reference: string): SourceTree {
     const files = this.#files.get(reference);
     if (files === undefined)
-      throw new EnxameError('not-found', `this build has no files for result ${reference}`);
+      throw new EnxameError('not-found', `this build has no files for the result with ID ${reference}`);
     return files;
   }
 
@@ -243,7 +244,7 @@ export class ClientBuild {
     const files = this.#files.get(result.reference);
     const found = files === undefined ? this.#results.get(result.reference) : await this.#imageOf(files);
     if (found === undefined && result.reference !== '')
-      throw new EnxameError('not-found', `this build has no result ${result.reference}`);
+      throw new EnxameError('not-found', `this build has no result with ID ${result.reference}`);
     this.#verdict.resolve({ result: found });
   }
 

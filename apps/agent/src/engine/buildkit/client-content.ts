@@ -38,11 +38,14 @@ export class ClientContent implements ContentSource, ContentTarget {
       chunks.push(chunk);
       length += chunk.length;
       if (length > documentBytesMax)
-        throw new EnxameError('invalid-argument', `${reference} is larger than ${documentBytesMax} bytes`);
+        throw new EnxameError(
+          'invalid-argument',
+          `blob ${reference} from the client is larger than ${documentBytesMax} bytes`,
+        );
     }
     const bytes = Buffer.concat(chunks);
     if (digestOf(bytes) !== reference)
-      throw new EnxameError('data-damaged', `${reference} does not match its digest`);
+      throw new EnxameError('data-damaged', `blob ${reference} from the client does not match its digest`);
     return bytes;
   }
 
@@ -72,7 +75,7 @@ export class ClientContent implements ContentSource, ContentTarget {
     ): Promise<number> => {
       await call.send({ ...about, ...message });
       const { done, value } = await answers.next();
-      if (done === true) throw new EnxameError('unavailable', `the client did not accept ${digest}`);
+      if (done === true) throw new EnxameError('unavailable', `the client did not accept blob ${digest}`);
       return value.offset;
     };
     const nothing = Buffer.alloc(0);

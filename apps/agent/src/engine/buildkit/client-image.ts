@@ -60,6 +60,6 @@ async function manifestOf(
   if (document.kind === 'manifest') return document;
   const chosen = choosePlatform(document.manifests, platform);
   if (chosen === undefined)
-    throw new EnxameError('not-found', `${digest} has no image for ${platformText(platform)}`);
+    throw new EnxameError('not-found', `image index ${digest} has no image for ${platformText(platform)}`);
   return manifestOf(source, chosen.digest, platform);
 }

@@ -93,7 +93,10 @@ export async function* receiveFolder(
   const stats: Stat[] = [];
   for (let packet = await next(); packet.stat !== undefined; packet = await next()) {
     if (stats.length === filesMax)
-      throw new EnxameError('invalid-argument', `the directory has more than ${filesMax} files`);
+      throw new EnxameError(
+        'invalid-argument',
+        `the directory sent by the client has more than ${filesMax} files`,
+      );
     stats.push(packet.stat);
   }
   const find = await kept?.(stats.reduce((sum, { size }) => sum + Number(size), 0));

@@ -260,7 +260,7 @@ function clientOf(
       ) {
         throw new EnxameError(
           'not-implemented',
-          `the build context ${name}=${place.split(':')[0]}:... is not available in this version`,
+          `build context ${name}: the source type "${place.split(':')[0]}:" is not available in this version`,
         );
       }
       const { files: there } = await files.remote(place);

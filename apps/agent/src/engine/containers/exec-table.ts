@@ -61,7 +61,10 @@ export class ExecTable {
     const idle = [...this.#entries.values()].filter(({ phase }) => phase !== 'running');
     const leaving = idle.find(({ phase }) => phase === 'exited') ?? idle[0];
     if (leaving === undefined) {
-      throw new EnxameError('resource-exhausted', `this node has reached its limit of ${entriesMax} execs`);
+      throw new EnxameError(
+        'resource-exhausted',
+        `this node has reached its limit of ${entriesMax} running exec commands`,
+      );
     }
     this.#entries.delete(leaving.id);
   }

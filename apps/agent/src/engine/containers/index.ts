@@ -60,7 +60,9 @@ export function createContainerEngine(options: Omit<ContainerRouteDependencies, 
     },
     start() {
       remover.start();
-      options.runtime.resume().catch((error: unknown) => options.log(error, 'cannot restart containers'));
+      options.runtime
+        .resume()
+        .catch((error: unknown) => options.log(error, 'cannot restart containers after the agent started'));
       const stops = [
         options.runtime.watch((event) => {
           if (event.type === 'destroy') execs.forget(event.id);

@@ -38,7 +38,7 @@ async function processTable(args: string[]): Promise<string> {
     return stdout;
   } catch (error) {
     const stderr = error instanceof Error && 'stderr' in error ? String(error.stderr).trim() : '';
-    throw new EnxameError('invalid-argument', `ps: ${stderr || 'cannot be run on this node'}`, {
+    throw new EnxameError('invalid-argument', `ps: ${stderr || 'the command cannot be run on this node'}`, {
       cause: error,
     });
   }

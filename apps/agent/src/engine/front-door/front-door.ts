@@ -161,7 +161,10 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
   /** Another engine may own the path. The node then runs without it. */
   const openShared = (listener: ApiListener): Promise<void> =>
     open({ ...listener, isShared: true }).catch((error: unknown) =>
-      options.log(error, `cannot open an additional API socket; use ${config.apiSocket}`),
+      options.log(
+        error,
+        `cannot open an additional API socket; connect to the main socket ${config.apiSocket} instead`,
+      ),
     );
 
   const sockets = new Set<Socket>();

@@ -159,7 +159,7 @@ export class ClusterNetworks {
     if (address === undefined)
       throw new EnxameError(
         'internal',
-        `Could not attach to network ${place.name}: ${error ?? 'no address'}`,
+        `Could not attach to network ${place.name}: ${error ?? 'no IP address was assigned'}`,
       );
     return this.#linkAt(id, link, address);
   }
@@ -222,7 +222,10 @@ export class ClusterNetworks {
       const mustMove = config.network.interfaces.some((link) => this.#newAddressOf(link) !== undefined);
       if (!mustMove || pid === 0 || this.#joining.has(config.id)) continue;
       inTurn(config.id, (state) => this.#move(state)).catch((error: unknown) => {
-        log(describeError(error), `cannot move container ${config.id} to its new addresses`);
+        log(
+          describeError(error),
+          `cannot give container ${config.id} the new IP addresses that the cluster assigned to it`,
+        );
       });
     }
   }

@@ -81,7 +81,7 @@ function placeIn(
     if (wanted !== undefined && wantedIpv6 !== undefined)
       throw new EnxameError(
         'not-implemented',
-        `cannot use both --ip and --ip6: on the cluster network ${ofCluster.name}, one address is derived from the other`,
+        `cannot use both --ip and --ip6: on the cluster network ${ofCluster.name}, a container's IPv4 address determines its IPv6 address`,
       );
     return {
       name: `eth${place.index}`,

@@ -10,7 +10,10 @@ const nameOption = `${prefix}ifname`;
 export function checkEndpointOptions(options: Readonly<Record<string, string>>): void {
   const name = options[nameOption];
   if (name && (!devicePattern.test(name) || name === 'lo'))
-    throw new EnxameError('invalid-argument', `invalid ${nameOption}: "${name}"`);
+    throw new EnxameError(
+      'invalid-argument',
+      `invalid ${nameOption}: "${name}" is not allowed as an interface name`,
+    );
   sysctlsOf(options, 'eth0');
 }
 

@@ -73,9 +73,9 @@ export function checkLocalRequest(body: LocalNetworkCreateDto): void {
   if (ipv6Count <= 1 && configs.length - ipv6Count <= 1) return;
   if (driver === 'bridge')
     throw new EnxameError('forbidden', "bridge driver doesn't support multiple subnets");
-  if (isPluginDriver(driver)) throw missing(`more than one subnet per address family on a ${driver} network`);
+  if (isPluginDriver(driver)) throw missing(`using more than one IPv4 or IPv6 subnet on a ${driver} network`);
 }
 
 function missing(what: string): EnxameError {
-  return new EnxameError('not-implemented', `${what}: not available in this version`);
+  return new EnxameError('not-implemented', `${what} is not available in this version`);
 }

@@ -69,7 +69,10 @@ export class NetworkMaker {
 
   #keepConfig(body: LocalNetworkCreateDto): string {
     if (body.ConfigFrom?.Network)
-      throw new EnxameError('forbidden', 'a configuration network cannot be created from another one');
+      throw new EnxameError(
+        'forbidden',
+        'a configuration network (--config-only) cannot be created from another configuration network (--config-from)',
+      );
     checkLocalRequest({ ...body, ConfigOnly: false });
     const record: NetworkConfigRecord = {
       id: newNetworkId(),
@@ -167,7 +170,7 @@ export class NetworkMaker {
       .take(async () => {
         for (const record of unused()) await this.remove(record);
       })
-      .catch((error: unknown) => log(error, "cannot remove this node's part of a cluster network"));
+      .catch((error: unknown) => log(error, 'cannot remove an unused cluster network from this node'));
   }
 
   async #createByPlugin(record: LocalNetworkRecord): Promise<void> {

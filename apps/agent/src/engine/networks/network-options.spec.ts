@@ -33,7 +33,7 @@ describe('options of networks', () => {
     [
       'bridge.gateway_mode_ipv6',
       'routed',
-      'com.docker.network.bridge.gateway_mode_ipv6=routed: not available',
+      'com.docker.network.bridge.gateway_mode_ipv6=routed is not available',
     ],
     ['bridge.name', 'br7', { device: 'br7', ...plain }],
     ['bridge.name', 'longer-than-15-is', 'invalid com.docker.network.bridge.name: longer-than-15-is'],

@@ -49,7 +49,7 @@ export function bridgeOptionsOf(options: Options): BridgeOptions {
     if (Object.hasOwn(fixedOptions, name) && fixedOptions[name] !== value)
       throw new EnxameError(
         'not-implemented',
-        `the network option ${name}=${value}: not available in this version`,
+        `the network option ${name}=${value} is not available in this version`,
       );
   }
   const mtu = matching(options, names.mtu, /^\d{2,5}$/);

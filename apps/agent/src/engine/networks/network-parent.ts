@@ -61,7 +61,7 @@ export function bridgeOf(
   if (!isMade && hasIpv6)
     throw new EnxameError(
       'not-implemented',
-      `the network option com.docker.network.bridge.name=${device}: IPv6 on an existing device is not available in this version`,
+      `cannot enable IPv6 on the network: com.docker.network.bridge.name=${device} names a device that already exists. IPv6 on an existing device is not available in this version`,
     );
   return { device, isMade, ...(isSwitched ? { isSwitched } : {}) };
 }

@@ -127,7 +127,10 @@ export function readPluginConfig(bytes: Buffer): PluginConfig {
   const socket = face.Socket ?? '';
   // It becomes a part of a path on the node.
   if (socket.includes('/') || socket === '..')
-    throw new EnxameError('invalid-argument', 'Interface.Socket must be the name of a file');
+    throw new EnxameError(
+      'invalid-argument',
+      'invalid plugin config: Interface.Socket must be a file name, not a path',
+    );
   return {
     ...(given.DockerVersion === undefined ? {} : { DockerVersion: given.DockerVersion }),
     Description: given.Description ?? '',

@@ -115,11 +115,13 @@ function mountOf(
   const options = Options ?? [];
   const target = Destination;
   if (!target.startsWith('/'))
-    throw invalidArgument(`mount ${Name}: the destination must be an absolute path`);
+    throw invalidArgument(`invalid plugin mount ${Name}: the destination must be an absolute path`);
   if (Type === 'tmpfs') return tmpfsOf(target, options.join(','));
   const recursive = options.includes('rbind');
   if (Type !== 'bind' && !recursive && !options.includes('bind'))
-    throw invalidArgument(`mount ${Name}: the mount type must be "bind" or "tmpfs", not "${Type}"`);
+    throw invalidArgument(
+      `invalid plugin mount ${Name}: the mount type must be "bind" or "tmpfs", not "${Type}"`,
+    );
   if (Source === null) throw invalidArgument('mount source is not specified');
   const isState = `${Source}/`.startsWith(`${dockerPlugins}/`);
   const propagation = options.find((option) => propagations.includes(option));

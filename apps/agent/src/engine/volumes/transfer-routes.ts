@@ -65,7 +65,10 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
   };
   const commit = async (name: string, { moveId, digest, labels }: CommitDto): Promise<string | null> => {
     if (staged.get(name) !== digest)
-      throw new EnxameError('conflict', `the copy of volume ${name} no longer exists`);
+      throw new EnxameError(
+        'conflict',
+        `cannot finish moving volume ${name}: the copy sent to the target node no longer exists`,
+      );
     const existing = volumes.get(name);
     if (existing !== undefined) requireIdle(deps, name);
     staged.delete(name);

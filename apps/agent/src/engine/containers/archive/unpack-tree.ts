@@ -57,7 +57,7 @@ export async function unpackTree(options: UnpackOptions): Promise<void> {
     if (errorCodeOf(error) === 'EOVERFLOW') {
       throw new EnxameError(
         'failed-precondition',
-        'cannot write to a tmpfs of a container that uses a user namespace',
+        'cannot copy files into a tmpfs mount, because the container uses a user namespace',
         { cause: error },
       );
     }

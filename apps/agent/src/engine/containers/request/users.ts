@@ -28,7 +28,8 @@ export function usersAsked({ UsernsMode, SecurityOpt }: HostConfigDto): Containe
     if (name === 'size') count = numbersOf(option, value, 1)[0];
     else if (name === 'uidmapping') users.uids.push(mappingOf(option, value));
     else if (name === 'gidmapping') users.gids.push(mappingOf(option, value));
-    else throw invalidArgument(`invalid user namespace option: ${option}`);
+    else
+      throw invalidArgument(`invalid user namespace option: ${option} (use size, uidmapping or gidmapping)`);
   }
   return { ...users, ...(count === undefined ? {} : { count }) };
 }
