@@ -113,7 +113,10 @@ export class ClientSession {
 
   get #calls(): ConnectionCalls {
     if (this.#connection === undefined)
-      throw new EnxameError('invalid-argument', 'no session: cannot access the client's files, because the client opened no BuildKit session for this build');
+      throw new EnxameError(
+        'invalid-argument',
+        "no session: cannot access the client's files, because the client opened no BuildKit session for this build",
+      );
     return this.#connection;
   }
 
