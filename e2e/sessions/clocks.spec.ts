@@ -83,7 +83,7 @@ describe('a clock that was ahead', function () {
     client.start();
     await until('the refusal', () => client.refusal !== undefined).finally(() => client.stop());
     expect(clockMessage(renewer.identity, client.refusal, Date.now())).to.match(
-      /^the manager's certificate is not yet valid by this machine's clock.*this clock says 2/,
+      /^the manager's certificate is not yet valid by this machine's clock.*this node's clock says 2/,
     );
   });
 
@@ -101,7 +101,7 @@ describe('a clock that was ahead', function () {
     await until('two attempts', () => failures >= 2);
     expect(agent.renewals).to.equal(0);
     expect(clockMessage(identity, undefined, nowMs())).to.match(
-      /^this node's certificate is valid from .*, and this clock says /,
+      /^this node's certificate is not valid until .*, but this machine's current time is /,
     );
   });
 });

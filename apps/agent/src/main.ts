@@ -112,7 +112,7 @@ async function main(): Promise<void> {
       const next = readNodeConfig(values.config, (words) => log('warn', words));
       agent.follow(withMachineDefaults(next, readMachine()));
     } catch (error) {
-      log('error', 'cannot reload the configuration; keeping the current one', { error });
+      log('error', 'cannot reload the configuration; keeping the current settings', { error });
     }
   });
   await agent.start();

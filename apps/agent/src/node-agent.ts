@@ -301,7 +301,7 @@ export class NodeAgent {
     const { member } = this.#swarm;
     await member
       ?.evacuate(reason)
-      .catch((error: unknown) => log('error', 'draining this node failed', { error }));
+      .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
     await stopAllContainers(runtime, log, Infinity);
     // The leader declares the node down right away, instead of waiting for its heartbeats.
     await member?.leave();
@@ -359,7 +359,9 @@ export class NodeAgent {
       }
     };
     if (!how.stopContainers)
-      await attempt('notifying the leader of the restart', async () => this.#cluster.session?.restarting());
+      await attempt("notifying the leader of the agent's restart", async () =>
+        this.#cluster.session?.restarting(),
+      );
     this.#swarm.stop();
     this.#events.stop();
     this.#engine.stop();
@@ -369,11 +371,11 @@ export class NodeAgent {
     if (how.stopContainers) {
       await attempt('stopping containers', () => stopAllContainers(runtime, log, config.shutdownTimeoutMs));
       await attempt('stopping plugins', () => this.#engine.plugins.stopAll());
-      await attempt('removing the network', () => network.destroy());
-      await attempt('stopping the launcher', () => runtime.shutDown());
+      await attempt("removing this node's container networking", () => network.destroy());
+      await attempt('stopping the container launcher', () => runtime.shutDown());
     } else {
       await attempt('closing the network', () => network.close());
-      await attempt('closing the runtime', () => runtime.close());
+      await attempt('closing the container runtime', () => runtime.close());
     }
     await attempt('closing telemetry', () => telemetry.close());
     // The request that asked for this is answered first; the process ends when it has been.

@@ -109,7 +109,7 @@ class ShimRuntime implements ContainerRuntime {
       try {
         await container.adopt();
       } catch (error) {
-        this.#log(error, `cannot take over container ${container.id}`);
+        this.#log(error, `cannot reconnect to container ${container.id}`);
       }
     });
     await this.#volumeMounts.sweep([...this.#containers.values()].flatMap(({ config }) => config.mounts));
@@ -231,7 +231,7 @@ class ShimRuntime implements ContainerRuntime {
   }
 
   #startedNode(): Node {
-    if (this.#node === undefined) throw new Error('the runtime has not been started');
+    if (this.#node === undefined) throw new Error('the container runtime has not been started');
     return this.#node;
   }
 

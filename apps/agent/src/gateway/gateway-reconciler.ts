@@ -66,7 +66,7 @@ export class GatewayReconciler {
       name: 'gateway',
       run: () => this.#run(),
       retryMs: { first: 100, max: retryIntervalMs },
-      failed: (error) => this.#log('error', 'updating the gateway failed; retrying', { error }),
+      failed: (error) => this.#log('error', 'cannot update the gateway; retrying', { error }),
       nowMs: () => performance.now(),
     });
   }

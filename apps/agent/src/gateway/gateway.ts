@@ -156,7 +156,7 @@ export class Gateway {
     try {
       if (this.#assignment !== undefined) this.#options.folder.saveAssignment(this.#assignment);
     } catch (error) {
-      this.#log('warn', "cannot save the gateway's routes for the next agent", { error });
+      this.#log('warn', "cannot save the gateway's routes to disk", { error });
     }
   }
 

@@ -92,7 +92,9 @@ export class HaproxyUpdater {
     const refusal = await this.#haproxy.send(commands).then(firstRefusal, describeError);
     this.#retired = retired;
     if (refusal === undefined) return true;
-    this.#log('warn', 'HAProxy refused a command; reloading it instead', { reason: refusal });
+    this.#log('warn', 'HAProxy refused a command; reloading HAProxy to apply the change', {
+      reason: refusal,
+    });
     this.#needsReload = true;
     return false;
   }
@@ -129,7 +131,7 @@ export class HaproxyUpdater {
     this.#nextReloadAtMs = nowMs + Math.max(reloadPauseMsMin, nowMs - startedAtMs);
     const cut = (await limitOldWorkers(this.#haproxy)).filter(({ hasRequests }) => hasRequests);
     if (cut.length > 0)
-      this.#log('warn', 'too many old HAProxy workers; closed the connections of the oldest', {
+      this.#log('warn', 'too many old HAProxy workers; closed the connections of the oldest workers', {
         workers: cut.length,
       });
   }

@@ -85,7 +85,7 @@ export class RequestMonitor {
 
   #failed(service: EndpointsItem, taskId: TaskId, count: number): void {
     if (!this.#ejections.failed(taskId, service, performance.now(), count)) return;
-    this.#options.log('warn', 'a task keeps failing; the gateway avoids it for a while', {
+    this.#options.log('warn', 'requests to a task keep failing; the gateway avoids that task for a while', {
       service: service.name,
       task: taskId,
     });

@@ -52,7 +52,11 @@ class RelayProcess {
     this.#child = spawn(program, ['--datagrams'], { stdio: ['pipe', 'pipe', 'ignore'] });
     const ended = (cause?: Error): void => {
       this.hasEnded = true;
-      const error = new EnxameError('unavailable', 'the datagram relay has exited', { cause });
+      const error = new EnxameError(
+        'unavailable',
+        'the helper process that forwards log messages has exited',
+        { cause },
+      );
       for (const { settle } of this.#sending.splice(0)) settle(error);
     };
     this.#child.on('error', ended).on('close', () => ended());

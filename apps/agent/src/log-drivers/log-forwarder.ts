@@ -46,7 +46,7 @@ export class LogForwarder {
     this.#options = options;
     this.#log = throttled(options.log);
     this.#positions = new LogPositions(join(options.stateDir, 'log-positions.json'), (error) =>
-      this.#log('warn', 'cannot save the position of forwarded logs', { error }),
+      this.#log('warn', 'cannot record which log lines have been forwarded', { error }),
     );
   }
 

@@ -141,7 +141,7 @@ export class CertificateRenewer {
       writeNodeIdentity(config.stateDir, this.#identity, unlockKey);
       if (layOpen) void this.renewNow();
     } catch (error) {
-      log('warn', "cannot rewrite this node's key for the autolock setting; retrying", { error });
+      log('warn', "cannot save this node's private key after an autolock change; retrying", { error });
       this.#tryAgain();
     }
   }
@@ -185,7 +185,10 @@ export class CertificateRenewer {
       if (this.#stopped) return;
       // A manager of a restored copy may count this one as a worker.
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
-        throw new EnxameError('conflict', `${target} is a manager of another copy of this cluster`);
+        throw new EnxameError(
+          'conflict',
+          `${target} is a manager of another copy of this cluster (from before or after a restore)`,
+        );
       }
       const fault = notYetValid(`the certificate from ${target}`, pems.certificatePem, nowMs());
       if (fault !== undefined && this.#isOnlyNewer(pems)) throw new EnxameError('unavailable', fault);
@@ -196,7 +199,7 @@ export class CertificateRenewer {
         this.#renewal.follow(this.#identity);
       } else this.#tryAgain();
     } catch (error) {
-      this.#options.log('warn', 'renewing the certificate failed; trying again', { error });
+      this.#options.log('warn', "cannot renew this node's certificate; retrying", { error });
       const isRefused = isEnxameError(error) && error.code === 'unauthorized';
       // Certificate and manager agree that it has expired, so it is not only this machine's clock.
       if (isRefused && this.#identity.notAfterMs <= nowMs()) expired?.();

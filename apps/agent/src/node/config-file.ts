@@ -38,7 +38,7 @@ const rules: Rule[] = [
   [
     'enginePort',
     (c) => isPort(c.enginePort) && c.enginePort !== c.clusterPort,
-    'must be a port number that no other setting uses',
+    'must be a port number that differs from clusterPort',
   ],
   ['cgroupParent', (c) => isPath(c.cgroupParent), 'must be an absolute cgroup path'],
   [
@@ -113,7 +113,7 @@ const rules: Rule[] = [
   [
     'membership.addressPools',
     (c) => c.membership?.kind !== 'init' || (c.membership.addressPools?.length ?? 0) > 0,
-    'must name at least one pool',
+    'must list at least one address pool',
   ],
 ];
 

@@ -71,9 +71,13 @@ export async function obtainIdentity(
     stored?.kind === 'sealed' ? await unsealed(options, stored, signal) : stored?.identity;
   if (present && present.notAfterMs > options.nowMs()) return present;
   if (present?.identity.role === 'manager') {
-    log('warn', "this node's certificate has expired; its manager is issuing a new one", {
-      node: present.identity.nodeId,
-    });
+    log(
+      'warn',
+      "this node's certificate has expired; the manager on this node is issuing a new certificate",
+      {
+        node: present.identity.nodeId,
+      },
+    );
     return certifiedByOwnManager(options, present.unlockKey, signal);
   }
   if (present) {
@@ -104,7 +108,7 @@ export async function obtainIdentity(
     } catch (error) {
       if (isEnxameError(error) && !mayHeal(error)) throw present ? expiredFor(present, error) : error;
       if (options.nowMs() >= giveUpAtMs) throw error;
-      log('debug', 'no certificate yet', { reason: describeError(error) });
+      log('debug', 'this node has no certificate yet', { reason: describeError(error) });
       await sleep(backoff.next(), undefined, { signal });
     }
   }
@@ -115,7 +119,7 @@ function expiredFor({ notAfterMs }: NodeIdentity, cause: EnxameError): EnxameErr
   const at = new Date(notAfterMs).toISOString();
   return new EnxameError(
     cause.code,
-    `the certificate of this node expired at ${at}, and the cluster no longer accepts the token it ` +
+    `the certificate of this node expired at ${at}, and the cluster no longer accepts the token that this node ` +
       `joined with (${cause.message}). Run "docker swarm leave" here and join again with a fresh token`,
     { cause },
   );

@@ -73,7 +73,11 @@ export class ManagerProcess {
     const build = await buildOf(this.#options.mainFile);
     const pid = this.#livingPid();
     if (pid !== undefined && readIfPresent(this.#buildFile) !== build) {
-      this.#options.log('info', 'the running manager is from another build; replacing it', { pid });
+      this.#options.log(
+        'info',
+        'the running manager process is from another Enxame build; replacing the process',
+        { pid },
+      );
       await this.#end(pid);
     }
     mkdirSync(this.#options.config.runDir, { recursive: true, mode: 0o700 });
@@ -87,7 +91,7 @@ export class ManagerProcess {
       this.#spawn();
       return;
     }
-    this.#options.log('info', 'adopted the running manager process', { pid });
+    this.#options.log('info', 'reconnected to the running manager process', { pid });
     this.#watchAdopted(pid, performance.now());
   }
 

@@ -44,7 +44,7 @@ export function callManager(socketPath: string, call: ManagerCall): Promise<Mana
         answer.on('data', (chunk: Buffer) => {
           bytes += chunk.length;
           if (bytes > answerBytesMax)
-            answer.destroy(new Error(`response larger than ${answerBytesMax} bytes`));
+            answer.destroy(new Error(`the manager's response is larger than ${answerBytesMax} bytes`));
           else chunks.push(chunk);
         });
         answer.on('error', fail);
@@ -61,7 +61,7 @@ export function callManager(socketPath: string, call: ManagerCall): Promise<Mana
         });
       },
     );
-    sent.on('timeout', () => sent.destroy(new Error(`no answer in ${call.waitMs} ms`)));
+    sent.on('timeout', () => sent.destroy(new Error(`the manager did not answer within ${call.waitMs} ms`)));
     sent.on('error', fail);
     sent.end(payload);
   });

@@ -49,7 +49,7 @@ describe('node', () => {
     ['null', 'must contain a JSON object'],
     [{ address: 'nowhere' }, 'address must be an IP address'],
     [{ apiSocket: `/${'x'.repeat(107)}` }, 'apiSocket must be an absolute path of at most 107 bytes'],
-    [{ enginePort: 2377 }, 'enginePort must be a port number that no other setting uses'],
+    [{ enginePort: 2377 }, 'enginePort must be a port number that differs from clusterPort'],
     [
       { network: { ...good.network, tag: 'much too long' } },
       'network.tag must be 1 to 8 lowercase letters or digits',

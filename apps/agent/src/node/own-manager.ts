@@ -61,7 +61,7 @@ export async function unsealed(
       if (opened !== undefined) return obtained(opened.identity, opened.unlockKey);
       return await askOwnManagerAnew(config, unlockKey || undefined);
     } catch (error) {
-      log('debug', "this node's key is locked, and its manager is not responding", {
+      log('debug', "this node's private key is locked, and the manager on this node is not responding", {
         reason: describeError(error),
       });
       await sleep(backoff.next(), undefined, { signal });
@@ -91,7 +91,7 @@ export async function certifiedByOwnManager(
         isEnxameError(error) && error.code === 'unauthorized'
           ? refusalMessage(error, 'manager')
           : (readManagerFailure(config)?.message ?? describeError(error));
-      log('debug', 'no certificate yet', { reason });
+      log('debug', 'this node has no certificate yet', { reason });
       waitsFor?.(reason);
       await sleep(backoff.next(), undefined, { signal });
     }

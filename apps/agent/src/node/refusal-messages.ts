@@ -22,10 +22,10 @@ export function clockMessage(
   const fix = `If this node's clock is wrong, run "timedatectl set-ntp true"`;
   const root = notYetValid("the cluster's root certificate", identity.rootCertificatePem, nowMs);
   if (root !== undefined)
-    return `${root}. ${fix}; otherwise the cluster was created with a clock that was ahead`;
+    return `${root}. ${fix}. If the clock is correct, the cluster was created on a machine whose clock was ahead`;
   const own = notYetValid("this node's certificate", identity.certificatePem, nowMs);
   if (own !== undefined)
-    return `${own}. ${fix}; otherwise a manager with the correct time will renew the certificate`;
+    return `${own}. ${fix}. If the clock is correct, a manager with the correct time will renew the certificate`;
   if (refusal === undefined || !isClockError(refusal)) return undefined;
-  return `${refusal.message}; this clock says ${new Date(nowMs).toISOString()}. ${fix}`;
+  return `${refusal.message}; this node's clock says ${new Date(nowMs).toISOString()}. ${fix}`;
 }

@@ -24,7 +24,7 @@ export async function stopAllContainers(
           nodeGoesDown: true,
         });
       } catch (error) {
-        log('warn', 'stopping a container failed', { container: config.id, error });
+        log('warn', 'cannot stop a container', { container: config.id, error });
       }
     }),
   );

@@ -13,7 +13,7 @@ const outcomes: Readonly<Record<number, string>> = {
   10: 'timed out',
   11: 'connection refused',
   12: 'no route to host',
-  13: 'wrong answer',
+  13: 'unexpected response',
 };
 
 /** Throws unless the probe's exit code means success. */

@@ -161,7 +161,9 @@ export class SelfTest {
       await this.#container(id).remove();
       await rm(join(this.#directory, id), { force: true });
     } catch (error) {
-      this.#options.log('warn', 'cannot clean up after a self-test; will retry at the next start', { error });
+      this.#options.log('warn', 'cannot clean up after a self-test; will retry when the agent next starts', {
+        error,
+      });
     }
   }
 

@@ -45,7 +45,8 @@ function trafficSuspects(
 ): Suspects {
   const suspects: Suspects = [];
   if (!isForwarding && hooks.includes('forward')) {
-    const reason = 'IP forwarding is off; also check /etc/sysctl.d for net.ipv4.ip_forward';
+    const reason =
+      'IP forwarding is off. Turn it on, and check that no file in /etc/sysctl.d sets net.ipv4.ip_forward to 0';
     suspects.push({ reason, command: 'sysctl -w net.ipv4.ip_forward=1' });
   }
   if (filteredDevices.length > 0) {

@@ -68,7 +68,7 @@ export class TestContainer {
       NetworkSettings: { Ports: Record<string, { HostPort: string }[] | null> | null };
     };
     const published = NetworkSettings.Ports?.[port]?.[0]?.HostPort;
-    if (published === undefined) throw new Error('the container exited immediately');
+    if (published === undefined) throw new Error('the test container exited immediately');
     return Number(published);
   }
 

@@ -154,7 +154,7 @@ export class ClusterConnection {
       onDirectives: (directives) => options.onDirectives(directives),
       onUnknownTasks: (taskIds) => taskIds.forEach((taskId) => this.#worker.forget(taskId)),
       onConnection: (connected) => {
-        log('info', connected ? 'session begun' : 'session ended');
+        log('info', connected ? 'connected to the leader' : 'disconnected from the leader');
         if (connected) options.sessionBegun();
         if (connected) options.traffic.report();
         this.#tryKeys(connected);
@@ -219,7 +219,7 @@ export class ClusterConnection {
       network
         .turnToOtherKey()
         .catch((error: unknown) =>
-          log('warn', 'cannot rotate the WireGuard key; keeping the current one', { error }),
+          log('warn', 'cannot rotate the WireGuard key; keeping the current key', { error }),
         );
     }, otherKeyAfterMs).unref();
   }
@@ -248,7 +248,7 @@ export class ClusterConnection {
     this.#options.network.links.renew().then(
       () => this.#session.linkKeyChanged(),
       (error: unknown) =>
-        this.#options.log('warn', 'cannot rotate the WireGuard key; keeping the current one', { error }),
+        this.#options.log('warn', 'cannot rotate the WireGuard key; keeping the current key', { error }),
     );
   }
 

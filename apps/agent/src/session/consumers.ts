@@ -64,7 +64,7 @@ export class Consumers {
     const attempt: Promise<boolean> = Promise.resolve(consumer.apply(set)).then(
       () => true,
       (error: unknown) => {
-        log('error', `applying the assignment to ${consumer.name} failed; retrying`, { generation, error });
+        log('error', `cannot apply the leader's update to ${consumer.name}; retrying`, { generation, error });
         if (this.#isClosed || this.#attempts.get(consumer) !== attempt) return false;
         this.#failing.add(consumer);
         clearTimeout(this.#retry);

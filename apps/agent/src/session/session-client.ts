@@ -31,7 +31,7 @@ import { registerMessage, takeDirectives, type SessionClientOptions } from './se
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
-  "the manager belongs to another copy of the cluster (from before or after a restore), and this node's cluster is still running";
+  'the manager belongs to another copy of the cluster (from before or after a restore), and the copy that this node belongs to is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
@@ -272,7 +272,7 @@ export class SessionClient implements LeaderSession {
         if (isRefused) this.#refusal = broken;
         const fields = { manager: target, code, reason: message };
         if (isRefused) this.#logRefusal('warn', 'the managers refuse this node', fields);
-        else log(this.#registered ? 'warn' : 'debug', 'session broken', fields);
+        else log(this.#registered ? 'warn' : 'debug', 'the connection to a manager failed', fields);
         this.#reconnectLater();
       })();
     });

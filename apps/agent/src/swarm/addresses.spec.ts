@@ -39,7 +39,11 @@ describe('addresses of a cluster', () => {
   }
 
   const bad: [listen: string, advertise: string, words: string][] = [
-    ['', '10.9.9.9', 'advertise address 10.9.9.9 is not an address of this node (it has 127.0.0.1, 10.0.0.1'],
+    [
+      '',
+      '10.9.9.9',
+      'advertise address 10.9.9.9 is not an address of this node (its addresses: 127.0.0.1, 10.0.0.1',
+    ],
     ['', '0.0.0.0', 'advertise address must be a non-zero IP address'],
     ['', 'eth7', 'advertise address must be a non-zero IP address'],
     ['', 'eth1', 'interface eth1 has more than one IPv4 address (10.1.0.1 and 10.2.0.1)'],

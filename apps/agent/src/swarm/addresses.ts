@@ -61,7 +61,7 @@ export function resolveClusterAddress(
   if (request.listen !== '' && listen.port !== undefined && port !== listenPort) {
     throw new EnxameError(
       'invalid-argument',
-      `advertise port ${port} must equal the listen port ${listenPort}: ports are not translated`,
+      `advertise port ${port} must equal the listen port ${listenPort}: port translation is not supported`,
     );
   }
   return { address, port };
@@ -101,7 +101,7 @@ function requireOwn(address: string, what: string, interfaces: Interfaces): void
   if (own.includes(address)) return;
   throw new EnxameError(
     'invalid-argument',
-    `${what} ${address} is not an address of this node (it has ${own.join(', ') || 'none'})`,
+    `${what} ${address} is not an address of this node (its addresses: ${own.join(', ') || 'none'})`,
   );
 }
 

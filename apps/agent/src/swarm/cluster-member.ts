@@ -181,7 +181,7 @@ export class ClusterMember {
     const { config, log } = this.#options;
     const renewer = new CertificateRenewer(this.#identityOptions(), identity, (renewed) => {
       this.#useIdentity(renewed).catch((error: unknown) =>
-        log('error', "cannot update the engine port's certificate", { error }),
+        log('error', "cannot load the renewed certificate on this node's engine port", { error }),
       );
       this.#takeRole(renewed.identity.role);
       this.#connection?.tlsChanged();
@@ -244,7 +244,9 @@ export class ClusterMember {
   #takeRole(role: NodeRole): void {
     this.#turn = this.#turn
       .then(() => (role === 'manager' ? this.#startManager() : this.#endManager()))
-      .catch((error: unknown) => this.#options.log('error', `becoming a ${role} failed`, { error }));
+      .catch((error: unknown) =>
+        this.#options.log('error', `cannot change this node's role to ${role}`, { error }),
+      );
   }
 
   #startManager(): void {

@@ -73,8 +73,8 @@ function checkExternalCas(spec: SwarmInitDto['Spec']): void {
   if (position < 0) return;
   throw new EnxameError(
     'invalid-argument',
-    `invalid CAConfig.ExternalCAs[${position}]: an external CA cannot sign for a new cluster, because it does not ` +
-      'have the new root key. Create the cluster without an external CA, then run: docker swarm ca ' +
+    `invalid CAConfig.ExternalCAs[${position}]: an external CA cannot sign certificates for a new cluster, because the CA does not ` +
+      'have the root key of the new cluster. Create the cluster without an external CA, then run: docker swarm ca ' +
       '--rotate --ca-cert ROOT.pem --external-ca protocol=cfssl,url=URL',
   );
 }

@@ -44,7 +44,7 @@ export function readSwarmState(config: NodeConfig): SwarmState {
   try {
     return JSON.parse(text) as SwarmState;
   } catch (cause) {
-    throw new EnxameError('data-damaged', `${file}: not JSON`, { cause });
+    throw new EnxameError('data-damaged', `${file} is not valid JSON`, { cause });
   }
 }
 

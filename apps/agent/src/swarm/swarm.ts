@@ -243,7 +243,10 @@ export class Swarm {
       const { address, port, dataPath } = this.#clusterAddress(request, this.#options.machineAddress(wayIn));
       const own = joinHostPort(address, port);
       if (remoteAddresses.includes(own)) {
-        throw new EnxameError('invalid-argument', `invalid remoteAddr "${own}": this is the node itself`);
+        throw new EnxameError(
+          'invalid-argument',
+          `invalid remoteAddr "${own}": this is the node's own address. Use the address of a manager in the cluster`,
+        );
       }
       await this.#joinCluster(
         {
@@ -291,7 +294,7 @@ export class Swarm {
     if (present.length === 0) return;
     throw new EnxameError(
       'failed-precondition',
-      `${stateDir} contains cluster data (${present.join(', ')}), but this node is not in a cluster: a ` +
+      `${stateDir} contains cluster data (${present.join(', ')}), but this node is not in a cluster. Either a ` +
         'restore was interrupted, or the data was copied here. Restore again, or delete the data',
     );
   }
@@ -306,7 +309,10 @@ export class Swarm {
       { address: usual ?? config.address, interfaces: interfaces() },
     );
     if (chosen.port === config.enginePort) {
-      throw new EnxameError('invalid-argument', `port ${chosen.port} is this node's engine port`);
+      throw new EnxameError(
+        'invalid-argument',
+        `port ${chosen.port} is this node's engine port, used for traffic between nodes. Choose another port`,
+      );
     }
     const dataPathAddress = resolveDataPathAddress(request.DataPathAddr ?? '', {
       address: chosen.address,

@@ -42,7 +42,9 @@ export function containerSpecOf(revision: RevisionItem): ContainerSpec {
   if (!spec || (Runtime && Runtime !== 'container')) {
     throw new EnxameError(
       'not-implemented',
-      `task runtime ${Runtime ?? 'without a container spec'} is not supported`,
+      Runtime && Runtime !== 'container'
+        ? `task runtime ${Runtime} is not supported`
+        : 'the task has no container spec',
     );
   }
   return spec;

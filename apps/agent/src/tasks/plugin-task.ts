@@ -55,7 +55,8 @@ export class PluginTask {
         ),
       retryMs,
       failed: (error) => {
-        if (!this.#isClosed) deps.log('error', 'task step failed; trying again', { task: task.id, error });
+        if (!this.#isClosed)
+          deps.log('error', 'cannot move a task to its next state; retrying', { task: task.id, error });
       },
       nowMs: deps.nowMs,
     });

@@ -75,7 +75,10 @@ export class TaskController {
       failed: (error) => {
         // A fault has been logged, and `faulted` has replaced this controller.
         if (!this.#closed)
-          deps.log('error', 'task step failed; trying again', { task: options.task.id, error });
+          deps.log('error', 'cannot move a task to its next state; retrying', {
+            task: options.task.id,
+            error,
+          });
       },
       nowMs: deps.nowMs,
     });
@@ -327,10 +330,14 @@ export class TaskController {
         direct: counts.flatMap(({ direct }) => direct),
       };
     } catch (error) {
-      this.#deps.log('warn', 'cannot count open connections; stopping without waiting for them', {
-        task: this.#task.id,
-        error,
-      });
+      this.#deps.log(
+        'warn',
+        'cannot count the open connections of a task; stopping the task without waiting for them to close',
+        {
+          task: this.#task.id,
+          error,
+        },
+      );
       return { active: 0, known: 0, direct: [] };
     }
   }

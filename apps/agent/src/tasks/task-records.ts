@@ -35,7 +35,7 @@ export class TaskRecords {
       try {
         records.push(JSON.parse(readFileSync(file, 'utf8')) as TaskRecord);
       } catch (error) {
-        this.#log('warn', 'cannot read a task record', { file, error });
+        this.#log('warn', 'cannot read the saved state of a task', { file, error });
         rmSync(file, { force: true });
       }
     }
@@ -53,7 +53,7 @@ export class TaskRecords {
       // After a power cut a task without its record is judged by its container.
       replaceWhole(file, JSON.stringify(record));
     } catch (error) {
-      this.#log('warn', 'cannot write a task record', { file, error });
+      this.#log('warn', 'cannot save the state of a task', { file, error });
     }
   }
 

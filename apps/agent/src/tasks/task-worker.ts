@@ -115,7 +115,7 @@ export class TaskWorker {
       writers.map(({ config: { id } }) =>
         runtime
           .stop(id, {})
-          .catch((error: unknown) => log('warn', 'stopping a container failed', { container: id, error })),
+          .catch((error: unknown) => log('warn', 'cannot stop a container', { container: id, error })),
       ),
     );
   }
@@ -193,7 +193,7 @@ export class TaskWorker {
       const taskId = container.config.labels[taskLabel] as TaskId | undefined;
       if (taskId === undefined || tasks.has(taskId) || container.config.id !== containerIdOf(taskId))
         continue;
-      this.#options.log('info', 'removing the container of a task that is not assigned here', {
+      this.#options.log('info', 'removing the container of a task that is not assigned to this node', {
         task: taskId,
         container: container.config.id,
       });

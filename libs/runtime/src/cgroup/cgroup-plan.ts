@@ -292,7 +292,7 @@ function checkResources(resources: ContainerResources): void {
   if (memoryBytes && memorySwapBytes && memorySwapBytes > 0 && memorySwapBytes < memoryBytes) {
     throw new EnxameError(
       'invalid-argument',
-      'MemorySwap must be at least Memory, because it includes memory and swap',
+      'MemorySwap must be at least Memory, because MemorySwap is the total of memory and swap',
     );
   }
   if (cpusetCpus && !/^\d+(-\d+)?(,\d+(-\d+)?)*$/.test(cpusetCpus)) {

@@ -31,7 +31,10 @@ export function freezerOf(
   };
   const change = async (frozen: boolean): Promise<void> => {
     if (files === undefined) {
-      throw new EnxameError('failed-precondition', 'cannot pause: this node has no cgroup freezer');
+      throw new EnxameError(
+        'failed-precondition',
+        'cannot pause the container: this node has no cgroup freezer',
+      );
     }
     // A process that forks meanwhile may keep v1's freezer from ending its work: it is asked again.
     for (let waitedMs = 0; waitedMs < freezeMsMax; waitedMs += checkMs) {
@@ -47,7 +50,7 @@ export function freezerOf(
     }
     throw new EnxameError(
       'deadline-exceeded',
-      `the container could not be ${frozen ? 'paused' : 'unpaused'}`,
+      `the container could not be ${frozen ? 'paused' : 'unpaused'} in time`,
     );
   };
   return { freeze: () => change(true), thaw: () => change(false), isFrozen };

@@ -30,7 +30,7 @@ export function withUsers(config: ContainerConfig, node: UsersOfNode): Container
   if (users !== undefined) return { ...config, userNamespace: users };
   if (asked === undefined) return config;
   throw refusal(
-    'cannot use a user namespace while sharing a namespace with a container that has no user namespace',
+    'a container with a user namespace cannot share the network, PID or IPC namespace of a container that has no user namespace',
   );
 }
 

@@ -182,7 +182,9 @@ export class ContainerDisk {
       throw new Error(`${recordFile} is missing`);
     }
     if (record.format !== 1 || record.config.id !== id)
-      throw new Error(`the record of container ${id} is not in format 1`);
+      throw new Error(
+        `the record of container ${id} has an unsupported format or belongs to another container`,
+      );
     if (!existsSync(join(this.folderOf(id), launchFile))) return record;
     const restart = { count: record.restart?.count ?? 0, stoppedByUser: false };
     return { ...record, launching: true, restart };

@@ -180,7 +180,7 @@ export class Container {
     try {
       await this.adopt();
     } catch (error) {
-      this.world.log(error, `cannot take over container ${this.id} after an internal error`);
+      this.world.log(error, `cannot reconnect to container ${this.id} after an internal error`);
       throw error;
     }
     const { phase, exit } = this.record;

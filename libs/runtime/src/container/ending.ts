@@ -55,7 +55,7 @@ export async function killContainer(container: Container, signal: string): Promi
   if (ends) await container.thaw();
   if (mayComeTooEarly) {
     signalOnceHandled(container, { pid, signal }, within(world, ended, youthMs)).catch((error: unknown) =>
-      world.log(error, `cannot resend the signal to container ${container.id}`),
+      world.log(error, `cannot resend signal ${signal} to container ${container.id}`),
     );
   }
   // Killed processes that the kernel has not ended yet would look alive to whoever asks next.

@@ -78,7 +78,7 @@ class SocketLauncherClient implements LauncherClient {
     if (answer.type === frameTypes.failed) return readFailed(answer.payload);
     throw new EnxameError(
       'internal',
-      `the launcher answered a launch request with unexpected frame type ${answer.type}`,
+      `the container launcher answered a launch request with unexpected frame type ${answer.type}`,
     );
   }
 
@@ -142,6 +142,6 @@ class SocketLauncherClient implements LauncherClient {
     const waiters = [...this.#waiters.values()];
     this.#waiters.clear();
     for (const waiter of waiters)
-      waiter.reject(new EnxameError('unavailable', 'the launcher has exited', { cause }));
+      waiter.reject(new EnxameError('unavailable', 'the container launcher has exited', { cause }));
   }
 }

@@ -38,7 +38,7 @@ export class FrameConnection {
     if (Buffer.byteLength(path) > socketPathBytesMax) {
       throw new EnxameError(
         'invalid-argument',
-        `socket path longer than ${socketPathBytesMax} bytes: ${path}`,
+        `the socket path is longer than ${socketPathBytesMax} bytes: ${path}`,
       );
     }
     const socket = createConnection(path);

@@ -40,7 +40,7 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
     if (await Promise.race([closed, delay(killMsMax, false, { ref: false })])) return;
     throw new EnxameError(
       'unavailable',
-      `the launcher of another version (process ${running.pid}) did not exit`,
+      `the container launcher of another Enxame version (process ${running.pid}) did not exit`,
     );
   } finally {
     connection.close();

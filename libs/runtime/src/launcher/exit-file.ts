@@ -10,7 +10,9 @@ export async function readExitFile(path: string): Promise<ContainerExit | undefi
     return JSON.parse(await readFile(path, 'utf8')) as ContainerExit;
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-    throw new EnxameError('data-damaged', `cannot read the exit record ${path}`, { cause: error });
+    throw new EnxameError('data-damaged', `cannot read the container's exit record ${path}`, {
+      cause: error,
+    });
   }
 }
 

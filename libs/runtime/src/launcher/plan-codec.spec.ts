@@ -166,7 +166,9 @@ describe('plan codec', () => {
     const shim = { socketPath: '/s', exitPath: '/e', held: false };
     const encode = (operation: LaunchOperation) =>
       encodeLaunchPlan({ id: 'a', shim, operations: [operation] });
-    expect(() => encode({ kind: 'mask', path: '/proc\0/x' })).to.throw('mask: a NUL byte in "/proc\\0/x"');
+    expect(() => encode({ kind: 'mask', path: '/proc\0/x' })).to.throw(
+      'mask: "/proc\\0/x" must not contain a NUL byte',
+    );
     expect(() => encode({ kind: 'oom-score', value: 0.5 })).to.throw('0.5 is not an integer');
   });
 

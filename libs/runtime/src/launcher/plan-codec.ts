@@ -225,7 +225,10 @@ const table: Table = {
 
 function encodeText(value: string, kind: string): Buffer {
   if (value.includes('\0'))
-    throw new EnxameError('invalid-argument', `${kind}: a NUL byte in "${value.replaceAll('\0', '\\0')}"`);
+    throw new EnxameError(
+      'invalid-argument',
+      `${kind}: "${value.replaceAll('\0', '\\0')}" must not contain a NUL byte`,
+    );
   return text(value);
 }
 

@@ -201,7 +201,7 @@ class SocketShimClient implements ShimClient {
 export function explainVersion(failure: LaunchFailure): LaunchFailure {
   if (!failure.step.startsWith('decode plan')) return failure;
   const words =
-    'this container was started by another version of Enxame, which does not support this operation; restart the container';
+    'this container was started by another version of Enxame, and that version does not support this operation; restart the container';
   return { ...failure, message: `${words} (${failure.message})` };
 }
 

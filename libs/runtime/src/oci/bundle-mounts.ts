@@ -140,7 +140,7 @@ function ownersOf(
     throw mount
       .at('options')
       .invalid(
-        `the option "${owners}" needs uidMappings and gidMappings, or a new user namespace to take them from`,
+        `the option "${owners}" needs uidMappings and gidMappings, set either on the mount or on a new user namespace`,
       );
   const maps = { uids: mapOf(from.at('uidMappings')), gids: mapOf(from.at('gidMappings')) };
   return { owners: { ...maps, recursive: owners === 'ridmap' } };

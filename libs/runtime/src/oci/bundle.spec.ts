@@ -110,7 +110,11 @@ describe('bundle', () => {
   });
 
   const refusals: [name: string, change: Parameters<typeof configOf>[0], words: string][] = [
-    ['a version that is not 1.x', { ociVersion: '2.0.0' }, 'ociVersion: "2.0.0" must be a version 1.x.y'],
+    [
+      'a version that is not 1.x',
+      { ociVersion: '2.0.0' },
+      'ociVersion: "2.0.0" must be a version of the form 1.x.y',
+    ],
     ['no program', { process: { args: [] } }, 'process.args: must name a program'],
     ['a relative working directory', { process: { cwd: 'x' } }, 'process.cwd: must be an absolute path: "x"'],
     [
@@ -154,7 +158,7 @@ describe('bundle', () => {
     [
       'a sysctl of the node',
       { linux: { sysctl: { 'vm.swappiness': '1' } } },
-      'linux.sysctl.vm.swappiness: is not in a namespace of this container',
+      'linux.sysctl.vm.swappiness: cannot be set, because this sysctl is not in a namespace of this container',
     ],
     [
       'a host name without a uts namespace',

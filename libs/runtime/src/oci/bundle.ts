@@ -99,7 +99,8 @@ function planCgroupOperations(cgroup: CgroupPlan): LaunchOperation[] {
 function readVersion(root: Field): string {
   const field = root.at('ociVersion');
   const version = field.text();
-  if (!/^1\.\d+\.\d+([-+].*)?$/.test(version)) throw field.invalid(`"${version}" must be a version 1.x.y`);
+  if (!/^1\.\d+\.\d+([-+].*)?$/.test(version))
+    throw field.invalid(`"${version}" must be a version of the form 1.x.y`);
   return version;
 }
 
@@ -108,7 +109,7 @@ function readAnnotations(root: Field): string {
     .at('annotations')
     .entries()
     .map(([name, value]) => {
-      if (name === '') throw root.at('annotations').invalid('a name must not be empty');
+      if (name === '') throw root.at('annotations').invalid('an annotation name must not be empty');
       return [name, value.text()] as const;
     });
   return JSON.stringify(Object.fromEntries(entries));
@@ -270,7 +271,8 @@ function planSysctls(sysctls: Field, namespaces: NamespaceSet): LaunchOperation[
       (ipcSysctl.test(dotted) && namespaces.has('ipc')) ||
       (dotted.startsWith('net.') && namespaces.has('network')) ||
       (/^kernel\.(host|domain)name$/.test(dotted) && namespaces.has('uts'));
-    if (!isOwn || dotted.includes('..')) throw value.invalid('is not in a namespace of this container');
+    if (!isOwn || dotted.includes('..'))
+      throw value.invalid('cannot be set, because this sysctl is not in a namespace of this container');
     return { kind: 'sysctl', name, value: value.text(), optional: false };
   });
 }

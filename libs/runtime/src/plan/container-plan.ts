@@ -256,7 +256,10 @@ function checkedSysctl(name: string, ownNetwork: boolean): string {
   const isOwn =
     ipcSysctls.has(dotted) || dotted.startsWith('fs.mqueue.') || (ownNetwork && dotted.startsWith('net.'));
   if (!isOwn || dotted.includes('..')) {
-    throw new EnxameError('invalid-argument', `sysctl '${name}' is not allowed: it is not namespaced`);
+    throw new EnxameError(
+      'invalid-argument',
+      `sysctl '${name}' is not allowed: it is not namespaced, so it would change the whole node`,
+    );
   }
   return name;
 }

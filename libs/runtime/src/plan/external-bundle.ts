@@ -58,7 +58,7 @@ const kept = new Set<Kind>([
   'id-maps',
 ]);
 const unavailable: Partial<Record<Kind, string>> = {
-  'bind-root': 'a directory as the root',
+  'bind-root': 'a directory as the root file system',
   'image-mount': 'an image mount',
   'mounted-propagation': 'a tmpfs with mount propagation',
 };

@@ -58,7 +58,7 @@ export function planUlimits(ulimits: ContainerConfig['ulimits'], node: NodeLimit
     if (hard !== -1 && (soft === -1 || soft > hard)) {
       throw new EnxameError(
         'invalid-argument',
-        `ulimit ${name}: soft limit must be at most the hard limit: ${soft} > ${hard}`,
+        `ulimit ${name}: soft limit ${soft} must not exceed the hard limit ${hard}`,
       );
     }
     const ceiling = node.mayRaise ? unlimited : (node.hard.get(known) ?? unlimited);

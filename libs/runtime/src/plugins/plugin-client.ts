@@ -174,7 +174,11 @@ async function ask(
   try {
     [status, answer] = await post(place, method, JSON.stringify(body), patienceMs);
   } catch (cause) {
-    throw new EnxameError('unavailable', `${method} of plugin ${plugin}: ${describeError(cause)}`, { cause });
+    throw new EnxameError(
+      'unavailable',
+      `cannot call ${method} of plugin ${plugin}: ${describeError(cause)}`,
+      { cause },
+    );
   }
   if (status === unknownMethod)
     throw new EnxameError('not-implemented', `plugin ${plugin} does not implement ${method}`);

@@ -50,7 +50,7 @@ function checkedMappings(mappings: readonly IdMapping[], count: number): IdMappi
     if (inside < end || inside + length > count) {
       throw new EnxameError(
         'invalid-argument',
-        `user namespace: IDs ${inside} to ${inside + length - 1} are mapped twice or exceed ${count}`,
+        `user namespace: container IDs ${inside} to ${inside + length - 1} ${inside < end ? 'overlap another mapping' : `do not fit in the allowed range 0 to ${count - 1}`}`,
       );
     }
     checkedRange({ first: outside, count: length }, 'a mapping');

@@ -63,7 +63,7 @@ export function compileSeccomp(profile: SeccompProfile, target: SeccompTarget): 
   if (program.length > instructionsMax) {
     throw new EnxameError(
       'invalid-argument',
-      `invalid seccomp profile: its filter has ${program.length} instructions, the kernel's limit is ${instructionsMax}`,
+      `invalid seccomp profile: its filter has ${program.length} instructions, but the kernel's limit is ${instructionsMax}`,
     );
   }
   return encode(program);

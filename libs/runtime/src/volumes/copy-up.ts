@@ -54,9 +54,13 @@ export async function copyUp(options: {
     await lchown(options.dataDir, found.stats.uid, found.stats.gid);
     await chmod(options.dataDir, found.stats.mode & 0o7777);
   } catch (error) {
-    throw new EnxameError('internal', `cannot copy the image's ${options.target} into its volume`, {
-      cause: error,
-    });
+    throw new EnxameError(
+      'internal',
+      `cannot copy ${options.target} from the image into the volume mounted at that path`,
+      {
+        cause: error,
+      },
+    );
   } finally {
     await rm(work, { recursive: true, force: true });
   }

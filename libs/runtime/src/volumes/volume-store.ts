@@ -273,7 +273,10 @@ class FolderVolumeStore implements VolumeStore {
       [join(this.#folder, name), this.sourceOf(name)].map((path) => stat(path).catch(unlessMissing)),
     );
     if (folder !== undefined && data !== undefined && folder.dev !== data.dev) {
-      throw new EnxameError('conflict', `remove ${name}: a file system is mounted at ${this.sourceOf(name)}`);
+      throw new EnxameError(
+        'conflict',
+        `remove ${name}: a file system is mounted at ${this.sourceOf(name)}. Unmount it first`,
+      );
     }
   }
 }
