@@ -174,7 +174,7 @@ describe('certificates of the gateway', function () {
     dns.textsOf = (name) =>
       existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
     await create('wild', '*.shop.test');
-    await reported('routes', 'a wildcard certificate needs DNS-01');
+    await reported('routes', 'a wildcard certificate needs the DNS-01');
     await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
     await served('any.shop.test', pebble.issuerFile);
     expect(pebble.count(/There are now 2 accounts/)).to.equal(0);

@@ -259,12 +259,12 @@ describe('sessions', () => {
     await agent.client.restarting();
     agent.client.stop();
     await until('the end of the session', () => status()?.state === 'disconnected');
-    expect(status()?.message).to.equal('its daemon is restarting');
+    expect(status()?.message).to.equal("the node's daemon is restarting");
     const next = connect(identity, '10.9.9.7');
     await until('ready again', () => next.client.connected && status()?.state === 'ready');
     next.client.stop();
     await until('the end of the next one', () => status()?.state === 'disconnected');
-    expect(status()?.message).to.equal("the node's session was closed");
+    expect(status()?.message).to.equal("the node's connection to the leader was closed");
   });
 
   it('knows which nodes cannot start containers, and until when', async () => {

@@ -99,7 +99,7 @@ export class LeaderDuties {
     const { raft, log } = this.#options;
     if (this.#leads && raft.members().length > 1) {
       await raft.transferLeadership().catch((error: unknown) => {
-        log('info', 'no other manager took over the leadership', { error });
+        log('info', 'cannot hand over the leadership to another manager', { error });
       });
     }
     await this.#turns.idle();

@@ -65,7 +65,7 @@ export class AutoscalingController {
     const settings = validSettingsOf(spec);
     const waiting = settings
       ? 'waiting for the first measurements'
-      : 'not scaling: one of the labels is invalid';
+      : "not scaling: one of the service's autoscaling labels is invalid";
     return {
       id,
       name: spec.Name,

@@ -21,9 +21,13 @@ export const autoscalingLabels: LabelGroup = {
       throw invalidLabel(
         scaleLabel,
         range,
-        `only a request through the gateway starts a service from zero. ${advice}, or use a minimum of 1`,
+        `a service with 0 replicas is started only by a request through the gateway. ${advice}, or use a minimum of 1`,
       );
     if (requests !== undefined)
-      throw invalidLabel(requestsLabel, requests, `requests are counted by the gateway. ${advice}`);
+      throw invalidLabel(
+        requestsLabel,
+        requests,
+        `only requests that pass through the gateway are counted. ${advice}`,
+      );
   },
 };

@@ -25,7 +25,7 @@ export async function mayBegin(
   const restored = JSON.parse(readFileSync(file, 'utf8')) as RestoredManager;
   const answered = restored.answered ?? (await findLivingManager(restored.managers, restored.clusterId));
   if (answered === undefined) {
-    log('info', 'no former manager responded, so the restored cluster is taking over', {
+    log('info', 'no manager of the original cluster responded, so the restored cluster is taking over', {
       asked: restored.managers,
     });
     rmSync(file);

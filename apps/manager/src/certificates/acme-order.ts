@@ -157,7 +157,7 @@ export class NameOrder {
       await client.finalize(order, (await createCertificateRequest(keyPem, [this.#name])).requestPem);
     order = await client.read<AcmeOrder>(url, ['ready', 'processing']);
     if (order.certificate === undefined)
-      throw new AcmeError(`the order is ${order.status}`, order.error ?? {});
+      throw new AcmeError(`the CA issued no certificate: the order is ${order.status}`, order.error ?? {});
     return (await client.download(order.certificate)) + keyPem;
   }
 
@@ -248,7 +248,7 @@ function checkIssued(pem: string, name: string, nowMs: number): SiteCertificate 
   try {
     const certificate = readSiteCertificate(pem);
     if (!coversName(certificate.subjects, name)) throw new Error(`it is not for ${name}`);
-    if (certificate.notAfterMs <= nowMs) throw new Error("it has expired by this manager's clock");
+    if (certificate.notAfterMs <= nowMs) throw new Error("it has expired, according to this manager's clock");
     return certificate;
   } catch (error) {
     throw new AcmeError('the CA sent a certificate that cannot be used', { detail: describeError(error) });

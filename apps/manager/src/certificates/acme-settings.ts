@@ -27,7 +27,7 @@ function checkDirectory(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== 'https:' || url.username !== '' || url.password !== '')
     throw invalidArgument(
-      `invalid directory: must be an https:// URL without a password, such as ${letsEncrypt}`,
+      `invalid ACME directory: must be an https:// URL without a password, such as ${letsEncrypt}`,
     );
   return url.href;
 }

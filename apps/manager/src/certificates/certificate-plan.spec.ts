@@ -57,7 +57,9 @@ describe('the plan of certificates', () => {
 
   it('orders wildcards only with DNS credentials', () => {
     const sites = [{ names: ['*.a.test'] }];
-    expect(plan({ sites, acme }).problems).to.have.property('*.a.test').that.contains('needs DNS-01');
+    expect(plan({ sites, acme }).problems)
+      .to.have.property('*.a.test')
+      .that.contains('needs the DNS-01 challenge');
     expect(plan({ sites, acme: { hasDns: true } }).acmeNames).to.deep.equal(['*.a.test']);
   });
 

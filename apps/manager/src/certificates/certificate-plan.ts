@@ -102,7 +102,7 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
 }
 
 const wildcardProblem =
-  'a wildcard certificate needs DNS-01: run "enxame gateway acme" with --dns and --dns-credentials, or set the label enxame.http.certificate';
+  'a wildcard certificate needs the DNS-01 challenge: run "enxame gateway acme" with --dns and --dns-credentials, or set the label enxame.http.certificate';
 
 /** The ids of the stored certificates that may still be served. */
 function sortStored(certificates: readonly Readonly<Certificate>[], nowMs: number) {

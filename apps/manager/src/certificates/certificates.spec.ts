@@ -69,7 +69,7 @@ describe('certificates in the manager', function () {
   it('warns of a missing secret, and serves its certificate once it exists', async () => {
     await createSecret('shop_old', 'shop.test');
     expect((await create('services', service('shop_a', 'a.test', 'old'))).join()).to.contain(
-      'Use its full name, shop_old',
+      'Use the name with the stack prefix, shop_old',
     );
     await create('services', service('shop_web', 'shop.test', 'shop_tls'));
     await issuedBy('shop.test', 'cluster');
@@ -142,8 +142,8 @@ describe('certificates in the manager', function () {
   it('refuses wrong ACME settings by name', async () => {
     const cases: [object, string][] = [
       [{ email: '../x@a.test' }, 'one email address'],
-      [{ directory: 'http://127.0.0.1:1/dir' }, 'invalid directory'],
-      [{ directory: '' }, 'invalid directory'],
+      [{ directory: 'http://127.0.0.1:1/dir' }, 'invalid ACME directory'],
+      [{ directory: '' }, 'invalid ACME directory'],
       [{ ca: '' }, 'no PEM certificate'],
       [{ resolver: 'dns.test' }, 'invalid resolver'],
       [{ resolver: '127.0.0.1:0' }, 'invalid resolver'],

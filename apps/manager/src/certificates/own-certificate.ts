@@ -51,7 +51,7 @@ function read(source: string, secrets: readonly Readonly<Secret>[]): OwnCertific
 function missingSecret(view: ClusterView, spec: ServiceSpec, name: string): string {
   const inStack = `${spec.Labels?.[stackLabel]}_${name}`;
   const advice = view.secretByName(inStack)
-    ? `Use its full name, ${inStack}`
+    ? `Use the name with the stack prefix, ${inStack}`
     : `Create it with: cat CHAIN_FILE KEY_FILE | docker secret create ${name} -`;
   return `secret ${name} in the label ${label} does not exist. ${advice}`;
 }

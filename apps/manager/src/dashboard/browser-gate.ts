@@ -101,6 +101,6 @@ function requireOwnOrigin({ request }: Exchange): void {
   if (URL.canParse(origin) && new URL(origin).host === host) return;
   throw new EnxameError(
     'forbidden',
-    `permission denied: the request comes from ${origin || 'no origin'}, not from the dashboard at ${host}. A proxy in between must keep the Host header`,
+    `permission denied: the request comes from ${origin || 'an unknown origin'}, not from the dashboard at ${host}. If you use a proxy, it must pass the Host header unchanged`,
   );
 }

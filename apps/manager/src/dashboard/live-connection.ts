@@ -127,7 +127,9 @@ export class LiveConnection {
       const { status, output } = await this.#request({ method: 'GET', path }, signal);
       // A stream never ends, and would fill the memory. Documents have a length, unless they are very long.
       if (status === 200 && (output as IncomingMessage).headers['content-length'] === undefined) {
-        const body = JSON.stringify({ message: `cannot watch ${path}: it is a stream or a long list` });
+        const body = JSON.stringify({
+          message: `cannot watch ${path}: the response is a stream or a list that is too long`,
+        });
         return this.#send({ type: 'response', id, status: 400, body });
       }
       const body = await text(output);

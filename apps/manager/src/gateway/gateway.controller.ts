@@ -74,7 +74,7 @@ function changed(view: ClusterView, change: GatewayChangeDto): Settings {
   const trustedPeers = change.trustedPeers?.map((range) => addressRange(range.trim())) ?? before.trustedPeers;
   const expectsProxyProtocol = change.proxyProtocol ?? before.expectsProxyProtocol;
   if (trustedPeers.length > trustedPeersMax)
-    throw invalidArgument(`there may be ${trustedPeersMax} trusted peers at most`);
+    throw invalidArgument(`at most ${trustedPeersMax} trusted peers are allowed`);
   if (expectsProxyProtocol && trustedPeers.length === 0)
     throw invalidArgument(
       "the PROXY protocol is accepted only from trusted peers: give your load balancer's addresses with --trusted-peers",

@@ -119,7 +119,7 @@ describe('the gateway on a manager', function () {
 
   it('warns both sides when a service publishes a port of the gateway', async () => {
     const publishing = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] } };
-    const conflict = ['service traefik publishes port 80, so the gateway cannot serve routes there'];
+    const conflict = ['service traefik publishes port 80, so the gateway cannot serve routes on that port'];
     expect((await deploy('traefik', {}, tokens.admin, publishing)).Warnings).to.equal(null);
     expect((await deploy('web', { 'enxame.http': 'a.test' })).Warnings).to.deep.equal(conflict);
     expect((await deploy('traefik', { x: 'y' }, tokens.admin, publishing)).Warnings).to.deep.equal(conflict);
@@ -182,7 +182,10 @@ describe('the gateway on a manager', function () {
   describe('for tokens', () => {
     const auth = (address: string) => router(ownHost, { 'middlewares.a.forwardauth.address': address });
     const refusals: [Labels, string][] = [
-      [{ 'enxame.http': 'Bank.test/login' }, 'route bank.test: a service outside its stacks has that name'],
+      [
+        { 'enxame.http': 'Bank.test/login' },
+        "route bank.test: a service outside the token's stacks uses that host name",
+      ],
       [{ 'enxame.http': 'x.bank.test' }, 'route x.bank.test'],
       [{ 'enxame.http': 'x.cdn.test' }, 'route x.cdn.test'],
       [{ 'enxame.http': '*.test' }, 'route the wildcard'],
@@ -192,8 +195,8 @@ describe('the gateway on a manager', function () {
       [router(ownHost, { 'routers.r.tls.domains[0].main': 'bank.test' }), 'route bank.test'],
       [router(ownHost, { 'routers.r.service': 'bank' }), 'not defined in the same labels'],
       [router(ownHost, { 'middlewares.guard.compress': 'true' }), 'define the Traefik middleware guard'],
-      [auth('http://bank_web/private'), 'give the full name of a service of its own stacks'],
-      [auth('http://localhost:9323/'), 'it needs the role admin'],
+      [auth('http://bank_web/private'), "give the full name of a service in the token's stacks"],
+      [auth('http://localhost:9323/'), 'other hosts need the role admin'],
     ];
 
     beforeEach(async () => {

@@ -37,9 +37,9 @@ export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: Route
     const name = serviceNameIn(address);
     // The node sends this request, so any other host could be the node itself or its cloud's metadata service.
     if (name === undefined)
-      return `use forward auth at ${new URL(address).host}, which is not a service: it needs the role admin`;
+      return `use forward auth at ${new URL(address).host}, which is not a service: other hosts need the role admin`;
     if (scope?.hasServiceName(name) === false)
-      return `use forward auth at ${name}: give the full name of a service of its own stacks, such as STACK_${name}`;
+      return `use forward auth at ${name}: give the full name of a service in the token's stacks, such as STACK_${name}`;
   }
   if (scope === undefined || wanted.routes.length + wanted.middlewares.size + wanted.services.size === 0)
     return undefined;
@@ -62,7 +62,7 @@ function targetRefusal(wanted: Declaration, stored: Declaration): string | undef
     if (typeof target !== 'string' || wanted.services.has(target)) continue;
     const isKnown = !stored.services.has(target) && stored.routes.some((route) => route.target === target);
     if (!isKnown)
-      return `lead router ${name} to the Traefik service ${target}, which is not defined in the same labels`;
+      return `point router ${name} to the Traefik service ${target}, which is not defined in the same labels`;
   }
   return undefined;
 }
@@ -87,7 +87,7 @@ function hostRefusal(
       .filter((name) => !knownNames.has(name)),
   ]);
   const wildcard = [...names].find((name) => name.startsWith('*'));
-  if (wildcard) return `route the wildcard ${wildcard}, which could take the names of other stacks`;
+  if (wildcard) return `route the wildcard ${wildcard}, which could match the host names of other stacks`;
   if (names.size === 0) return undefined;
   const foreign = [...routesIn(view).all()].flatMap(({ service }) =>
     scope.hasService(service.id) ? [] : service.routes,
@@ -102,7 +102,7 @@ function hostRefusal(
     (each) =>
       taken.has(each) || taken.has(wildcardOf(each)) || domains.some((domain) => each.includes(domain)),
   );
-  return name && `route ${name}: a service outside its stacks has that name`;
+  return name && `route ${name}: a service outside the token's stacks uses that host name`;
 }
 
 /** The domains that a pattern spells out. A catch-all has none, so it owns no name. Running the pattern could take for ever. */
@@ -132,7 +132,7 @@ function definitionRefusal(view: ClusterView, wanted: Declaration, scope: RouteS
         ({ id, stack }) => !scope.hasService(id) && (stack === undefined || !stacks.has(stack)),
       );
       if (isUsed && !isCopy && !isKnown)
-        return `define the Traefik ${noun} ${name}: a service outside its stacks uses that name`;
+        return `define the Traefik ${noun} ${name}: a service outside the token's stacks uses that name`;
     }
   }
   return undefined;

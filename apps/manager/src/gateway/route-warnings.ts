@@ -26,7 +26,7 @@ export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, 
     ...(table.factsOf(service.id)?.warnings ?? []),
     ...conflicts.map(
       ({ port, spec }) =>
-        `service ${spec.Name} publishes port ${port}, so the gateway cannot serve routes there`,
+        `service ${spec.Name} publishes port ${port}, so the gateway cannot serve routes on that port`,
     ),
     ...(!isEnabled && routes.length > 0
       ? ['the gateway is disabled. Run "enxame gateway enable" to serve the routes']

@@ -67,7 +67,7 @@ export const leaderLoops: readonly LeaderLoop[] = [
         nodesHaveLeft,
       }),
   },
-  { name: 'allocator of attachments', plan: ({ view }) => ({ changes: allocateAttachments(view) }) },
+  { name: 'network attachment allocator', plan: ({ view }) => ({ changes: allocateAttachments(view) }) },
   { name: 'scheduler', plan: planPlacements },
 ];
 

@@ -95,7 +95,8 @@ export class Membership {
   async lead(): Promise<void> {
     if (!this.#options.store.view().cluster) await this.#bootstrap();
     const { cluster } = this.#options.store.view();
-    if (!cluster) throw new EnxameError('failed-precondition', 'the store contains no cluster');
+    if (!cluster)
+      throw new EnxameError('failed-precondition', "this manager's stored state contains no cluster");
     this.#identity = { nodeId: this.#ownNode().id, clusterId: cluster.id, role: 'manager' };
     await this.#own.ensure();
   }
@@ -251,7 +252,7 @@ export class Membership {
   async #bootstrap(): Promise<void> {
     const { config, clock, random, store, log } = this.#options;
     if (config.membership.kind !== 'init') {
-      throw new EnxameError('failed-precondition', 'this node was not asked to create a cluster');
+      throw new EnxameError('failed-precondition', 'this node is not configured to create a cluster');
     }
     const rootCa = await createRootCa({ nowMs: clock.nowMs() });
     const nodeId = objectIdFromBytes<NodeId>(random.bytes(16));

@@ -190,7 +190,7 @@ function expired(notAfterMs: number, cause: unknown): EnxameError {
   return new EnxameError(
     'unavailable',
     `the certificate of this manager expired at ${new Date(notAfterMs).toISOString()} and cannot be renewed: ` +
-      `${describeError(cause)}. Let the external CA accept requests without a client certificate until this manager has recovered ` +
-      '(cfssl serve without -mutual-tls-ca). Alternatively, if other managers are running, run "docker swarm leave --force" here and join again',
+      `${describeError(cause)}. Configure the external CA to accept requests without a client certificate until the renewal succeeds ` +
+      '(cfssl serve without -mutual-tls-ca). Alternatively, if other managers are running, run "docker swarm leave --force" on this node and join again',
   );
 }

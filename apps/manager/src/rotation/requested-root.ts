@@ -99,7 +99,7 @@ async function rotateTo(
   } catch (error) {
     throw new EnxameError(
       'invalid-argument',
-      `the current root must cross-sign the new one: ${describeError(error)}. To let the managers cross-sign it, give them the current root's key: ` +
+      `the external CA did not cross-sign the new root certificate: ${describeError(error)}. To let the managers cross-sign instead, give them the current root CA's key: ` +
         'docker swarm ca --rotate --ca-cert CURRENT_CERT --ca-key CURRENT_KEY',
       { cause: error },
     );

@@ -29,7 +29,7 @@ export class RotationReconciler {
       run: () => this.#run(),
       retryMs,
       failed: (error) =>
-        options.log('info', 'cannot finish the root rotation; retrying', {
+        options.log('info', 'cannot finish the root CA rotation; retrying', {
           reason: describeError(error),
         }),
       nowMs: options.clock.nowMs,
@@ -56,7 +56,7 @@ export class RotationReconciler {
     const change = this.#end();
     if (change === undefined) return;
     await store.propose([change]);
-    log('info', 'root rotation complete; the old root is no longer trusted');
+    log('info', 'root CA rotation complete; the old root certificate is no longer trusted');
   }
 
   /** The tokens of before name the old root, by which nobody would recognise the cluster any more. */

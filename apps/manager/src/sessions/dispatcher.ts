@@ -50,7 +50,7 @@ const termMax = 2 ** 21 - 1;
 
 export function firstGeneration(term: number): number {
   if (!Number.isInteger(term) || term < 0 || term > termMax) {
-    throw new Error(`term ${term} exceeds ${termMax}, the highest that a generation number can hold`);
+    throw new Error(`Raft term ${term} exceeds ${termMax}, the highest supported term`);
   }
   return term * generationsPerTerm;
 }

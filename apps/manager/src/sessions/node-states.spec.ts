@@ -50,7 +50,7 @@ describe('node states', () => {
       stored('ready'),
       seen(false, 9_900),
       {},
-      "disconnected: the node's session was closed",
+      "disconnected: the node's connection to the leader was closed",
     ],
     ['silent for three periods', stored('ready'), seen(false, 7_000), {}, 'down: heartbeat failure'],
     [
@@ -58,21 +58,21 @@ describe('node states', () => {
       stored('ready'),
       seen(false, 7_001),
       {},
-      "disconnected: the node's session was closed",
+      "disconnected: the node's connection to the leader was closed",
     ],
     [
       'hung up and silent for three periods: its agent is starting again',
       stored('ready'),
       seen(false, 7_000, true),
       {},
-      "disconnected: the node's session was closed",
+      "disconnected: the node's connection to the leader was closed",
     ],
     [
       'announced a restart 59 s ago',
       stored('ready'),
       { ...seen(false, 1_000, true), restarting: true },
       { nowMs: 60_000 },
-      'disconnected: its daemon is restarting',
+      "disconnected: the node's daemon is restarting",
     ],
     [
       'announced a restart 60 s ago',

@@ -170,7 +170,9 @@ function observedStatus(
     return silentMs < Math.max(missedPeriodsMax * times.heartbeatPeriodMs, graceOf(observation))
       ? status(
           'disconnected',
-          observation.restarting ? 'its daemon is restarting' : "the node's session was closed",
+          observation.restarting
+            ? "the node's daemon is restarting"
+            : "the node's connection to the leader was closed",
         )
       : status('down', 'heartbeat failure');
   }

@@ -43,10 +43,10 @@ function parse(bytes: Buffer, what: string): Record<string, unknown> {
   try {
     value = JSON.parse(bytes.toString('utf8'));
   } catch (error) {
-    throw new EnxameError('invalid-argument', `${what}: not JSON`, { cause: error });
+    throw new EnxameError('invalid-argument', `invalid ${what}: not JSON`, { cause: error });
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw new EnxameError('invalid-argument', `${what}: not an object`);
+    throw new EnxameError('invalid-argument', `invalid ${what}: not an object`);
   }
   return value as Record<string, unknown>;
 }
@@ -101,7 +101,10 @@ export function decodeTls(tls: session.HeldTls | undefined): HeldTls | undefined
   if (tls === undefined) return undefined;
   const { trustRootPem, issuerSubject, issuerPublicKey } = tls;
   if (trustRootPem.length + issuerSubject.length + issuerPublicKey.length > tlsLengthMax) {
-    throw new EnxameError('invalid-argument', `tls: longer than ${tlsLengthMax} characters`);
+    throw new EnxameError(
+      'invalid-argument',
+      `the node's TLS information is longer than ${tlsLengthMax} characters`,
+    );
   }
   return { trustRootPem, issuerSubject, issuerPublicKey };
 }
@@ -136,7 +139,7 @@ export function decodeMachineStop(reason: string): MachineStop {
 
 export function decodeDescription(bytes: Buffer): NodeDescription {
   if (bytes.length > documentBytesMax)
-    throw protocolError(`node description: larger than ${documentBytesMax} bytes`);
+    throw protocolError(`the node's description is larger than ${documentBytesMax} bytes`);
   const value = parse(bytes, 'node description');
   const part = (name: string): Record<string, unknown> => (value[name] ?? {}) as Record<string, unknown>;
   return {
@@ -216,7 +219,7 @@ const claimsBytesMax = 2 * 1024 * 1024;
 
 export function decodeClaims(claims: readonly Buffer[]): AttachmentClaim[] {
   if (claims.reduce((sum, { length }) => sum + length, 0) > claimsBytesMax)
-    throw protocolError(`attachments: larger than ${claimsBytesMax} bytes`);
+    throw protocolError(`the node's list of network attachments is larger than ${claimsBytesMax} bytes`);
   return claims.map(decodeClaim);
 }
 

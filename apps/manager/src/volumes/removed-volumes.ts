@@ -35,7 +35,7 @@ export class RemovedVolumes implements Duty {
   start(): void {
     this.#stopping = new AbortController();
     this.#follow(this.#stopping.signal).catch((error: unknown) =>
-      this.log('warn', 'cannot follow volume events', { error }),
+      this.log('warn', 'cannot watch for removed volumes', { error }),
     );
   }
 

@@ -116,7 +116,7 @@ function scheduleCauses(
   hasSuspects: boolean,
 ): CauseDto[] {
   const { error } = readCron(view, spec);
-  if (error !== undefined) return [cause('schedule', `The service is not scheduled: ${error}`)];
+  if (error !== undefined) return [cause('schedule', `The service does not run on its schedule: ${error}`)];
   const run = lastRunOf(view, id);
   if (run?.state !== 'failed') return [];
   const suggestions = [

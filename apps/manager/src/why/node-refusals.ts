@@ -12,7 +12,10 @@ const namesShownMax = 5;
 /** By filter name. */
 const fixes: Readonly<Record<string, (service: string) => SuggestionDto[]>> = {
   ready: () => [
-    suggest('Bring the nodes back, or make them active', 'docker node update --availability active NODE'),
+    suggest(
+      'Start the nodes that are down, or make paused and drained nodes active',
+      'docker node update --availability active NODE',
+    ),
   ],
   starts: () => [suggest('Find out why containers do not start', 'enxame check')],
   resources: (service) => [

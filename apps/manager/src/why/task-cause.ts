@@ -54,7 +54,7 @@ function ended(facts: Case): CauseDto {
   if (reason?.includes('out of memory')) {
     return cause('out-of-memory', `${subject} ran out of memory${where} and was killed.`, {
       suggestions: [
-        suggest('Raise its memory limit', `docker service update --limit-memory SIZE ${service}`),
+        suggest("Raise the service's memory limit", `docker service update --limit-memory SIZE ${service}`),
       ],
     });
   }
@@ -119,7 +119,7 @@ function unplaced(facts: Case): CauseDto {
   const data = dataPlacementOf(view, task);
   if (data !== undefined && trouble.error.startsWith(data.waitsFor))
     return cause('volume', message, {
-      suggestions: [suggest('See where the volumes are', 'enxame volume ls')],
+      suggestions: [suggest('See which node has each volume', 'enxame volume ls')],
     });
   const { filters, ...explained } = explainRefusals(view, task);
   return cause(filters.join() === 'host port' ? 'port' : 'no-node', message, explained);

@@ -11,6 +11,6 @@ export function requireWireGuard(view: Pick<ClusterView, 'nodes'>, what: string)
   throw new EnxameError(
     'not-implemented',
     `${what} WireGuard on every node, and ${names.join(', ')} ${names.length === 1 ? 'does' : 'do'} not have it. ` +
-      'Install wireguard-tools and the WireGuard kernel module there, then restart enxame',
+      'Install wireguard-tools and the WireGuard kernel module on each node listed, then restart enxame',
   );
 }

@@ -24,8 +24,10 @@ export function Permission(role: RoutePermission['role'], { scoped = false } = {
 
 export function requirePermission(access: Access, { role, scoped }: RoutePermission, route: string): void {
   if (access.token === undefined) return;
-  if (role === 'local') throw forbidden(access, `may not call ${route}: this route is private to the node`);
-  if (!hasRole(access, role)) throw forbidden(access, `may not call ${route}: it needs the role ${role}`);
+  if (role === 'local')
+    throw forbidden(access, `may not call ${route}: this route is only for the node's internal use`);
+  if (!hasRole(access, role))
+    throw forbidden(access, `may not call ${route}: this request needs the role ${role}`);
   if (access.stacks !== undefined && !scoped)
     throw forbidden(access, `is limited to ${describeStacks(access)}, and ${route} covers the whole cluster`);
 }

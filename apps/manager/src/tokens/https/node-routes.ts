@@ -224,7 +224,9 @@ export class NodeRoutes {
     const view = this.store.view();
     const template = view.revisions.get(container.task.revisionId)?.taskTemplate;
     const refusal =
-      template === undefined ? 'a spec that is no longer known' : templateRefusal(view, template);
+      template === undefined
+        ? 'a service spec that the cluster no longer stores'
+        : templateRefusal(view, template);
     if (refusal !== undefined) throw forbidden(call.access, `may not access a container that has ${refusal}`);
     return container;
   }
@@ -248,7 +250,7 @@ export class NodeRoutes {
     const sent = await readJson(exchange.body, exchange.request.headers['content-length']);
     // The agent, like Docker, reads field names in any case.
     if (Object.entries(sent ?? {}).some(([name, value]) => name.toLowerCase() === 'privileged' && value))
-      throw forbidden(access, 'may not run a privileged exec: it gives root on the node');
+      throw forbidden(access, 'may not run a privileged exec, which would give root access to the node');
     const { status, body } = await this.client.call(
       nodeId,
       'POST',

@@ -29,9 +29,15 @@ export function confinedBuildQuery(
     )
       query.append(name, value);
     else if (name === 'version' && value === '2')
-      throw forbidden(access, 'may not use BuildKit: it needs the role admin. Build with DOCKER_BUILDKIT=0');
+      throw forbidden(
+        access,
+        'may not use BuildKit, which needs the role admin. Build with DOCKER_BUILDKIT=0',
+      );
     else if (!unset.includes(value))
-      throw forbidden(access, `may not build with this value of the option ${name}: it needs the role admin`);
+      throw forbidden(
+        access,
+        `may not build with this value of the option ${name}: the value needs the role admin`,
+      );
   }
   const tags = query.getAll('t').filter((tag) => tag !== '');
   if (tags.length > 0) access.audit.object = `image ${tags.join(', ')}`;

@@ -85,7 +85,7 @@ export class Ownership {
   requireOwnImage(image: string): void {
     this.requireOwnName('image', imageBaseName(image));
     const repository = repositoryOf(image);
-    this.#requireUnshared(`write the image ${image}`, (spec) =>
+    this.#requireUnshared(`build or push the image ${image}`, (spec) =>
       imagesOf(spec).map(repositoryOf).includes(repository),
     );
   }
@@ -102,7 +102,7 @@ export class Ownership {
       if (refusal !== undefined)
         throw forbidden(
           this.#access,
-          `may not ${action}: service ${service.spec.Name} uses it with ${refusal}`,
+          `may not ${action}: service ${service.spec.Name} uses it and has a setting that needs the role admin: ${refusal}`,
         );
     }
   }

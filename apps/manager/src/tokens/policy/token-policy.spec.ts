@@ -273,7 +273,10 @@ describe('what a token may write', function () {
     const Mounts = [...bindMounts.Mounts, { Type: 'volume', Source: 'scripts', Target: '/scripts' }];
     await asRoot('/services/create', spec({ Image: 'proxy:3', Mounts }, {}, { Name: 'proxy' }));
     await addTask('proxy');
-    expectRefusal(await create(deployer, volume('scripts')), 'service proxy uses it with a bind mount');
+    expectRefusal(
+      await create(deployer, volume('scripts')),
+      'service proxy uses it and has a setting that needs the role admin: a bind mount',
+    );
     for (const line of ['POST /build?t=docker.io/library/proxy:4', 'POST /images/proxy/push'])
       expectRefusal(await api.call(deployer, line), 'service proxy uses it');
     for (const verb of ['exec', 'attach'])

@@ -125,7 +125,7 @@ class TokenPolicy implements WritePolicy {
 
   #refuse(refusal: string | undefined): void {
     if (refusal !== undefined)
-      throw forbidden(this.#access, `may not use ${refusal}: it needs the role admin`);
+      throw forbidden(this.#access, `may not use ${refusal}: this setting needs the role admin`);
   }
 }
 
