@@ -15,7 +15,7 @@ export async function throughOutage<T>(read: () => Promise<T>): Promise<T> {
     } catch (cause) {
       if (cause instanceof ApiError && cause.status < 500) throw cause;
       if (performance.now() > untilMs)
-        throw new UserError(`${describeError(cause)}. Run the same command to continue`, { cause });
+        throw new UserError(`${describeError(cause)}. Run the same command again to continue`, { cause });
       await sleep(1_000);
     }
   }

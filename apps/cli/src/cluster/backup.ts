@@ -10,7 +10,7 @@ import { placeAt } from './backup-place.js';
 import { fetchBackup, reportBackup } from './fetch-backup.js';
 import { nodeOfState } from './node-of-state.js';
 
-const secrecy = "Keep it secret: it contains the cluster's CA key.";
+const secrecy = "Keep the backup secret: it contains the cluster's CA key.";
 
 export interface BackupOptions extends Omit<KeptBackupCommand, 'to'> {
   to?: string;
@@ -43,7 +43,7 @@ async function writeBackup(managerSocket: string, output: string | undefined): P
   } else {
     await replaceDurably(output, bytes).catch((error: unknown) => Promise.reject(cannotWrite(error)));
   }
-  console.error(`${bytes.length} bytes. ${secrecy}`);
+  console.error(`Wrote a backup of ${bytes.length} bytes. ${secrecy}`);
 }
 
 function cannotWrite(cause: unknown): UserError {

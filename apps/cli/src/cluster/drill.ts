@@ -41,7 +41,7 @@ export async function drill(place: string): Promise<string> {
       await raft.readIndex();
       const store = createClusterStore({ raft, machine, clock: { nowMs: Date.now } });
       const { cluster } = store.view();
-      if (cluster === undefined) throw new UserError('it contains no cluster');
+      if (cluster === undefined) throw new UserError('it contains no cluster state');
       requireKey(cluster.rootCa);
       await store.propose([
         { op: 'patch', table: 'clusters', id: cluster.id, fields: { spec: cluster.spec } },

@@ -59,12 +59,12 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   const present = requireRoom(stateDir);
   if (await isRunning(config)) {
     throw new UserError(
-      `the node in ${stateDir} is running: stop it, run this command again, then start the node`,
+      `the node that uses ${stateDir} is running: stop the node, run this command again, then start the node again`,
     );
   }
   const raftId = randomBytes(8).toString('hex');
   const before = decodeSnapshot([stored]);
-  if (before.cluster === undefined) throw new UserError(`${file}: the backup contains no cluster`);
+  if (before.cluster === undefined) throw new UserError(`${file}: the backup contains no cluster state`);
   const address = joinHostPort(config.address, config.clusterPort);
   const cluster = {
     ...before.cluster,

@@ -46,7 +46,8 @@ export class BuildContext {
   private constructor(build: Build) {
     const { context, dockerfile, dockerfileText } = build;
     this.#build = build;
-    if (diskFiles.stat(context)?.kind !== 'directory') throw new Error('there is no such directory');
+    if (diskFiles.stat(context)?.kind !== 'directory')
+      throw new Error('the build context is missing or is not a directory');
     const names = dockerfile === 'Dockerfile' ? [dockerfile, 'dockerfile'] : [dockerfile];
     const path = names.map((name) => resolve(context, name)).find(existsSync);
     if (dockerfileText === undefined && path === undefined)

@@ -47,7 +47,10 @@ export async function printFailure(
     '',
     ...group('Failed', ({ phase }) => ['failing', 'failed', 'refused'].includes(phase)),
     ...group('Rolled back to the previous version', ({ phase }) => phase === 'rolled-back'),
-    ...group('Still in progress at the timeout', ({ phase }) => phase === 'waiting' || phase === 'ready'),
+    ...group(
+      'Still in progress when --timeout expired',
+      ({ phase }) => phase === 'waiting' || phase === 'ready',
+    ),
     ...group(
       'Left as they were',
       ({ phase, plan }) => phase === 'queued' && plan.action !== 'unchanged' && plan.live !== undefined,

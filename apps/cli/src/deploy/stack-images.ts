@@ -65,7 +65,7 @@ export class StackImages implements Images {
       if ((builtFrom.get(image) ?? fingerprint) !== fingerprint)
         throw new ComposeError(
           build.at,
-          `another service builds ${image} from other sources: give each image its own name`,
+          `another service builds ${image} from different files or build options: give each image its own name`,
         );
       builtFrom.set(image, fingerprint);
     }

@@ -26,5 +26,5 @@ export function otherManagersHint(name: string | undefined): string {
   const others = name === undefined ? [] : otherManagersOf(name);
   if (others.length === 0) return '';
   const commands = others.map((host) => `\n  docker context update ${name} --docker host=${host}`);
-  return `\nIf that manager is down, point the context at another one:${commands.join('')}`;
+  return `\nIf that manager is down, point the context at another manager:${commands.join('')}`;
 }

@@ -21,7 +21,7 @@ export async function configureAcme({ off, ...options }: AcmeOptions): Promise<v
     if (hasSettings) throw new UserError('--off cannot be combined with other options');
     await apiClient().call('removeAcme');
     return console.log(
-      "ACME is off. Its certificates are served until they expire, and then the cluster's CA takes over.",
+      "ACME is off. Existing ACME certificates are served until they expire. The cluster's CA then issues their replacements.",
     );
   }
   if (!hasSettings) return console.log(describe(await apiClient().call('getAcme')));
@@ -37,7 +37,8 @@ export async function configureAcme({ off, ...options }: AcmeOptions): Promise<v
   };
   const updated = await apiClient().call('setAcme', { body });
   console.log(describe(updated));
-  if (updated.termsOfService !== undefined) console.log(`Accepted terms: ${updated.termsOfService}`);
+  if (updated.termsOfService !== undefined)
+    console.log(`Accepted terms of service: ${updated.termsOfService}`);
   console.log('Run "enxame routes" to see the certificates.');
   for (const warning of updated.warnings) console.error(`Warning: ${warning}`);
 }

@@ -38,7 +38,7 @@ export function routeLines({ items, problems, ignoredTraefikServices: ignored }:
   ]);
   if (ignored > 0)
     notes.add(
-      `The Traefik labels of ${ignored} ${ignored === 1 ? 'service' : 'services'} are ignored. To use them: enxame gateway enable --traefik-labels`,
+      `The Traefik labels of ${ignored} ${ignored === 1 ? 'service' : 'services'} are ignored. To use these labels: enxame gateway enable --traefik-labels`,
     );
   return [
     ...(rows.length > 0

@@ -167,7 +167,7 @@ async function join(machine: Machine, manager: Machine, role: 'manager' | 'worke
     if (!(error instanceof UserError)) throw error;
     const ports =
       `Check that ${clusterPorts.join(', ')} are open between all machines, including in your provider's firewall. ` +
-      `If all traffic is encrypted, only 2378/udp is needed, plus 2377/tcp on ${Swarm.NodeAddr} for joining`;
+      `If all traffic is encrypted, open only 2378/udp on every machine, and 2377/tcp on ${Swarm.NodeAddr} so that machines can join`;
     throw new UserError(`${error.message}\n${ports}.`, { cause: error });
   }
 }
@@ -197,7 +197,7 @@ async function untilNode(
 
 async function untilEmpty(manager: Machine, nodeId: string): Promise<void> {
   const filters = encodeURIComponent(JSON.stringify({ node: [nodeId] }));
-  await waitFor('its tasks to stop', drainWaitMs, async () => {
+  await waitFor("the node's tasks to stop", drainWaitMs, async () => {
     const tasks = await callNode<Task[]>(manager, 'GET', `/tasks?filters=${filters}`);
     return tasks.some(({ Status }) => Status.State === 'running') ? undefined : true;
   });

@@ -68,7 +68,7 @@ export async function dropFromContext(
   const found = await findUsableHost(urls);
   if ('failure' in found) {
     return [
-      `Docker context "${name}" still points to the removed machine. Change it with "docker context update", or delete it with "docker context rm".`,
+      `Docker context "${name}" still points to the removed machine. Change the context with "docker context update", or delete the context with "docker context rm".`,
     ];
   }
   save(context, found.host, urls);
@@ -108,6 +108,6 @@ const isNoisy = (url: string): boolean => hasNoisyLogin(sshArgumentsOf(url));
 function noiseWarnings(url: string): string[] {
   if (!isNoisy(url)) return [];
   return [
-    `A login script on ${url} prints text, which breaks the docker command over ssh. Make ~/.bashrc or its equivalent print only in interactive shells.`,
+    `A login script on ${url} prints text, which breaks the docker command over ssh. Change the script (usually ~/.bashrc) so that it prints only in interactive shells.`,
   ];
 }

@@ -47,7 +47,7 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
   problems.push(
     ...doubles.map(
       ({ host, name }) =>
-        `${host}: another machine has the same host name, ${name}. Rename one with hostnamectl`,
+        `${host}: another machine has the same host name, ${name}. Rename one of the machines with hostnamectl`,
     ),
   );
   if (problems.length > 0) return { problems, steps: [] };
@@ -130,10 +130,12 @@ function unmetRequirements(machine: MachineFacts, request: GrowthRequest): strin
     );
   if (!hasSystemd) problems.push('systemd is not running');
   if (!hasApt)
-    problems.push('apt is not available. Install the tarball on the machine, then run this command again');
+    problems.push(
+      'apt is not available. Install Enxame from the tarball on the machine, then run this command again',
+    );
   else if (request.packageFor(architecture) === undefined)
     problems.push(
-      `cannot find enxame_${request.version}_${architecture}.deb in this directory or ~/.cache/enxame. Build it with "npm run package", or pass its path with --package FILE`,
+      `cannot find enxame_${request.version}_${architecture}.deb in this directory or ~/.cache/enxame. Build the package with "npm run package", or pass its path with --package FILE`,
     );
   return problems.map((problem) => `${host}: ${problem}`);
 }
@@ -147,9 +149,9 @@ function isAtLeast(version: string, [major, minor]: readonly [number, number]): 
 function occupied({ host, node, takenPorts }: MachineFacts, manager: MachineFacts | undefined): string[] {
   if (node !== undefined && node.state !== 'inactive') {
     const whose =
-      manager === undefined ? 'a cluster, but you listed none of its managers' : 'another cluster';
+      manager === undefined ? "a cluster, but you listed none of that cluster's managers" : 'another cluster';
     return [
-      `${host}: already belongs to ${whose}. Remove it with "enxame machine rm ${host}", or add one of that cluster's managers to this command`,
+      `${host}: already belongs to ${whose}. Remove the machine with "enxame machine rm ${host}", or add one of that cluster's managers to this command`,
     ];
   }
   return takenPorts.map((taken) => {

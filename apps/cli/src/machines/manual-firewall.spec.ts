@@ -44,6 +44,6 @@ describe('enxame up with a firewall that it cannot open', function () {
     const chain = 'type filter hook input priority 0; policy drop; tcp dport { 22, 2378 } accept;';
     const worker = machineWith('m2', `nft 'table inet filter { chain input { ${chain} }; }'`);
     const [problem] = problemsOf(machineWith('m1', 'true'), worker);
-    expect(problem).to.match(/^m2: its nftables rules block 4789\/udp for .*\n +udp dport 4789 accept$/);
+    expect(problem).to.match(/^m2: its nftables rules block 4789\/udp from .*\n +udp dport 4789 accept$/);
   });
 });

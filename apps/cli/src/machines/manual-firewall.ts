@@ -67,7 +67,7 @@ export function closedPortsProblem(
           ...ports.map(({ port, protocol }) => `iptables -I INPUT -p ${protocol} --dport ${port} -j ACCEPT`),
         ]
       : [
-          'Add this to the input chain (usually in /etc/nftables.conf) and reload it:',
+          'On that machine, add these rules to the input chain (usually in /etc/nftables.conf), then reload nftables:',
           ...ports.map(({ port, protocol }) => `${protocol} dport ${port} accept`),
         ];
   return [

@@ -207,7 +207,7 @@ describe('plans for machines', () => {
     ],
     ['musl', [fresh(1, { libc: '' })], 'Enxame needs glibc 2.34 or newer, but the machine has no glibc'],
     ['no package', [fresh(1, { architecture: 'arm64' })], 'cannot find enxame_0.2.0_arm64.deb'],
-    ['no apt', [fresh(1, { hasApt: false })], 'apt is not available. Install the tarball'],
+    ['no apt', [fresh(1, { hasApt: false })], 'apt is not available. Install Enxame from the tarball'],
     [
       'a dockerd in a swarm',
       [fresh(1, { takenPorts: ['2377 dockerd'] })],
@@ -217,7 +217,7 @@ describe('plans for machines', () => {
     [
       'a node of another cluster',
       [member(1, three), fresh(4, { version: '0.2.0', node: others })],
-      'already belongs to another cluster. Remove it with "enxame machine rm root@10.0.1.14"',
+      'already belongs to another cluster. Remove the machine with "enxame machine rm root@10.0.1.14"',
     ],
   ];
   for (const [what, machines, words] of refused) {
@@ -281,7 +281,8 @@ describe('plans for machines', () => {
   it('removes no manager that nobody could follow', () => {
     const only = planRemoval({ machine: member(1, nodesOf(1, 2)), withState: false });
     expect(only).to.deep.equal({
-      problem: 'root@10.0.1.11: this is the only manager. First run: docker node promote m2',
+      problem:
+        'root@10.0.1.11: this machine is the only manager. Promote another node first: docker node promote m2',
       steps: [],
     });
     expect(planRemoval({ machine: member(4, four), withState: false }).problem).to.contain(
@@ -409,7 +410,7 @@ describe('plans for machines', () => {
         'while a machine is not reached',
         four,
         [...all().slice(0, 3), 'ssh m4: No route to host'],
-        "m4: ssh m4: No route to host\n  If the machine's ssh address is not 10.0.1.14, pass USER@HOST as an argument",
+        "m4: ssh m4: No route to host\n  If the machine's ssh address is not 10.0.1.14, give its address: enxame upgrade USER@HOST",
       ],
       [
         'on from a node that it has not become well with',
@@ -421,7 +422,7 @@ describe('plans for machines', () => {
         'without a package',
         four,
         all().map((machine, place) => (place === 1 ? { ...machine, architecture: 'arm64' } : machine)),
-        'm2: cannot find enxame_0.3.0_arm64.deb here or on the machine. Pass its path with --package FILE',
+        "m2: cannot find enxame_0.3.0_arm64.deb on this computer or on m2. Pass the package's path with --package FILE",
       ],
     ];
   for (const [what, nodes, machines, words] of unready) {

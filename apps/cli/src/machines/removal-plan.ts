@@ -73,5 +73,5 @@ function missingManagerReason({ node, nodes }: MachineFacts): string {
   if (node?.isManager !== true || others.some(({ isManager }) => isManager))
     return `cannot reach another manager of its cluster (${node?.managers.join(', ')})`;
   const next = others.find(({ isWell }) => isWell)?.name ?? 'NODE';
-  return `this is the only manager. First run: docker node promote ${next}`;
+  return `this machine is the only manager. Promote another node first: docker node promote ${next}`;
 }

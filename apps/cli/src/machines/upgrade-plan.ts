@@ -47,7 +47,7 @@ function stepOf(
   target: Target,
 ): UpgradePlan['steps'][number] | string | undefined {
   if (typeof machine === 'string')
-    return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, pass USER@HOST as an argument`;
+    return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, give its address: enxame upgrade USER@HOST`;
   const { host, name, version, architecture } = machine;
   const found = target.packageFor(architecture);
   if (hasTarget(machine, target, found?.sum)) {
@@ -55,9 +55,9 @@ function stepOf(
     return `${name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
   }
   if (!machine.hasApt)
-    return `${name}: apt is not available. Install the tarball on the machine, then run this command again`;
+    return `${name}: apt is not available. Install Enxame from the tarball on the machine, then run this command again`;
   if (found === undefined && machine.kept?.includes(target.version) !== true)
-    return `${name}: cannot find enxame_${target.version}_${architecture}.deb here or on the machine. Pass its path with --package FILE`;
+    return `${name}: cannot find enxame_${target.version}_${architecture}.deb on this computer or on ${name}. Pass the package's path with --package FILE`;
   return {
     do: 'install',
     host,

@@ -140,7 +140,7 @@ async function upgradeNode(
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new UserError(
-      `stopped after installing Enxame ${step.version} on ${step.name}: ${reason}\nFix the cause and run the same command again to continue.${back}`,
+      `the upgrade stopped after installing Enxame ${step.version} on ${step.name}: ${reason}\nFix the cause and run the same command again to continue.${back}`,
       { cause: error },
     );
   }

@@ -38,7 +38,7 @@ export async function migrate(options: MigrateOptions): Promise<void> {
   if (options.back) return goBack({ from, to, file, journal, target, yes: options.yes });
   if (journal.phase === 'done') return console.log(`Everything has already been migrated. ${wayBack}`);
   if (journal.phase === 'returning')
-    throw new UserError('an earlier rollback was interrupted: run enxame migrate --back to finish it');
+    throw new UserError('an earlier "enxame migrate --back" was interrupted: run that command again');
   const old = await readOldEngine(from, journal);
   const secrets = await secretValues(old, options, secretsThere(target, journal));
   const plan = planMigration({
@@ -109,7 +109,7 @@ function tellPlan(
     `From dockerd ${old.version} at ${from.socket}`,
     ...comingLines(plan),
     '',
-    'What will differ',
+    'Differences after the migration',
     ...[...differences(plan, old, to.socket), ...sources].map((line) => `  ${line}`),
     '',
     diskUseNotice(plan),
@@ -150,7 +150,9 @@ async function carryOut(
   reach('done');
   for (const name of readdirSync(file.folder).filter((one) => /\.copied(\.\w+)?$/.test(one)))
     rmSync(join(file.folder, name));
-  console.log(`\nMigration complete. Downtime, from the first stop to the last start: ${pause}.`);
+  console.log(
+    `\nMigration complete. Downtime: ${pause}, from stopping the first container to starting the last.`,
+  );
   console.log(`${await dockerHint(to.socket)}\n${wayBack}`);
   return late;
 }
@@ -196,6 +198,6 @@ function localSocket(): string {
   if (!host) return nodeSocket;
   if (host.startsWith('unix://')) return host.slice('unix://'.length);
   throw new UserError(
-    `DOCKER_HOST is ${host}, but "enxame migrate" only works on the local machine. Run the command on that host.`,
+    `DOCKER_HOST is ${host}, but "enxame migrate" only works on the local machine. Run the command on the machine that you want to migrate.`,
   );
 }

@@ -176,7 +176,7 @@ function problemsOf(plan: MigrationPlan, request: MigrationRequest): string[] {
   const { old, new: target, made } = request;
   const problems: string[] = [];
   if (old.swarm !== undefined && !old.swarm.isManager)
-    problems.push('dockerd is a Swarm worker, and only managers can list services');
+    problems.push('dockerd is a Swarm worker, and only managers can list the services to migrate');
   if ((old.swarm?.nodes ?? 1) > 1)
     problems.push(
       `the Swarm has ${old.swarm!.nodes} nodes, but only a single-node Swarm can be migrated; create a cluster with "enxame up" and deploy your stack files there`,

@@ -34,11 +34,12 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
   );
   say(
     old.networks.filter(({ Driver, Ingress }) => Driver === 'overlay' && !Ingress).map(({ Name }) => Name),
-    (names) => `${names}: containers get addresses from different subnets.`,
+    (names) => `${names}: this network gets a new subnet, so container addresses will change.`,
   );
   say(
     old.networks.filter(({ Options }) => Options?.['encrypted'] !== undefined).map(({ Name }) => Name),
-    (names) => `${names}: if you add machines, traffic between them will not be encrypted.`,
+    (names) =>
+      `${names}: this network loses its "encrypted" option. If you add machines, its traffic between machines will not be encrypted.`,
   );
   say(
     old.networks
@@ -48,7 +49,7 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
   );
   say(
     plan.imageNames.map(({ name }) => name),
-    (names) => `${names}: new tag for an image that had only a digest.`,
+    (names) => `${names}: this tag is added to an image that had only a digest.`,
   );
   const usesSocket = /"\/(?:var\/)?run\/docker\.sock[":]/;
   say(
@@ -77,8 +78,8 @@ export function downtimeNotice({ graceSeconds, volumes, services, containers }: 
     ? ', plus the time to copy volume data that changed since the first copy'
     : '';
   return (
-    "dockerd's containers keep running during preparation. Then expect a few seconds of downtime; up to " +
-    `${Math.ceil(graceSeconds)} more seconds if a program ignores its stop signal${copies}.`
+    "dockerd's containers keep running while the data is copied. Then expect a few seconds of downtime" +
+    `${copies}. A program that ignores its stop signal adds up to ${Math.ceil(graceSeconds)} more seconds.`
   );
 }
 

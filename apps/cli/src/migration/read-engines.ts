@@ -38,14 +38,16 @@ export async function engineAt(socket: string, product: 'dockerd' | 'Enxame'): P
     if (error instanceof UserError) throw error;
     const why = error instanceof Error ? error.message : String(error);
     const fix =
-      product === 'dockerd' ? 'start it, or pass its socket with --from FILE' : 'systemctl start enxame';
+      product === 'dockerd'
+        ? 'start it, or pass its socket with --from FILE'
+        : 'start it with "systemctl start enxame"';
     throw new UserError(`cannot reach ${product} at ${socket} (${why}): ${fix}`, { cause: error });
   }
   const isEnxame = version.Components?.some(({ Name }) => Name === productName.toLowerCase()) === true;
   if (isEnxame === (product === 'Enxame')) return engine;
   throw new UserError(
     product === 'dockerd'
-      ? `${socket} belongs to Enxame, not dockerd: start dockerd on another socket and pass it with --from FILE`
+      ? `${socket} belongs to Enxame, not dockerd: start dockerd on another socket and pass that socket with --from FILE`
       : `${socket} belongs to another engine, not Enxame: unset DOCKER_HOST`,
   );
 }

@@ -75,7 +75,10 @@ export async function begin(engine: Engine, { services, containers }: Workload):
       .filter(({ Spec, ServiceStatus: status }) => {
         return names.has(Spec.Name) && (status?.RunningTasks ?? 0) < (status?.DesiredTasks ?? 0);
       })
-      .map(({ Spec }) => `${Spec.Name} is not running yet: docker service ps --no-trunc ${Spec.Name}`);
+      .map(
+        ({ Spec }) =>
+          `${Spec.Name} is not running yet. To see why: docker service ps --no-trunc ${Spec.Name}`,
+      );
     return late.length === 0 ? true : undefined;
   }).catch((error: unknown) => {
     if (late.length === 0) late = [error instanceof Error ? error.message : String(error)];

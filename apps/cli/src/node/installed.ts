@@ -63,11 +63,12 @@ export async function dockerHint(socket: string): Promise<string> {
     return `${ready} To use it without sudo, run "sudo usermod -aG docker ${user}" and log in again.`;
   }
   const host = `unix://${socket}`;
-  const notOurs = `Enxame does not own ${usualSocket} on this machine.`;
+  const notOurs = `On this machine, Enxame does not listen on ${usualSocket}.`;
   const present = readContext('enxame');
-  if (present !== undefined && present.host !== host) return `${notOurs} Use: export DOCKER_HOST=${host}`;
+  if (present !== undefined && present.host !== host)
+    return `${notOurs} To reach Enxame, use: export DOCKER_HOST=${host}`;
   if (present === undefined) writeContext({ name: 'enxame', host, description: 'Enxame on this machine' });
-  return `${notOurs} Use: docker --context enxame ...`;
+  return `${notOurs} To reach Enxame, use: docker --context enxame ...`;
 }
 
 function isEnxameAt(socket: string): Promise<boolean> {

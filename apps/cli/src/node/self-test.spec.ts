@@ -17,7 +17,7 @@ describe('the report of a cluster self-test', () => {
     expect(summary).to.deep.equal([
       'Self-test passed on 2 of 5 nodes (sampled at random from 50 ready nodes): container start, DNS, outgoing traffic and published ports.',
       'Reached a published port on 1 node from another node.',
-      'Skipped m4: that version of Enxame has no self-test.',
+      'Skipped m4: the Enxame version installed there has no self-test.',
     ]);
     expect(findings.map(({ kind, what }) => `${kind}: ${what}`)).to.deep.equal([
       'advice: A container on m1 cannot reach test port 32769, published on m2: timed out.',

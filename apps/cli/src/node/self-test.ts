@@ -64,7 +64,9 @@ export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string):
     ...(reached.length > 0
       ? [`Reached a published port on ${counted(reached.length, 'node')} from another node.`]
       : []),
-    ...(old.length > 0 ? [`Skipped ${listed(old)}: that version of Enxame has no self-test.`] : []),
+    ...(old.length > 0
+      ? [`Skipped ${listed(old)}: the Enxame version installed there has no self-test.`]
+      : []),
   ];
   return { summary, findings: forLogin(nodes.flatMap(nodeFindings), login), nodesPassed: passed.length };
 }
@@ -92,7 +94,7 @@ function nodeFindings(node: TestedNode): Found[] {
       ),
       details: [
         'Both nodes passed their own tests, so a firewall between them blocks the port.',
-        "Open the ports that you publish in that firewall, which is often the provider's.",
+        "Open your services' published ports in that firewall. It is often your hosting provider's firewall.",
       ],
     });
   }

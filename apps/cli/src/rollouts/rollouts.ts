@@ -56,6 +56,6 @@ function report(action: string, rollout: Rollout, { json }: Output): void {
   const { service, restores } = rollout;
   const target = restores === undefined ? '' : ` to spec ${restores}`;
   console.log(
-    `${action} service ${service}${target}. To follow it: enxame rollout status --watch ${service}`,
+    `${action} service ${service}${target}. To follow the progress: enxame rollout status --watch ${service}`,
   );
 }

@@ -84,7 +84,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       [
         '! Node m3 is down: heartbeat failure',
         'ssh root@10.0.1.13 systemctl restart enxame',
-        'docker node demote m3 && docker node rm --force m3   # if it is permanently lost',
+        'docker node demote m3 && docker node rm --force m3   # if the machine is permanently lost',
       ],
     ],
   ],
@@ -121,12 +121,12 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       [
         '! Node m2 is down: the machine does not respond. It is powered off, disconnected or blocked by a firewall.',
         'ping 10.0.1.12   # power on m2 or fix its network; Enxame starts at boot',
-        'docker node rm --force m2   # if it is permanently lost',
+        'docker node rm --force m2   # if the machine is permanently lost',
       ],
       [
         '! Node m3 is down: the machine is up, but Enxame is not running on it.',
         'ssh root@10.0.1.13 systemctl restart enxame',
-        'docker node rm --force m3   # if it is permanently lost',
+        'docker node rm --force m3   # if the machine is permanently lost',
       ],
     ],
   ],
@@ -136,7 +136,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         `! The certificate of m2 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-          "Either this clock is behind, or the issuing manager's clock was ahead. The node renews the certificate once the clocks are correct.",
+          "Either this manager's clock is behind, or the manager that issued the certificate had its clock set ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.12 timedatectl set-ntp true',
       ],
@@ -149,7 +149,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ['! The cluster has no leader at the moment: wrong clock'],
       [
         `! The certificate of m1 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-          "Either this clock is behind, or the issuing manager's clock was ahead. The node renews the certificate once the clocks are correct.",
+          "Either this manager's clock is behind, or the manager that issued the certificate had its clock set ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.11 timedatectl set-ntp true',
       ],
@@ -201,7 +201,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     withNodes(manager(1), manager(2), node(3, { availability: 'drain' })),
     [
       [
-        '+ 2 managers tolerate no more failures than 1; use an odd number.',
+        '+ The cluster has 2 managers. Use an odd number: an even number adds no fault tolerance.',
         'docker node demote m2   # or add a machine',
       ],
       ['+ Node m3 is drained.', 'docker node update --availability active m3'],
@@ -220,7 +220,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
         'ssh root@10.0.1.11 docker image prune -a',
       ],
       [
-        '! The certificate of m3 expires in 5 days and should have been renewed.',
+        '! The certificate of m3 expires in 5 days and its automatic renewal is overdue.',
         'ssh root@10.0.1.13 systemctl restart enxame',
       ],
       ['! The clock of m2 is 90 seconds behind.', 'ssh root@10.0.1.12 timedatectl set-ntp true'],
@@ -276,7 +276,12 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   [
     'a worker that does not find its managers',
     { ...alone, error: 'no manager answers' },
-    [['! Node m4 is waiting for its cluster: no manager answers', 'ssh root@10.0.1.11 enxame status']],
+    [
+      [
+        '! Node m4 is waiting to connect to its cluster: no manager answers',
+        'ssh root@10.0.1.11 enxame status',
+      ],
+    ],
   ],
   [
     'a locked manager',

@@ -4,7 +4,7 @@ import { apiClient } from '../api.js';
 import { UserError } from '../user-error.js';
 
 const refusals: Readonly<Record<number, string>> = {
-  403: 'only admins can create login links. Open the address that you used for "enxame login" in a browser, and paste your token',
+  403: 'only admins can create login links. In a browser, open the address that you used for "enxame login", and paste your token',
   404: 'this manager has no dashboard: it needs Enxame 0.4.0 or newer. See "enxame upgrade"',
 };
 

@@ -65,7 +65,9 @@ export async function login(address: string, options: LoginOptions): Promise<voi
   }
   console.log(`Logged in to https://${hostname}:${port} as ${identity.name} (${describeRights(identity)}).`);
   console.log(
-    options.use ? `The current Docker context is now "${name}".` : `To use it: docker context use ${name}`,
+    options.use
+      ? `The current Docker context is now "${name}".`
+      : `To switch to the new context: docker context use ${name}`,
   );
   const overriding = ['DOCKER_HOST', 'DOCKER_CONTEXT'].find(
     (variable) => (process.env[variable] || name) !== name,

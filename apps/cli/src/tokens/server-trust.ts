@@ -32,7 +32,7 @@ export async function trustedCa(
   } catch (cause) {
     if ((cause as { code?: string }).code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
       const name = new URL(host).hostname;
-      const fix = `Add this name to "api-names" in /etc/enxame/config.json on that manager and restart enxame there`;
+      const fix = `On that manager, add ${name} to "api-names" in /etc/enxame/config.json, then restart enxame`;
       throw new UserError(`the certificate of ${urlOf(host)} is not valid for ${name}. ${fix}`, { cause });
     }
     throw new UserError(
@@ -45,7 +45,7 @@ export async function trustedCa(
 async function caInChain(host: string, fingerprint: string): Promise<Buffer | undefined> {
   const socket = (await connect({ host, tls: { rejectUnauthorized: false } }).catch((cause: unknown) => {
     const hint =
-      'The port is open only on managers, and only while a token exists. Also check that no firewall blocks the port';
+      'Only managers listen on the API port, and only while at least one API token exists. Also check that no firewall blocks the port';
     throw new UserError(`cannot connect to ${urlOf(host)}: ${describeError(cause)}. ${hint}`, { cause });
   })) as TLSSocket;
   const chain = new Set<DetailedPeerCertificate>();

@@ -37,7 +37,7 @@ export async function moveVolumes(
     if (move.state !== 'done') {
       console.log(`Moving volume ${name} from ${move.from} to ${move.to}.`);
       console.log(
-        `The move continues if you interrupt this command. To cancel it: enxame volume cancel ${name}`,
+        `The move continues if you interrupt this command. To cancel the move: enxame volume cancel ${name}`,
       );
       move = await showProgress(client, move);
     }
@@ -62,7 +62,7 @@ export async function cancelMove(name: string): Promise<void> {
 export async function forgetVolume(name: string): Promise<void> {
   await apiClient().call('forgetVolumeLocation', { params: { name } });
   console.log(
-    `Forgot the location of volume ${name}. Its new location is the node where its task is running, or where the task next starts.`,
+    `Forgot the location of volume ${name}. The cluster will record the node where a task is using the volume now, or where such a task next starts.`,
   );
 }
 
@@ -81,7 +81,7 @@ async function showProgress(client: ApiClient, first: Move): Promise<Move> {
 }
 
 function progressLine({ state, copiedBytes, totalBytes }: Move): string {
-  if (state === 'stopping') return 'Stopping its tasks';
+  if (state === 'stopping') return 'Stopping the tasks that use the volume';
   if (state === 'verifying') return 'Verifying the copy';
   // The archive is a little larger than the files.
   const copied = Math.min(copiedBytes, totalBytes);

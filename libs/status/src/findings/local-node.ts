@@ -31,7 +31,7 @@ export function membership({ name, state, error, managers: [manager] }: NodeAlon
     return [problem(`Node ${name} cannot join its cluster${because(error)}`, 'journalctl -u enxame')];
   if (state !== 'pending' && !error) return [];
   const next = manager === undefined ? 'journalctl -u enxame' : statusOnManager(manager);
-  return [problem(`Node ${name} is waiting for its cluster${because(error)}`, next)];
+  return [problem(`Node ${name} is waiting to connect to its cluster${because(error)}`, next)];
 }
 
 /** `manager`: host:port. */

@@ -42,7 +42,7 @@ export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {
   const follower = managers.findLast(({ role }) => role === 'manager')?.name;
   return [
     advice(
-      `${managers.length} managers tolerate no more failures than ${managers.length - 1}; use an odd number.`,
+      `The cluster has ${managers.length} managers. Use an odd number: an even number adds no fault tolerance.`,
       workers[0] === undefined
         ? `docker node demote ${follower}   # or add a machine`
         : `docker node promote ${workers[0]}`,

@@ -27,7 +27,7 @@ function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string)
       `Packets of ${packetBytes} bytes from ${from} do not reach ${into.name}, but smaller ones do.`,
       onNode(
         into,
-        "ip link set dev DEVICE mtu 1400   # DEVICE has the node's address; replace 1400 with the path's MTU",
+        "ip link set dev DEVICE mtu 1400   # DEVICE is the interface with the node's address; replace 1400 with the MTU between the nodes",
       ),
     );
   }

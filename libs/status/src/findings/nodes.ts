@@ -54,7 +54,7 @@ function stateOf(node: NodeFacts): Found[] {
       problem(
         `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
         revive(node),
-        `${demote}docker node rm --force ${name}   # if it is permanently lost`,
+        `${demote}docker node rm --force ${name}   # if the machine is permanently lost`,
       ),
     ];
   }
@@ -106,7 +106,8 @@ export function diskAndCertificate(node: {
   }
   const leftMs = (health.certificateEndsAtMs ?? Number.POSITIVE_INFINITY) - nowMs;
   if (leftMs < certificateLifeMs * certificateShareMin) {
-    const expiry = leftMs > 0 ? `expires in ${span(leftMs)} and should have been renewed` : 'has expired';
+    const expiry =
+      leftMs > 0 ? `expires in ${span(leftMs)} and its automatic renewal is overdue` : 'has expired';
     found.push(problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame')));
   }
   return found;
@@ -117,7 +118,7 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
     if (node.silence === 'clock') {
       const text =
         `The certificate of ${node.name} is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-        "Either this clock is behind, or the issuing manager's clock was ahead. The node renews the certificate once the clocks are correct.";
+        "Either this manager's clock is behind, or the manager that issued the certificate had its clock set ahead. The node renews the certificate once the clocks are correct.";
       return [
         problem(
           text,

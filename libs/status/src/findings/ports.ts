@@ -22,7 +22,7 @@ export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | Node
 function finding({ service, port, protocol, address, isKept }: PortConflict, holders: string): Found {
   const where = address === undefined ? '' : ` at ${address}`;
   const outcome = isKept
-    ? `Connections to that port${where} on the affected nodes do not reach the service`
+    ? `On the affected nodes, connections to that port${where} do not reach the service`
     : 'The service opened the port first, and receives all IPv4 connections';
   const found = problem(
     `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,

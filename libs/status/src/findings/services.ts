@@ -76,7 +76,7 @@ function commandsFor(service: ServiceFacts): string[] {
     `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`docker service logs --tail 20 ${name}`] : []),
     ...(isPaused(service) ? [`docker service rollback ${name}`] : []),
-    ...(health?.abandoned ? [`${runAgain} ${name}   # runs it again`] : []),
+    ...(health?.abandoned ? [`${runAgain} ${name}   # run the failed tasks again`] : []),
   ];
 }
 

@@ -29,7 +29,7 @@ export function displacedVolumes({ volumeLocations = [], nodes, services }: Clus
             `enxame volume move ${volume} --from ${node} --to ${standIn} --replace   # copy the data to ${standIn}`,
           ]
         : []),
-      `enxame volume forget ${volume}   # keep the new volume on ${standIn}`,
+      `enxame volume forget ${volume}   # continue on ${standIn} without the original data`,
     );
     return [{ ...found, service }];
   });
