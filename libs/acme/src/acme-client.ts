@@ -95,11 +95,13 @@ export class AcmeClient {
   async read<T extends AcmeOrder | AcmeAuthorization>(url: string, busy: readonly string[] = []): Promise<T> {
     let waitedMs = 0;
     for (let restMs = pollMs.first; ; restMs = Math.min(2 * restMs, pollMs.max)) {
-      const answer = await this.#post('the CA refused to show the order', url);
+      const answer = await this.#post('the CA refused to report the status of the order', url);
       const resource = jsonOf<T>(answer, url);
       if (!busy.includes(resource.status)) return resource;
       if (waitedMs >= pollMs.total)
-        throw new Error(`the order is still ${resource.status} at the CA after ${pollMs.total / 1000} s`);
+        throw new Error(
+          `the CA still reports the certificate order as "${resource.status}" after ${pollMs.total / 1000} s`,
+        );
       const waitMs = Math.min(Math.max(restMs, retryAfterMsOf(answer.headers) ?? 0), pollMs.total);
       await delay(waitMs, undefined, { signal: this.#signal });
       waitedMs += waitMs;

@@ -42,7 +42,7 @@ export async function exchange(url: string, { method, body, caPem, signal }: Exc
     const isUntrusted = /UNABLE_TO_(VERIFY|GET_ISSUER)|SELF_SIGNED/.test(
       (cause as { code?: string }).code ?? '',
     );
-    const hint = isUntrusted ? ' (pass its root certificate with --ca)' : '';
+    const hint = isUntrusted ? " (pass the CA's root certificate with --ca)" : '';
     throw new Error(`cannot reach the CA at ${new URL(url).host}${hint}`, { cause });
   } finally {
     clearTimeout(timer);

@@ -57,6 +57,6 @@ function waitFor(board: ServiceBoard, task: Readonly<Task>, writer: Readonly<Tas
   if (isWanted(writer) || isLost(view, writer) || !isOverdue(board, writer)) return;
   const name = taskNameOf(view.revisions.get(writer.revisionId)?.serviceName ?? writer.serviceId, writer);
   const node = view.nodes.get(writer.nodeId ?? '')?.description.hostname;
-  const waitsFor = `waiting for task ${name} to exit: it writes to the same data and has not stopped. Check node ${node}`;
+  const waitsFor = `waiting for task ${name} to exit: that task writes to the same data as this task and has not stopped. Check node ${node}`;
   if (task.waitsFor !== waitsFor) board.patchTask(task, { waitsFor });
 }

@@ -16,7 +16,7 @@ describe('certificates of an external CA', () => {
     ['for both ends of TLS', [serverAuth, clientAuth], undefined],
     // As RFC 5280 has it (4.2.1.12), and CFSSL makes them with a profile that names no such use.
     ['for any use', undefined, undefined],
-    ['for servers alone', [serverAuth], 'it does not allow TLS as a client'],
+    ['for servers alone', [serverAuth], 'it cannot be used by a TLS client'],
   ];
   for (const [what, usages, refusal] of uses) {
     it(`${what}: ${refusal ?? 'taken'}`, async () => {

@@ -106,7 +106,7 @@ export function acceptNodeCertificate(
   // Absent, which Node's types do not know, it allows every use.
   const keyUsage: string[] | undefined = certificate.keyUsage;
   for (const [end, usage] of Object.entries(extendedKeyUsages)) {
-    if (keyUsage?.includes(usage) === false) refuse(`it does not allow TLS as a ${end} (extendedKeyUsage)`);
+    if (keyUsage?.includes(usage) === false) refuse(`it cannot be used by a TLS ${end} (extendedKeyUsage)`);
   }
   return `${certificatePem}${ca.crossSignedPem ?? ''}`;
 }
@@ -118,7 +118,7 @@ export function acceptCrossSigned(certificatePem: string, roots: { by: RootCa; r
   const [asked, got] = [subjectAndKeyOf(roots.root.certificatePem), subjectAndKeyOf(certificatePem)];
   if (!certificate.ca) refuse('it is not a CA certificate (basicConstraints)');
   if (!certificate.checkIssued(by) || !certificate.verify(by.publicKey))
-    refuse('it was not signed by the current root');
+    refuse('it was not signed by the current root CA');
   // Roots are often of one name: by it alone this one would be its own issuer, and every chain would end there.
   if (certificate.checkIssued(certificate)) refuse('it has no key identifier (subjectKeyIdentifier)');
   if (!asked.publicKey.equals(got.publicKey) || !asked.subject.equals(got.subject))
@@ -127,5 +127,5 @@ export function acceptCrossSigned(certificatePem: string, roots: { by: RootCa; r
 }
 
 function refuse(rule: string): never {
-  throw new EnxameError('unavailable', `certificate: ${rule}`);
+  throw new EnxameError('unavailable', `invalid certificate: ${rule}`);
 }

@@ -5,5 +5,5 @@ import { X509Certificate } from 'node:crypto';
 export function notYetValid(what: string, certificatePem: string, nowMs: number): string | undefined {
   const start = new Date(new X509Certificate(certificatePem).validFrom);
   if (start.getTime() <= nowMs) return undefined;
-  return `${what} is valid from ${start.toISOString()}, and this clock says ${new Date(nowMs).toISOString()}`;
+  return `${what} is not valid until ${start.toISOString()}, but this machine's current time is ${new Date(nowMs).toISOString()}`;
 }

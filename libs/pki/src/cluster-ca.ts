@@ -42,7 +42,7 @@ export async function certifyNode(options: {
   if (ca.keyPem === '') {
     throw new EnxameError(
       'unavailable',
-      'cannot sign: the managers do not have the root key, and no external CA is configured',
+      'cannot sign certificates: the managers do not have the private key of the root CA, and no external CA is configured',
     );
   }
   const expiry = cluster.spec.CAConfig?.NodeCertExpiry;

@@ -103,7 +103,7 @@ export class ExternalSigner {
 function wordsOf(error: unknown): string {
   const { code = '', reason = '' } = error as { code?: string; reason?: string };
   if (/ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(code))
-    return `it rejects this manager's certificate, which is signed by the cluster's current root (${reason})`;
+    return `the external CA rejects this manager's certificate, which is signed by the cluster's current root CA (${reason})`;
   // Node tells of a name with several addresses by its code alone.
   return describeError(error) || code;
 }

@@ -89,7 +89,11 @@ function factsOf(pems: Omit<Pems, 'keyPem'>, where: string): CertificateFacts {
     const nowMs = Date.parse(new X509Certificate(pems.certificatePem).validFrom);
     return verifyNodeCertificate({ ...pems, nowMs });
   } catch (error) {
-    throw new EnxameError('data-damaged', `${where}: not a node identity`, { cause: error });
+    throw new EnxameError(
+      'data-damaged',
+      `${where}: not a node identity: a certificate or the key is invalid`,
+      { cause: error },
+    );
   }
 }
 
@@ -101,7 +105,11 @@ function identityFrom(pems: Pems, where: string): NodeIdentity {
     const fits = certificate.checkPrivateKey(createPrivateKey(keyPem));
     if (fits) return { keyPem, certificatePem, rootCertificatePem, ...facts };
   } catch (error) {
-    throw new EnxameError('data-damaged', `${where}: not a node identity`, { cause: error });
+    throw new EnxameError(
+      'data-damaged',
+      `${where}: not a node identity: a certificate or the key is invalid`,
+      { cause: error },
+    );
   }
   throw new EnxameError(
     'data-damaged',

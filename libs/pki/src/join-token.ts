@@ -40,7 +40,7 @@ export function parseJoinToken(text: string): JoinToken {
     throw new EnxameError('invalid-argument', `invalid join token: ${rule}`);
   };
   if (text.trim() === '')
-    refuse('a join token is necessary; `docker swarm join-token worker` shows it on a manager');
+    refuse('the token is empty. To get a token, run `docker swarm join-token worker` on a manager');
   const parts = text.trim().split('-');
   const [prefix, version, caHash = '', secret = ''] = parts;
   if (prefix === 'SWMKEY') refuse('this is an unlock key (SWMKEY), not a join token (SWMTKN)');

@@ -90,7 +90,7 @@ export function verifyNodeCertificate(options: {
   issuerIn(options.certificatePem, options.rootCertificatePem);
   const notBeforeMs = Date.parse(certificate.validFrom);
   const notAfterMs = Date.parse(certificate.validTo);
-  const clock = `and this clock says ${new Date(options.nowMs).toISOString()}`;
+  const clock = `but the verifying node's current time is ${new Date(options.nowMs).toISOString()}`;
   if (options.nowMs < notBeforeMs) refuse(`it is not valid before ${certificate.validFrom}, ${clock}`);
   if (options.nowMs > notAfterMs) refuse(`it expired at ${certificate.validTo}, ${clock}`);
   const identity = identityFromSubject(parseSubject(certificate.subject));

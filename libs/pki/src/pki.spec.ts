@@ -162,7 +162,7 @@ describe('pki', () => {
   const hash = 'a'.repeat(50);
   const secret = 'b'.repeat(25);
   const badTokens: [string, string][] = [
-    [' ', 'a join token is necessary; `docker swarm join-token worker` shows it on a manager'],
+    [' ', 'the token is empty. To get a token, run `docker swarm join-token worker` on a manager'],
     ['hello', 'it must begin with SWMTKN-1-'],
     ['SWMKEY-1-abc', 'this is an unlock key (SWMKEY), not a join token (SWMTKN)'],
     [`SWMTKN-2-${hash}-${secret}`, 'version "2" is not supported (expected version 1)'],

@@ -83,7 +83,10 @@ export async function checkRootCa(given: {
   if (constraints?.ca !== true) refuse('SigningCACert', 'it is not a CA certificate (basicConstraints)');
   // The next rotation puts a certificate of another CA below it.
   if (constraints?.pathLength === 0)
-    refuse('SigningCACert', 'it allows no intermediate CA (pathlen 0), so it could never be rotated');
+    refuse(
+      'SigningCACert',
+      'the certificate allows no intermediate CA (pathlen 0), which rotating the root CA requires',
+    );
   if (usages !== undefined && (usages & x509.KeyUsageFlags.keyCertSign) === 0)
     refuse('SigningCACert', 'it is not allowed to sign certificates (keyUsage)');
   if (!openssl.checkIssued(openssl) || !openssl.verify(openssl.publicKey))
@@ -91,7 +94,7 @@ export async function checkRootCa(given: {
   if (Date.parse(openssl.validFrom) > given.nowMs)
     refuse(
       'SigningCACert',
-      `it is not valid before ${openssl.validFrom}, and this clock says ${new Date(given.nowMs).toISOString()}`,
+      `the certificate is not valid before ${openssl.validFrom}, but the manager's current time is ${new Date(given.nowMs).toISOString()}`,
     );
   if (Date.parse(openssl.validTo) < given.nowMs + rootCaLifeMsMin)
     refuse(

@@ -141,5 +141,8 @@ function parseStored(text: string, file: string): Stored {
   } catch {
     // Said below.
   }
-  throw new EnxameError('data-damaged', `${file}: not a storage key file of format ${format}`);
+  throw new EnxameError(
+    'data-damaged',
+    `${file}: not a valid storage key file (expected format version ${format})`,
+  );
 }

@@ -16,7 +16,7 @@ export function parseUnlockKey(text: string): Buffer {
   const bytes = Buffer.from(trimmed.slice(prefix.length), 'base64');
   if (!trimmed.startsWith(prefix)) throw refused(`it must begin with ${prefix}`);
   if (!/^[A-Za-z0-9+/]{43}$/.test(trimmed.slice(prefix.length))) {
-    throw refused(`43 characters of base64 must follow ${prefix}`);
+    throw refused(`expected ${prefix} followed by 43 characters of base64`);
   }
   return bytes;
 }

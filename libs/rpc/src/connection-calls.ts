@@ -53,7 +53,8 @@ export class ConnectionCalls {
     call.end();
     let answer: Response | undefined;
     for await (const message of call) answer = message;
-    if (answer === undefined) throw new EnxameError('internal', `${method.path}: no answer`);
+    if (answer === undefined)
+      throw new EnxameError('internal', `the client sent no response to ${method.path}`);
     return answer;
   }
 

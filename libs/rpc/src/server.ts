@@ -102,7 +102,9 @@ export class RpcServer {
       tls.once('error', reject);
       tls.listen(address.port, address.host, () => {
         tls.off('error', reject);
-        tls.on('error', (error) => this.#options.log?.(`listener: ${error.message}`));
+        tls.on('error', (error) =>
+          this.#options.log?.(`the gRPC listener reported an error: ${error.message}`),
+        );
         resolve();
       });
     });

@@ -29,7 +29,7 @@ const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => strin
       .filter((neighbour) => !hasTaskOf(load, neighbour))
       .map(
         ({ name, service }) =>
-          `it has no task of ${name}${service ? '' : ', which does not exist'} (enxame.near)`,
+          `it has no task of ${name}${service ? '' : ', a service that does not exist'} (enxame.near)`,
       )
       .join('; '),
   apart: ({ apart }, load) =>

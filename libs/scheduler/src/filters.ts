@@ -79,7 +79,7 @@ const demandFilters: readonly Required<Filter>[] = [
     name: 'encrypted networks',
     concerns: ({ isEncrypted }) => isEncrypted,
     accepts: (_, { node }) => node.status.linkKey !== undefined,
-    explain: (nodes) => `no WireGuard for encrypted networks on ${nodesText(nodes)}`,
+    explain: (nodes) => `encrypted networks require WireGuard, which is missing on ${nodesText(nodes)}`,
   },
   {
     name: 'host port',

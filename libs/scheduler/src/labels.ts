@@ -96,7 +96,7 @@ export const placementLabels: LabelGroup = {
       throw invalidLabel(
         used,
         labels[used]!,
-        'a global service runs on every node. Use a constraint to exclude nodes',
+        'this label cannot be used on a global service, which runs on every node. Use a constraint to exclude nodes',
       );
     const { near, apart } = placementRules(view, spec);
     const ownNames = [spec.Name, spec.Name.replace(`${labels['com.docker.stack.namespace']}_`, '')];
@@ -104,7 +104,7 @@ export const placementLabels: LabelGroup = {
       throw invalidLabel(
         nearLabel,
         labels[nearLabel]!,
-        `a service cannot be near itself. Use ${placementLabel}=pack`,
+        `a service cannot be near itself. To put its tasks on fewer nodes, use ${placementLabel}=pack`,
       );
     const both = near.find(({ name }) => apart.some((other) => other.name === name));
     if (both !== undefined)
@@ -116,7 +116,7 @@ export const placementLabels: LabelGroup = {
     return [nearLabel, apartLabel].flatMap((label) =>
       neighboursOf(view, spec, label)
         .filter(({ name, service }) => service === undefined && name !== spec.Name)
-        .map(({ name }) => `label ${label} names service ${name}, which does not exist`),
+        .map(({ name }) => `label ${label} refers to service ${name}, which does not exist`),
     );
   },
 };

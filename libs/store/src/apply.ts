@@ -235,7 +235,7 @@ function findClash(writer: StateWriter, table: TableName, object: AnyObject): Re
       const { index } = object as Node;
       const other = writer.nodeByIndex(index);
       return taken(other, object)
-        ? refuse('conflict', `node index ${index} is taken by node ${other?.id}`)
+        ? refuse('conflict', `node index ${index} is already assigned to node ${other?.id}`)
         : undefined;
     }
     case 'clusters': {

@@ -146,7 +146,7 @@ describe('store: determinism', () => {
       {
         ok: false,
         code: 'not-manager',
-        message: 'the change came from the leader of term 7, which is no longer the leader',
+        message: 'the change came from a manager that is no longer the leader (it led in Raft term 7)',
       },
       { ok: true },
     ]);

@@ -87,13 +87,16 @@ class LogBackedStore implements ReplicatedStore {
       return Promise.reject(
         new EnxameError(
           'invalid-argument',
-          `a transaction of ${bytes} bytes is over the limit of ${this.#limits.transactionBytesMax}`,
+          `a transaction of ${bytes} bytes is over the limit of ${this.#limits.transactionBytesMax} bytes`,
         ),
       );
     }
     if (this.#waiting.length >= this.#limits.waitingMax) {
       return Promise.reject(
-        new EnxameError('resource-exhausted', `${this.#waiting.length} transactions are waiting, try again`),
+        new EnxameError(
+          'resource-exhausted',
+          `too many changes to the cluster are waiting to be saved (${this.#waiting.length}), try again`,
+        ),
       );
     }
     return new Promise((resolve, reject) => {

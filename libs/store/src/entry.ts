@@ -39,10 +39,13 @@ export function decodeEntry(data: Uint8Array): Transaction[] {
   try {
     entry = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8'));
   } catch (cause) {
-    throw new EnxameError('data-damaged', 'a log entry is not JSON', { cause });
+    throw new EnxameError('data-damaged', 'a Raft log entry is not valid JSON', { cause });
   }
   if (!isEntry(entry)) {
-    throw new EnxameError('data-damaged', `a log entry does not have format ${entryFormat}`);
+    throw new EnxameError(
+      'data-damaged',
+      `a Raft log entry has an unsupported format (expected version ${entryFormat})`,
+    );
   }
   const { atMs, ifTerms = [] } = entry;
   return entry.transactions.map((changes, at) => {

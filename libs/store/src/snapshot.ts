@@ -57,7 +57,10 @@ function loadChunk(loader: StateLoader, chunk: Uint8Array, known: number | undef
     };
     if (index === undefined) {
       if (record.format !== snapshotFormat || record.index === undefined) {
-        throw new EnxameError('data-damaged', `the store's snapshot does not have format ${snapshotFormat}`);
+        throw new EnxameError(
+          'data-damaged',
+          `the store's snapshot has an unsupported format (expected version ${snapshotFormat})`,
+        );
       }
       index = record.index;
     } else if (typeof record.table === 'string') {

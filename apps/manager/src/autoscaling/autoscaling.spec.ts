@@ -66,7 +66,7 @@ describe('autoscaling in the API', () => {
     expect(await update(specOf(Labels, 50))).to.equal(20);
     expect(await update(specOf(Labels, 9, 'demo:2'), '', Index)).to.equal(20);
     expect((await list())[0]?.decisions.map(({ from, to, reason }) => [from, to, reason])).to.deep.equal([
-      [9, 20, 'set by hand to 50, outside 2..20'],
+      [9, 20, 'set by hand to 50, which is outside the replica range 2..20'],
       [3, 9, 'set by hand'],
     ]);
   });

@@ -54,7 +54,8 @@ export function parseSchedule(text: string, defaultZone = 'UTC'): CronSchedule {
   const meaning = descriptors.get(first);
   if (meaning === undefined)
     throw invalidArgument(`unknown schedule ${first}${suggestion(first, [...descriptors.keys(), '@every'])}`);
-  if (words.length > 1) throw invalidArgument(`nothing may follow ${first}`);
+  if (words.length > 1)
+    throw invalidArgument(`${first} must be the whole schedule: remove the text after it`);
   return { zone, calendar: parseCalendar(meaning.split(' ')) };
 }
 
@@ -102,7 +103,7 @@ function parseField(text: string, rule: FieldRule): Set<number> {
     const isSingle = from !== undefined && stepText === undefined;
     const last = to === undefined ? (isSingle ? first : rule.max) : parseValue(to, rule);
     if (step === 0) refuse(rule, part, 'the step must be at least 1');
-    if (first > last) refuse(rule, part, 'a range cannot wrap around; write two ranges with a comma');
+    if (first > last) refuse(rule, part, 'a range cannot wrap around; use two ranges separated by a comma');
     for (let value = first; value <= last; value += step) values.add(value);
   }
   return values;

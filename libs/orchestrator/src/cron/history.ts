@@ -40,7 +40,10 @@ export class RunHistory {
     if (overlap === 'skip' && running.length > 0)
       return this.skip(occasion, `run ${running[0]!.number} is still running`);
     if (overlap === 'allow' && running.length >= runsAtOnceMax)
-      return this.skip(occasion, `${running.length} runs are still running, which is the limit`);
+      return this.skip(
+        occasion,
+        `${running.length} runs are still running, and no more may run at the same time`,
+      );
     if (overlap === 'replace')
       for (const run of running)
         this.end(run, 'replaced', `still running when run ${this.#nextNumber} began`);

@@ -149,7 +149,11 @@ export const cronLabels: LabelGroup = {
     if (error !== undefined) throw invalidArgument(error);
     const other = ['enxame.scale', 'enxame.rollout'].find((name) => labels[name] !== undefined);
     if (job !== undefined && other !== undefined)
-      throw invalidLabel(other, labels[other]!, 'it does not apply to a service that runs on a schedule');
+      throw invalidLabel(
+        other,
+        labels[other]!,
+        'this label cannot be used on a service that runs on a schedule',
+      );
   },
   warnings({ Labels: labels = {} }) {
     if (labels[cronLabel] !== undefined) return [];

@@ -112,7 +112,11 @@ function startDueRun(
   const at = (scheduledAtMs: number) => ({ trigger: 'schedule', scheduledAtMs }) as const;
   const missed = 'missed while the cluster had no working leader';
   if (due.length < runsKeptMax) for (const atMs of due.slice(0, -1)) history.skip(at(atMs), missed);
-  else history.skip(at(due[0]!), `${missed}, like all later times before ${formatInstant(latestMs)}`);
+  else
+    history.skip(
+      at(due[0]!),
+      `${missed}. Also missed: all later runs scheduled before ${formatInstant(latestMs)}`,
+    );
   for (const run of history.running) {
     const reason = whyStalled(boards.of(run));
     if (reason !== undefined) history.end(run, 'failed', reason);
@@ -144,7 +148,8 @@ function whyStalled(board: ServiceBoard): string | undefined {
 }
 
 function errorOf({ status }: Readonly<Task>): string {
-  const otherwise = status.state === 'failed' ? 'a task failed' : 'the node of a task became unavailable';
+  const otherwise =
+    status.state === 'failed' ? 'a task failed' : 'a node with a task of this run became unavailable';
   return status.error?.slice(0, reasonLengthMax) ?? otherwise;
 }
 

@@ -27,6 +27,9 @@ export function phaseText({ strategy, steps, step, phase }: RolloutProgress): st
 }
 
 function resultText({ percent, verdict, reason }: StepResult): string {
-  const words = verdict === 'pass' ? 'passed' : 'had too little traffic and passed on health';
+  const words =
+    verdict === 'pass'
+      ? 'passed'
+      : 'passed on task health alone, because there was too little traffic to compare the versions';
   return `the step at ${percent}% ${words}: ${reason}`;
 }

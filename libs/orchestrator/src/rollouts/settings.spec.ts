@@ -59,7 +59,7 @@ describe('the rollout labels', () => {
     expect(check(mounted(false))).to.throw('would write to the same mount');
     expect(check(mounted(true))).not.to.throw();
     expect(check({ ...mounted(false), UpdateConfig: { Order: 'start-first' } })).not.to.throw();
-    expect(check({ Mode: { GlobalJob: {} } })).to.throw('a job has no rollouts');
+    expect(check({ Mode: { GlobalJob: {} } })).to.throw('a job cannot use a rollout strategy');
     const Ports = [{ TargetPort: 80, PublishMode: 'host' as const }];
     expect(check({ Mode: { Global: {} }, EndpointSpec: { Ports } })).to.throw('host mode');
   });

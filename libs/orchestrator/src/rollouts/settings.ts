@@ -57,7 +57,7 @@ function parseSettings(labels: Readonly<Record<string, string>>): RolloutSetting
   const steps = read(
     'steps',
     parseSteps,
-    `must be up to ${stepsMax} rising whole percentages from 1 to 100, such as 10,50`,
+    `must be a list of up to ${stepsMax} whole percentages from 1 to 100 in increasing order, such as 10,50`,
   );
   const timeRule = 'must be a duration of at least 1s, such as 30s or 10m';
   const deadlineMs = read('deadline', parseTime, timeRule);
@@ -94,7 +94,7 @@ function parsePromotion(text: string): boolean | undefined {
 
 /** Why two versions of this service cannot run side by side. Undefined if they can. */
 export function sideBySideRefusal(spec: Readonly<ServiceSpec>): string | undefined {
-  if (isJob(spec)) return 'a job has no rollouts: every update runs it again';
+  if (isJob(spec)) return 'a job cannot use a rollout strategy, because every update runs the job again';
   if (hasWritableData(spec.TaskTemplate) && spec.UpdateConfig?.Order !== 'start-first')
     return 'the old and the new version would write to the same mount at the same time. Make the mount read-only, or allow two writers with --update-order start-first';
   if (spec.Mode?.Global && spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host'))

@@ -91,7 +91,12 @@ export class Autoscaler {
       // Otherwise the old count would come back when the range grows again.
       else if (last !== undefined && last.to !== replicas)
         changes.push(
-          scaleTo(service, replicas, `the range changed to ${service.spec.Labels?.[scaleLabel]}`, nowMs),
+          scaleTo(
+            service,
+            replicas,
+            `the replica range changed to ${service.spec.Labels?.[scaleLabel]}`,
+            nowMs,
+          ),
         );
     }
     return changes;

@@ -55,7 +55,10 @@ export function splitUpdate(
   const shownEarlier = version < service.version ? service.scaleDecisions?.at(-1)?.from : undefined;
   const isRequest = ![declared, wantedReplicas(service), shownEarlier].includes(count);
   const to = withinRange(range, count);
-  const reason = to === count ? 'set by hand' : `set by hand to ${count}, outside ${range.min}..${range.max}`;
+  const reason =
+    to === count
+      ? 'set by hand'
+      : `set by hand to ${count}, which is outside the replica range ${range.min}..${range.max}`;
   const change = patch(
     isRequest ? withDecision(service, { to, reason, atMs: nowMs }) : service.scaleDecisions,
   );

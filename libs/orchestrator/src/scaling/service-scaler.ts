@@ -101,7 +101,10 @@ export class ServiceScaler {
     if (wanted > replicas)
       return {
         replicas,
-        reason: replicas === range.max ? 'at the maximum' : 'waiting for the last change to take effect',
+        reason:
+          replicas === range.max
+            ? 'at the maximum number of replicas'
+            : 'waiting for the last change to take effect',
       };
     if (hold !== undefined) return { replicas, reason: `not scaling down: ${hold}` };
     if (needed === replicas) return { replicas, reason: 'steady' };
@@ -113,7 +116,7 @@ export class ServiceScaler {
       };
     return {
       replicas: enough,
-      reason: `${highest.text}; ${enough} would have been enough for ${durationText(downAfterMs)}`,
+      reason: `${highest.text}; ${enough} ${enough === 1 ? 'replica' : 'replicas'} would have been enough for the last ${durationText(downAfterMs)}`,
     };
   }
 

@@ -57,7 +57,7 @@ export function scaleSettingsOf(spec: ServiceSpec): ScaleSettings | undefined {
   const url = read(
     label.url,
     parseUrl,
-    "a port and a path, such as :8080/queue. Only the service's own tasks are asked, so there is no host name",
+    "a port and a path, such as :8080/queue. Leave out the host name: the request always goes to the service's own tasks",
   );
   const urlTarget = amount(label.urlTarget) ?? defaults.urlTarget;
   const targets = {
@@ -118,10 +118,13 @@ function check(spec: ServiceSpec): void {
   if (settings.targets.memory !== undefined && settings.full.memoryBytes === 0)
     refuse(
       label.memory,
-      'this is a percentage of the memory reservation or limit, and the service has neither. Set --reserve-memory',
+      'the value is a percentage of the memory reservation or memory limit, but the service has neither. Set --reserve-memory',
     );
   if (settings.url && spec.TaskTemplate.Networks?.some(({ Target }) => Target === hostNetwork))
-    refuse(label.url, 'tasks on the host network have no address of their own to ask');
+    refuse(
+      label.url,
+      'this label cannot be used on the host network, where tasks have no IP address of their own',
+    );
 }
 
 export const scaleLabels: LabelGroup = {

@@ -133,7 +133,7 @@ export function dataPlacementOf(view: ClusterView, task: Readonly<Task>): DataPl
   const move = moveHolding(view, task);
   if (move !== undefined) {
     const waitsFor = `volume ${move.id} is being moved to ${move.to.hostname}`;
-    return { nodeIds: [], waitsFor, wayOut: 'The task starts when the move has ended' };
+    return { nodeIds: [], waitsFor, wayOut: 'The task starts when the volume move has ended' };
   }
   const volumes = localVolumesOf(view, task);
   const split = volumes.length > 1 ? waitForOtherVolumes(view, volumes) : undefined;
@@ -160,7 +160,7 @@ export function dataWarningOf(view: ClusterView, task: Readonly<Task>): string |
   if (!isWanted(task) || !isAssigned(task) || hasEnded(task)) return undefined;
   for (const { location } of localVolumesOf(view, task)) {
     if (location === undefined || isNode(view, location.node, task.nodeId)) continue;
-    return `data is on ${location.node.hostname}: this task uses another volume named ${location.volume}. See "enxame status"`;
+    return `data is on ${location.node.hostname}: this task uses a separate volume that is also named ${location.volume}. See "enxame status"`;
   }
   return undefined;
 }

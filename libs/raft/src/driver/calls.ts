@@ -129,7 +129,7 @@ export class Calls {
     if (wanted === undefined && this.#transferring !== undefined) return this.#transferring;
     const to = wanted ?? this.#furthestVoter();
     if (to === undefined) {
-      const words = 'raft: there is no other voter that could lead';
+      const words = 'raft: there is no other voting member that could become the leader';
       return Promise.resolve(new EnxameError('failed-precondition', words));
     }
     if (to === this.#dependencies.id) return Promise.resolve('done');
@@ -178,7 +178,10 @@ export class Calls {
     settle?.(
       outcome === 'stepped-down'
         ? 'done'
-        : new EnxameError('unavailable', 'raft: the other member did not take over in time'),
+        : new EnxameError(
+            'unavailable',
+            'raft: the leadership transfer timed out before another member became the leader',
+          ),
     );
   }
 

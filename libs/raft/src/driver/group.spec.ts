@@ -125,7 +125,7 @@ describe('raft: nodes of a group', function () {
       const follower = await group.follower();
       const large = await refusalOf(follower.node.propose(Buffer.alloc(101)));
       expect(large).to.include({ code: 'invalid-argument' });
-      expect(large.message).to.equal('raft: a proposal of 101 bytes is over the limit of 100');
+      expect(large.message).to.equal('raft: a proposal of 101 bytes is over the limit of 100 bytes');
       const [first, second, third] = ['1', '2', '3'].map((line) => propose(follower, line));
       expect((await refusalOf(third as Promise<unknown>)).code).to.equal('resource-exhausted');
       await Promise.all([first, second]);

@@ -83,7 +83,7 @@ export class Proposer {
     if (data.length > proposalBytesMax) {
       return new EnxameError(
         'invalid-argument',
-        `raft: a proposal of ${data.length} bytes is over the limit of ${proposalBytesMax}`,
+        `raft: a proposal of ${data.length} bytes is over the limit of ${proposalBytesMax} bytes`,
       );
     }
     const isFull =
@@ -93,7 +93,7 @@ export class Proposer {
     if (!isFull) return undefined;
     return new EnxameError(
       'resource-exhausted',
-      `raft: ${this.#pending.size} proposals (${this.#bytes} bytes in total) are already waiting, try again`,
+      `raft: ${this.#pending.size} proposals (${this.#bytes} bytes in total) are already waiting to be committed, try again`,
     );
   }
 

@@ -47,7 +47,10 @@ export class Reader {
     const { pendingReadsMax, readTimeoutTicks } = this.#dependencies.limits;
     if (this.#waiting >= pendingReadsMax) {
       return Promise.reject(
-        new EnxameError('resource-exhausted', `raft: ${this.#waiting} reads are waiting, try again`),
+        new EnxameError(
+          'resource-exhausted',
+          `raft: too many reads are waiting (${this.#waiting}), try again`,
+        ),
       );
     }
     this.#waiting++;

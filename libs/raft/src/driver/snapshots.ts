@@ -74,7 +74,7 @@ export class Snapshots implements SnapshotIntake {
       })
       .catch((cause: unknown) => {
         // Without it the log only grows longer: that is no reason to stop, and room may come.
-        const what = `raft: snapshot at ${meta.index} failed: ${describeError(cause)}`;
+        const what = `raft: the snapshot at index ${meta.index} failed: ${describeError(cause)}`;
         this.error = new EnxameError('internal', what, { cause });
         this.#notBefore = meta.index + Math.ceil(limits.snapshotEntries / 10);
       })
@@ -137,7 +137,10 @@ export class Snapshots implements SnapshotIntake {
     if (index <= this.#dependencies.commitIndex()) {
       // The core's own answer tells the leader where to go on.
       this.#dependencies.step({ kind: 'message', from, message });
-      throw new EnxameError('conflict', `raft: this member is already past the snapshot at ${index}`);
+      throw new EnxameError(
+        'conflict',
+        `raft: this member already has the changes in the snapshot at index ${index}`,
+      );
     }
     const held = this.#incoming;
     if (held?.id === id) {
@@ -169,7 +172,7 @@ export class Snapshots implements SnapshotIntake {
 
   #held(from: MemberId): Incoming {
     if (this.#incoming?.from === from) return this.#incoming;
-    throw new EnxameError('conflict', 'raft: a newer snapshot replaced this one');
+    throw new EnxameError('conflict', 'raft: the received snapshot was replaced by a newer snapshot');
   }
 
   /** Before the storage closes. A stream to another member is left: it may stand still for long. */

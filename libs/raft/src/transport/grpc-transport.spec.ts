@@ -293,7 +293,7 @@ describe('raft transport over gRPC', function () {
         'raft: the peer tried to reach member c, but this is member a',
         'raft: the peer uses the same ID as this member (a)',
         'raft: the peer belongs to another cluster, other',
-        'raft: received a message before the hello',
+        'raft: the peer sent another message before its hello message',
       ]);
     });
 

@@ -174,13 +174,13 @@ export class PeerStream {
 
   #takeBody(body: NonNullable<raft.Envelope['body']>): void {
     if (body.$case === 'hello') {
-      if (this.#hasHello) throw protocolError('duplicate hello');
+      if (this.#hasHello) throw protocolError('the peer sent a second hello message');
       this.#hasHello = true;
       clearTimeout(this.#helloTimer);
       this.#handlers.hello(body.hello);
       return;
     }
-    if (!this.#hasHello) throw protocolError('received a message before the hello');
+    if (!this.#hasHello) throw protocolError('the peer sent another message before its hello message');
     if (body.$case === 'messages') this.#deliver(body.messages);
     else this.#takePiece(body.piece);
   }

@@ -107,7 +107,7 @@ export async function readSnapshotStream(
     // The stream must live on when the reading ends here: the sender is to be told the reason on it.
     const parts: AsyncIterable<raft.SnapshotPart> = stream.iterator({ destroyOnReturn: false });
     for await (const { body } of parts) {
-      if (body === undefined) throw protocolError('empty snapshot part');
+      if (body === undefined) throw protocolError('received an empty message during the snapshot transfer');
       // Time that this member's disk needs does not count as a stall of the sender.
       stall.pause();
       if (body.$case === 'header') {

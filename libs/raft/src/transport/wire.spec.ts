@@ -84,7 +84,7 @@ describe('raft transport: messages as bytes', () => {
       'raft message: the header has no kind',
       'raft message: the header has no kind',
       'raft message: the header is not valid JSON',
-      'raft message: 3 parts in a message of kind heartbeat',
+      'raft message: a message of kind heartbeat must have no data parts, but has 3',
       'raft message: unknown entry kind',
     ]);
   });

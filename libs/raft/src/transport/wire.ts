@@ -110,7 +110,8 @@ function decodeMessage(reader: Reader): PeerMessage {
     for (let i = 0; i < partCount; i++) proposals.push(reader.take(reader.u32()));
     return { ...head, proposals } as PeerMessage;
   }
-  if (partCount !== 0) throw malformed(`${partCount} parts in a message of kind ${head.kind}`);
+  if (partCount !== 0)
+    throw malformed(`a message of kind ${head.kind} must have no data parts, but has ${partCount}`);
   return head as PeerMessage;
 }
 

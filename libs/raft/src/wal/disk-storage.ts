@@ -162,7 +162,7 @@ export class DiskStorage {
       if (reader.next() === undefined) {
         throw new EnxameError(
           'invalid-argument',
-          `snapshot at ${reader.meta.index}: it has no chunk ${number}`,
+          `the snapshot at index ${reader.meta.index} has no chunk ${number}`,
         );
       }
     }

@@ -77,7 +77,12 @@ export function openPayload(cipher: FileCipher, stored: Buffer, path: string, of
   try {
     return cipher.open(stored, offset);
   } catch (cause) {
-    throw damaged(path, offset, 'cannot decrypt the frame: wrong key or position', cause);
+    throw damaged(
+      path,
+      offset,
+      'cannot decrypt the frame: the key is wrong, or the frame is not where it was written',
+      cause,
+    );
   }
 }
 
@@ -100,6 +105,6 @@ function ofOtherFormat(path: string, format: unknown): EnxameError {
   return new EnxameError(
     'failed-precondition',
     `${path} has format ${String(format)}, written by another version of Enxame; this version reads format ` +
-      `${fileFormat}. Run the version that wrote it, or delete the node's state directory to start over`,
+      `${fileFormat}. Run the version that wrote the file, or delete the node's state directory to start over`,
   );
 }

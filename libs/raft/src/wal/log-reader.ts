@@ -90,7 +90,7 @@ function readSegment(
   const header = readHeader(file, path, owner);
   const { fields, cipher, keyId } = header;
   if (!isSegmentHeader(fields) || fields.sequence !== sequence) {
-    throw damaged(path, 0, `the file is not segment ${sequence}`);
+    throw damaged(path, 0, `the file header does not identify the file as log segment ${sequence}`);
   }
   const previous = log.segments.at(-1);
   if (log.end !== undefined && fields.chain !== log.end.chain) {

@@ -30,7 +30,7 @@ export class EntryList {
     if (batch.snapshot !== undefined) this.#entries = [];
     for (const entry of batch.entries) {
       const position = entry.index - (this.#entries[0]?.index ?? entry.index);
-      if (position > this.#entries.length) throw new Error(`entry ${entry.index} follows a gap`);
+      if (position > this.#entries.length) throw new Error(`entries are missing before entry ${entry.index}`);
       // A new leader's entry replaces the old one and all after it.
       this.#entries.length = Math.max(0, position);
       this.#entries.push(entry);
@@ -110,7 +110,8 @@ export class LogShape {
 
   #follow(entry: Entry): void {
     this.outline ??= emptyOutline(entry.index);
-    if (entry.index > this.outline.last + 1) throw new RangeError(`entry ${entry.index} follows a gap`);
+    if (entry.index > this.outline.last + 1)
+      throw new RangeError(`entries are missing before entry ${entry.index}`);
     addToOutline(this.outline, entry);
   }
 }

@@ -220,7 +220,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       rmSync(file(2));
       expect(damage().message).to.contain('segment 2 is missing');
       copyFileSync(file(3), file(2));
-      expect(damage().message).to.contain('not segment 2');
+      expect(damage().message).to.contain('as log segment 2');
       const used = bytes.findLastIndex((byte) => byte !== 0) + 1;
       writeFileSync(file(2), bytes.subarray(0, used - 3));
       expect(damage().message).to.contain('ends in the middle');
@@ -358,7 +358,9 @@ describe('raft: write-ahead log and its keys', () => {
   it('refuses a wrong key, and a log that goes back to none', () => {
     run({ keys: [key('a')] }, [entry(1)]);
     const wrong = { id: 'a', key: Buffer.alloc(32, 'other') };
-    expect(refusalOf(() => run({ keys: [wrong] })).message).to.contain('wrong key or position');
+    expect(refusalOf(() => run({ keys: [wrong] })).message).to.contain(
+      'the key is wrong, or the frame is not where it was written',
+    );
     const elsewhere = dir;
     dir = mkdtempSync(join(tmpdir(), 'enxame-wal-'));
     run({ keys: [] }, [entry(1, 1, 'x'.repeat(500))], 400);
@@ -386,7 +388,7 @@ describe('raft: write-ahead log and its keys', () => {
     expect(shape.take(batch(entry(5, 2)))).to.equal(true);
     expect(shape.outline).to.include({ first: 1, last: 5 });
     expect(shape.termAtSnapshot).to.equal(2);
-    expect(() => shape.take(batch(entry(7, 2)))).to.throw(RangeError, 'entry 7 follows a gap');
+    expect(() => shape.take(batch(entry(7, 2)))).to.throw(RangeError, 'entries are missing before entry 7');
   });
 
   it('needs every frame from one that ends others on, to have no gap when a later one counts again', () => {

@@ -113,7 +113,7 @@ export function flawOf({
     }
   }
   const both = learners.find((id) => voters.includes(id) || outgoing.includes(id));
-  if (both !== undefined) return `${both} would be voter and learner at once`;
+  if (both !== undefined) return `${both} would be both a voter and a learner`;
   const early = learnersNext.find((id) => !outgoing.includes(id) || voters.includes(id));
   if (early !== undefined) return `${early} is staged to become a learner but is not an outgoing voter`;
   if (outgoing.length === 0 && autoLeave) return 'there is no joint phase to leave';
