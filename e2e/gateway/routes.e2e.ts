@@ -50,7 +50,7 @@ describe('routes', function () {
 
   it('report a taken name and a bad rule where the user looks, and leave the other routes alone', async () => {
     await create('first', 'enxame.http=a.localhost');
-    const taken = 'a.localhost is taken: service first had it first';
+    const taken = 'a.localhost is already used by service first';
     expect((await create('second', 'enxame.http=a.localhost')).stderr).to.include(taken);
     const bad = await create('bad', 'traefik.enable=true', 'traefik.http.routers.bad.rule=Host(a.localhost)');
     expect(bad.stderr).to.include('expected a value in backticks');

@@ -245,7 +245,7 @@ describe('configuration of the machine`s node', () => {
       const { config, warnings } = nodeOf('{}');
       expect(config).to.deep.include({ logLevel: 'debug', containerDefaults: {} });
       expect(warnings).to.have.lengthOf(1);
-      expect(warnings[0]).to.match(/daemon\.json:1:16: log-driver must be .*, and is ignored$/);
+      expect(warnings[0]).to.match(/daemon\.json:1:16: log-driver must be .*; the setting is ignored$/);
       writeFileSync(docker, '{"debug"');
       expect(nodeOf('{}').warnings).to.deep.equal([
         `${docker}:1:9: not JSON: colon expected (the file is ignored)`,

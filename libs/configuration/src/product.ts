@@ -43,6 +43,6 @@ function readBuild(folder: string): Build {
     if (name === 'enxame' && version !== undefined) return { version };
   }
   throw new Error(
-    `cannot determine the version: no build.json next to ${ownFile}, and no package.json of ${productName} above it`,
+    `cannot determine the version: there is no build.json next to ${ownFile}, and no parent directory has the package.json of ${productName}`,
   );
 }

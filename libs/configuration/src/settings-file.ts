@@ -50,7 +50,7 @@ export function parseSettings(file: string, text: string, { isOthers = false } =
     if (!rule.holds(getNodeValue(value))) {
       const fault = `${place(value.offset)}: ${name} ${rule.words}`;
       if (!isOthers) faults.push(fault);
-      else if (fields.delete(name)) warnings.push(`${fault}, and is ignored`);
+      else if (fields.delete(name)) warnings.push(`${fault}; the setting is ignored`);
     } else {
       const words = objection?.(getNodeValue(value));
       if (words !== undefined) warnings.push(`${place(key.offset)}: ${name} ${words}`);

@@ -84,7 +84,10 @@ function prefixMatches<T>(table: TableView<T>, reference: string): readonly Read
 /** The `version` query of updates: the object's `Version.Index` that the client read. */
 export function parseObjectVersion(text: string | undefined): number {
   if (text === undefined || !/^\d{1,16}$/.test(text)) {
-    throw new EnxameError('invalid-argument', "invalid version: must be the object's Version.Index");
+    throw new EnxameError(
+      'invalid-argument',
+      'invalid version: the "version" parameter must be the Version.Index of the object to update',
+    );
   }
   return Number(text);
 }

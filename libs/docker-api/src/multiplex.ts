@@ -24,7 +24,8 @@ export class Demultiplexer {
     while (this.#buffered.length >= 8) {
       const stream = this.#buffered.readUInt8(0);
       const length = this.#buffered.readUInt32BE(4);
-      if (stream > 2 || length > frameBytesMax) throw new Error('not a multiplexed stream');
+      if (stream > 2 || length > frameBytesMax)
+        throw new Error('the data is not a multiplexed stream of stdout and stderr');
       if (this.#buffered.length < 8 + length) break;
       frames.push({ stream: stream as 0 | 1 | 2, data: this.#buffered.subarray(8, 8 + length) });
       this.#buffered = this.#buffered.subarray(8 + length);

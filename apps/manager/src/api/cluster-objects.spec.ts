@@ -363,7 +363,7 @@ describe('cluster objects of the API', () => {
       [ipv6('fd00:1::/64', 'fd00:1::/80'), 403, 'Pool overlaps with other one'],
       [ipv6('fd00:1::/124'), 400, 'has fewer addresses than the IPv4 subnet'],
       [ipv6('fd00:1::/120', '10.5.0.0/24', '10.6.0.0/24'), 400, 'has fewer addresses than the IPv4 subnets'],
-      [ipv6('fd00:77::/48'), 400, 'overlaps with that of network six'],
+      [ipv6('fd00:77::/48'), 400, 'overlaps with a subnet of network six'],
       [{ Name: 'enc', Driver: 'overlay', Options: { encrypted: '' } }, 501, 'encrypted'],
       [{ Name: 'icc', Driver: 'overlay', Options: { [`${bridge}enable_icc`]: 'false' } }, 501, 'enable_icc'],
       [{ Name: 'mtu', Driver: 'overlay', Options: { [mtu]: '12' } }, 400, 'from 68 to 65535'],

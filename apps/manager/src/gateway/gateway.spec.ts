@@ -93,7 +93,7 @@ describe('the gateway on a manager', function () {
   it('leaves a name with the service that had it first, also against an older service', async () => {
     await deploy('old', {});
     await deploy('first', { 'enxame.http': 'a.test' });
-    const taken = ['a.test is taken: service first had it first'];
+    const taken = ['a.test is already used by service first'];
     expect((await deploy('second', { 'enxame.http': 'a.test' })).Warnings).to.deep.equal(taken);
     expect((await deploy('old', { 'enxame.http': 'a.test' })).Warnings).to.deep.equal(taken);
     await propose({ op: 'delete', table: 'services', id: idOf('first') });

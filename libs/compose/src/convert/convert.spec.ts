@@ -210,7 +210,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ['build: {ssh: [default]}', 'services.web.build.ssh: not supported'],
     ];
     const built = stackOf({ 'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]'), ...large });
-    expect(warningsOf(built)[0]).to.include('./site is too large to send and is part of the build');
+    expect(warningsOf(built)[0]).to.include('./site is too large to send to the nodes');
     for (const [keys, message] of cases)
       expect(() => stackOf({ 'compose.yaml': withWeb(keys), ...large }))
         .to.throw(ComposeError, message)

@@ -88,7 +88,7 @@ function serviceOf(
   const Mode = modeOf(service, isAwaited);
   const rolloutOf = (key: string): ServiceSpec['UpdateConfig'] => {
     if (!isJob({ Mode })) return updateConfigOf(deploy.get(key));
-    deploy.get(key).ignore('jobs have no rolling updates; a changed job runs again');
+    deploy.get(key).ignore('jobs have no rolling updates. A job runs again when you change it');
     return undefined;
   };
   const spec: ServiceSpec = compact({
@@ -167,7 +167,7 @@ function checkNames(services: readonly StackService[]): void {
     if (!/^[\w-]+(?<![-_])$/.test(name))
       throw new ComposeError(
         at,
-        `the service name ${name} may contain only letters, digits, and "-" or "_" between them`,
+        `the service name ${name} may contain only letters, digits, "-" and "_", and must end with a letter or digit`,
       );
     if (names.has(name)) throw new ComposeError(at, `a service and a pre_start hook are both named ${name}`);
     names.add(name);

@@ -40,7 +40,9 @@ export function restartPolicyOf(service: Field, isAwaited: boolean): RestartPoli
   if (text !== undefined && text !== 'no' && text !== 'false')
     restart.fail('expected no, always, unless-stopped or on-failure[:ATTEMPTS]');
   if (isAwaited) return { Condition: 'none' };
-  restart.ignore('as with docker stack deploy, tasks restart unless deploy.restart_policy.condition is none');
+  restart.ignore(
+    'as with "docker stack deploy", tasks restart unless deploy.restart_policy.condition is "none"',
+  );
   return undefined;
 }
 
@@ -99,7 +101,7 @@ function swapBytesOf(field: Field, memoryBytes: number | undefined): number | un
   if (total === -1) return -1;
   return total >= memoryBytes
     ? total - memoryBytes
-    : field.fail('must be at least the memory limit, because it counts memory plus swap');
+    : field.fail('must be at least the memory limit, because this value is the total of memory and swap');
 }
 
 export function placementOf(service: Field): Placement {
@@ -118,6 +120,7 @@ export function placementOf(service: Field): Placement {
 
 function either(preferred: Field, older: Field): Field {
   if (!preferred.isSet) return older;
-  if (older.text() !== preferred.text()) older.ignore('the value under "deploy" takes precedence');
+  if (older.text() !== preferred.text())
+    older.ignore('the equivalent setting under "deploy" takes precedence');
   return preferred;
 }

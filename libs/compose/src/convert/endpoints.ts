@@ -20,7 +20,9 @@ export function networksOf(service: Field, resources: Resources): NetworkAttachm
     .map((attachment) => {
       const Target = resources.network(attachment.key, attachment);
       for (const key of ['ipv4_address', 'ipv6_address'])
-        attachment.get(key).ignore("tasks get their addresses from the cluster: use the service's name");
+        attachment
+          .get(key)
+          .ignore('tasks get their addresses from the cluster. Connect to the service by its name instead');
       const ownName = Target === hostNetwork || Target === bridgeNetwork ? [] : [service.key];
       const Aliases = [...attachment.get('aliases').texts(), ...ownName];
       return compact({ Target, Aliases, DriverOpts: unlessEmpty(attachment.get('driver_opts').mapping()) });
@@ -57,7 +59,7 @@ function portsOf(field: Field): PortConfig[] {
     return [];
   }
   if (address !== '0.0.0.0' && address !== '::')
-    field.warn(`published on all addresses of the nodes, not only on ${address}`);
+    field.warn(`the port is published on all addresses of the nodes, not only on ${address}`);
   field.get('app_protocol').skip();
   const published = field.get('published');
   const numbers = portRange(published.text() ?? '0') ?? published.fail('expected a port or a range of ports');

@@ -99,7 +99,7 @@ export class Field {
   }
 
   integer(min = 0, max = Number.MAX_SAFE_INTEGER): number | undefined {
-    const range = max === Number.MAX_SAFE_INTEGER ? `from ${min} up` : `from ${min} to ${max}`;
+    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
     return this.#parse(`a whole number ${range}`, (text) => {
       const value = Number(text);
       return Number.isInteger(value) && value >= min && value <= max ? value : undefined;

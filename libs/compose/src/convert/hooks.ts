@@ -39,7 +39,8 @@ function jobOf(
   const { TaskTemplate: template } = owner;
   const container = template.ContainerSpec as ContainerSpec;
   const image = hook.get('image');
-  if (hook.get('per_replica').flag()) hook.get('per_replica').ignore('the hook runs once for the service');
+  if (hook.get('per_replica').flag())
+    hook.get('per_replica').ignore('the hook runs once for the service, not once per replica');
   const ContainerSpec = compact({
     ...container,
     Image: image.isSet ? imageOf(image) : container.Image,

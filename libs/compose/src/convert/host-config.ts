@@ -63,7 +63,7 @@ function deviceOf(device: Field): object {
 export function namespaceOf(field: Field): string | undefined {
   if (/^(service|container):/.test(field.text() ?? ''))
     field.fail(
-      "a task cannot share another container's namespace, because the two may run on different nodes",
+      "a task cannot share another container's namespace, because the two containers may run on different nodes",
     );
   return field.text();
 }

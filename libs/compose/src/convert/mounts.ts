@@ -115,7 +115,7 @@ function bindOf(field: Field, common: Mount, context: BindContext): Mount | Conf
     : written;
   if (Source !== written || (isWithin(Source, directory) && directory !== '/'))
     field.warn(
-      `${Source} must exist on the node that runs the task. To send files there, use a relative path`,
+      `${Source} must exist on the node that runs the task. To send files from your project to the node, use a relative path`,
     );
   const recursive = options.get('recursive').oneOf('enabled', 'disabled', 'writable', 'readonly');
   const BindOptions = unlessEmpty({

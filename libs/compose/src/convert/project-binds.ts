@@ -65,7 +65,9 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   )
     field.fail(`${shown} does not exist`);
   if (facts !== undefined && buildContext !== undefined && isWithin(buildContext, source)) {
-    field.ignore(`${shown} holds the sources of the build, so the container uses the files in its image`);
+    field.ignore(
+      `${shown} contains the build context, so it is not mounted. The container uses the files in its image`,
+    );
     return { configs: [] };
   }
   const looksLikeData =
@@ -73,7 +75,7 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   const files = facts === undefined || (looksLikeData && !isReadOnly) ? [] : filesIn(bind, resources);
   if (files === undefined && buildContext !== undefined && isWithin(source, buildContext)) {
     field.ignore(
-      `${shown} is too large to send and is part of the build, so the container uses the files in its image`,
+      `${shown} is too large to send to the nodes. It is part of the build context, so the container uses the files in its image`,
     );
     return { configs: [] };
   }
@@ -93,12 +95,12 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   if (isData && !isReadOnly) {
     const advice = `Use a named volume ("${slug(shown) || 'data'}:${target}") or --binds-as-volumes`;
     field.fail(
-      `${shown} is a writable data directory, which the nodes do not have. ${advice}. If the container only reads it, add ":ro"`,
+      `${shown} is a writable data directory, which cannot be sent to the nodes. ${advice}. If the container only reads the directory, add ":ro"`,
     );
   }
   if (!isReadOnly)
     field.warn(
-      `${shown} is sent to the nodes as read-only files, and new files in it are not kept. Add ":ro" to silence this warning`,
+      `${shown} is sent to the nodes as read-only files, and files that the container creates there are not kept. Add ":ro" to silence this warning`,
     );
   return { configs: files.map((file) => ship(file, field, resources)) };
 }
@@ -117,7 +119,10 @@ function filesIn({ field, source, target }: ProjectBind, resources: Resources): 
       else if (facts?.kind === 'file') {
         files.push({ ...entry, facts });
         bytes += facts.sizeBytes;
-      } else field.warn(`${projectPath(entry.path, resources)} is not a regular file, so it is left out`);
+      } else
+        field.warn(
+          `${projectPath(entry.path, resources)} is not a regular file, so it is not sent to the nodes`,
+        );
       if (++entries > entriesMax || bytes > directoryBytesMax) return undefined;
     }
   }

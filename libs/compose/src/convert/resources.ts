@@ -101,9 +101,9 @@ export class Resources {
   #networkSpec(declared: Field, name: string): NetworkSpec {
     const driver = declared.get('driver').text() ?? 'overlay';
     const [options, ipam] = [declared.get('driver_opts'), declared.get('ipam')];
-    if (driver === 'bridge') options.ignore('the bridge network becomes an overlay');
+    if (driver === 'bridge') options.ignore('a bridge network is deployed as an overlay network');
     if (declared.get('enable_ipv4').flag() === false)
-      declared.get('enable_ipv4').ignore('overlays always have IPv4');
+      declared.get('enable_ipv4').ignore('overlay networks always have IPv4');
     const subnets = ipam
       .get('config')
       .children()

@@ -22,7 +22,7 @@ export function parsePorts(text: string, at: Origin): Value[] {
   if (targets === undefined || publishedPorts === undefined)
     throw invalid('expected [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL] with ports up to 65535');
   if (targets.length > 1 && published !== '' && publishedPorts.length !== targets.length)
-    throw invalid('the two ranges differ in length');
+    throw invalid('the published and target port ranges differ in length');
   const hostIp = address
     .reverse()
     .join(':')

@@ -114,7 +114,7 @@ class NodeReader {
       const at = this.#at(key.range[0]);
       const name = isScalar(key) ? key.source : this.read(key, at, depth + 1).data;
       if (typeof name !== 'string')
-        throw new ComposeError(at, 'a key must be text: quote a value that starts with "{" or "["');
+        throw new ComposeError(at, 'a key must be text. If a value starts with "{" or "[", put it in quotes');
       this.#count(name.length, depth, at);
       const value = this.read(child, at, depth + 1);
       const earlier = entries.get(name);

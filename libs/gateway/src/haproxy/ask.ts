@@ -22,7 +22,7 @@ export function parseQuestion(received: Buffer): Question | undefined {
   const [kind, subject = '', method = '', target = ''] = first.split(' ');
   const serviceId = routeOfBackend(subject)?.serviceId;
   if (kind === 'hold' && serviceId !== undefined) return { kind, serviceId };
-  if (kind !== 'check') throw invalidArgument('the gateway asked a question of an unknown kind');
+  if (kind !== 'check') throw invalidArgument('HAProxy sent the agent a request of an unknown type');
   const headers = lines.map((line): [string, string] => {
     const colon = line.indexOf(':');
     return [line.slice(0, colon), line.slice(colon + 1).trim()];

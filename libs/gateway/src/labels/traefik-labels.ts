@@ -43,7 +43,9 @@ export function traefikDeclaration(
   const { warnings } = declaration;
   if (attempt(() => all.isOn('enable')).value !== true) {
     if (!/^false$/i.test(all.get('enable', String) ?? '') && !all.below('http').isEmpty)
-      warnings.push('the Traefik labels are ignored without the label traefik.enable=true');
+      warnings.push(
+        'the Traefik labels are ignored because the service does not have the label traefik.enable=true',
+      );
     return declaration;
   }
   // The gateway reaches every task directly, on any network.
@@ -120,7 +122,9 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
   options.ignore('observability');
   const service = options.get('service', reference);
   if (service === undefined && context.services.length > 1)
-    mistakes.push(`the labels define several services; name one in traefik.http.routers.${name}.service`);
+    mistakes.push(
+      `the labels define several Traefik services; choose one with the label traefik.http.routers.${name}.service`,
+    );
   return {
     name: `${name}@swarm`,
     rules: [{ text: text.replace(/\s+/g, ' '), match, priority }],
@@ -141,7 +145,7 @@ function schemesOf(names: string[] | undefined, hasTls: boolean, warnings: strin
   const unknown = names
     .filter((name) => !entryPoints.http.test(name) && !entryPoints.https.test(name))
     .map(quoted);
-  const known = 'the gateway has web (port 80) and websecure (port 443)';
+  const known = 'the gateway has the entry points "web" (port 80) and "websecure" (port 443)';
   if (schemes.length === 0)
     throw invalidArgument(
       unknown.length > 0
@@ -154,9 +158,12 @@ function schemesOf(names: string[] | undefined, hasTls: boolean, warnings: strin
 
 function parseService(name: string, service: Options, serviceName: string): TargetOptions {
   const options = service.below('loadBalancer');
-  if (options.isEmpty) throw invalidArgument('only services of the type loadbalancer are supported');
+  if (options.isEmpty)
+    throw invalidArgument('only Traefik services of the type "loadbalancer" are supported');
   if (options.get('server.url', String))
-    throw invalidArgument('server.url is not supported: routes lead only to tasks');
+    throw invalidArgument(
+      'server.url is not supported: the gateway forwards requests only to the tasks of a service. Use server.port instead',
+    );
   const port = options.get('server.port', portNumber);
   const protocol = options.get('server.scheme', oneOf('http', 'h2c', 'https')) ?? 'http';
   // Answers are never buffered, and tasks' certificates are never verified.

@@ -164,7 +164,9 @@ class Parser {
   }
 
   #expected(what: string): Error {
-    return invalidArgument(`expected ${what} at ${this.#rest === '' ? 'the end' : quoted(this.#rest)}`);
+    return invalidArgument(
+      `expected ${what} at ${this.#rest === '' ? 'the end of the rule' : quoted(this.#rest)}`,
+    );
   }
 }
 

@@ -33,7 +33,9 @@ export function plainText(text: string): string {
 
 export function hostName(text: string): string {
   if (/:\d+$/.test(text))
-    throw invalidArgument(`host ${quoted(text)} has a port; the gateway listens on 80 and 443`);
+    throw invalidArgument(
+      `host ${quoted(text)} must not include a port: the gateway always listens on ports 80 and 443`,
+    );
   const plain = text.replace(/\.$/, '');
   const name = /^[ -~]*$/.test(plain) ? plain.toLowerCase() : domainToASCII(plain);
   if (name.length > 253 || !/^(?:\*\.)?(?:[\w-]{1,63}\.)*[\w-]{1,63}$/.test(name))
@@ -43,7 +45,7 @@ export function hostName(text: string): string {
 
 export function routePath(text: string): string {
   if (!text.startsWith('/')) throw invalidArgument(`path ${quoted(text)} does not start with "/"`);
-  if (text.includes('?')) throw invalidArgument(`path ${quoted(text)} contains a query`);
+  if (text.includes('?')) throw invalidArgument(`path ${quoted(text)} must not contain a query string ("?")`);
   if (Buffer.byteLength(text) > pathBytesMax)
     throw invalidArgument(`the path is longer than ${pathBytesMax} bytes`);
   return plainText(text);

@@ -67,7 +67,7 @@ export function resolveService(service: ServiceFacts, others: Others): ServiceRo
         .map(others.holderOf)
         .find(({ id }) => id !== service.id);
       if (holder)
-        note(rule, { state: 'refused', error: `${rule.text} is taken: service ${holder.name} had it first` });
+        note(rule, { state: 'refused', error: `${rule.text} is already used by service ${holder.name}` });
       return holder === undefined;
     });
     if (rules.length === 0) continue;
@@ -97,9 +97,7 @@ function pipelineOf(
   if (route.error !== undefined) throw invalidArgument(route.error);
   const holder = isOwnRoute(route) ? service : others.holderOf(nameClaim(route));
   if (holder.id !== service.id)
-    throw invalidArgument(
-      `the router's name is taken: service ${holder.name} had it first. Rename the router`,
-    );
+    throw invalidArgument(`the router's name is already used by service ${holder.name}. Rename the router`);
   const middlewares = expand(route.middlewares, service, others, { count: 0 });
   if (middlewares.filter(({ kind }) => kind === 'rate-limit').length > rateLimitsMax)
     throw invalidArgument(`a router can have at most ${rateLimitsMax} rate limits`);
@@ -127,7 +125,7 @@ function expand(
   return names.flatMap((name) => {
     if (++steps.count > stepsPerRouteMax)
       throw invalidArgument(
-        `the router has more than ${stepsPerRouteMax} middlewares, or a chain contains itself`,
+        `the router has more than ${stepsPerRouteMax} middlewares, or a "chain" middleware includes itself`,
       );
     const { owner, value } = definitionOf('middleware', name, user, others, ({ middlewares }) => middlewares);
     return value.flatMap((step) => {
@@ -152,7 +150,7 @@ function definitionOf<T>(
   const subject = `${noun} ${quoted(name)}`;
   if (owner === undefined || parsed === undefined)
     throw invalidArgument(
-      `${subject} does not exist${name.includes('@') ? ": the gateway reads only services' labels" : ''}`,
+      `${subject} does not exist${name.includes('@') ? ': the gateway reads definitions only from service labels, not from other Traefik providers' : ''}`,
     );
   const rival = rest.find((each) => !isDeepStrictEqual(definitions(each).get(name), parsed));
   if (rival)
@@ -181,9 +179,9 @@ function withService(auth: ForwardAuth, owner: ServiceFacts, others: Others): Fo
     const [first, second] = others.offering(key);
     if (first && second)
       throw invalidArgument(
-        `forward auth: ${name} is ambiguous: it matches the services ${first.name} and ${second.name}`,
+        `the host name ${name} in the forwardauth address is ambiguous: it matches the services ${first.name} and ${second.name}`,
       );
     if (first) return { ...auth, serviceId: first.id };
   }
-  throw invalidArgument(`forward auth: there is no service ${name}`);
+  throw invalidArgument(`there is no service ${name}, which the forwardauth address refers to`);
 }

@@ -19,11 +19,11 @@ describe('the route table', () => {
   const refusals: [Labels, string][] = [
     [{ 'enxame.http': '' }, 'expected a host name'],
     [{ 'enxame.http': 'true' }, 'expected host names'],
-    [{ 'enxame.http': 'a.test:8080' }, 'has a port'],
+    [{ 'enxame.http': 'a.test:8080' }, 'must not include a port'],
     [{ 'enxame.http': 'a.*.test' }, 'is not a host name'],
     [{ 'enxame.http': '/api' }, 'is not a host name'],
     [{ 'enxame.http': 'a.test/x/../y' }, 'must be a plain prefix'],
-    [{ 'enxame.http': 'a.test/x?y' }, 'contains a query'],
+    [{ 'enxame.http': 'a.test/x?y' }, 'must not contain a query'],
     [{ 'enxame.http.port': '80/tcp' }, 'is not a whole number from 1 to 65535'],
     [{ 'enxame.http.protocol': 'grpc' }, 'is not one of http, h2c, https'],
     [{ 'enxame.http.sticky': 'yes' }, 'is neither true nor false'],
@@ -49,7 +49,10 @@ describe('the route table', () => {
     [labelsOf('web', a, { 'm.headers.customrequestheaders.X-A': 'a\0b' }), 'control character'],
     [labelsOf('web', a, { 'm.forwardauth.address': 'http://sso' }), 'there is no service sso'],
     [labelsOf('web', a, { 'm.compress': 'true', 'm.addprefix.prefix': '/x' }), 'it has several types'],
-    [{ ...labelsOf('web', a), 'traefik.http.services.b.loadbalancer.server.port': '1' }, 'several services'],
+    [
+      { ...labelsOf('web', a), 'traefik.http.services.b.loadbalancer.server.port': '1' },
+      'several Traefik services',
+    ],
     [
       { ...labelsOf('web', a), 'traefik.http.services.web.loadbalancer.server.url': 'http://x' },
       'server.url',
@@ -74,7 +77,7 @@ describe('the route table', () => {
       'traefik.tcp.routers.db.rule',
     ]);
     expect(table.factsOf('off')?.warnings).to.deep.equal([
-      'the Traefik labels are ignored without the label traefik.enable=true',
+      'the Traefik labels are ignored because the service does not have the label traefik.enable=true',
     ]);
   });
 

@@ -54,7 +54,7 @@ async function readImage(
   const bytes = await files.read(blobName(descriptor.digest), manifestBytesMax);
   const manifest = parseManifest(bytes, descriptor.mediaType);
   if (manifest.kind === 'index') {
-    if (indexes.length >= indexDepthMax) throw invalid('its indexes are nested too deep');
+    if (indexes.length >= indexDepthMax) throw invalid('its image indexes are nested too deeply');
     const candidates = manifest.manifests.filter(({ digest }) => files.has(blobName(digest)));
     const chosen = choosePlatform(candidates, files.platform) ?? onlyUnmarked(candidates);
     if (chosen === undefined) return undefined;
@@ -70,7 +70,7 @@ async function readImage(
   for (const layer of manifest.layers) {
     const kept = await files.keep(blobName(layer.digest));
     if (kept.size !== layer.size)
-      throw invalid(`the layer ${layer.digest} has ${kept.size} bytes, not ${layer.size}`);
+      throw invalid(`the layer ${layer.digest} has ${kept.size} bytes, but its manifest says ${layer.size}`);
   }
   const layers = manifest.layers.map(({ digest, size, mediaType }) => ({ digest, size, mediaType }));
   return {
@@ -92,7 +92,7 @@ function onlyUnmarked(candidates: Descriptor[]): Descriptor | undefined {
 async function readIndexFile(files: ArchiveFiles): Promise<Descriptor[]> {
   if (!files.has('index.json')) return [];
   const index = parseManifest(await files.read('index.json', manifestBytesMax), mediaTypes.ociIndex);
-  if (index.kind !== 'index') throw invalid('index.json is not an index');
+  if (index.kind !== 'index') throw invalid('index.json is not an image index');
   return index.manifests;
 }
 

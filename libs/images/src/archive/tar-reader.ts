@@ -126,7 +126,7 @@ function checkHeader(block: Buffer): void {
   let sum = 0;
   for (let i = 0; i < blockBytes; i++) sum += i >= 148 && i < 156 ? 32 : (block[i] ?? 0);
   if (parseNumber(block, 148, 8, 'a checksum') !== sum) {
-    throw new DamagedArchive('a header has a wrong checksum; it is not a tar archive');
+    throw new DamagedArchive('the data is not a tar archive (a header has a wrong checksum)');
   }
 }
 
@@ -225,7 +225,7 @@ export async function* readArchive(
   const special = async (size: number): Promise<Buffer> => {
     if (size > specialBytesMax)
       throw new DamagedArchive(
-        `an extended header has ${size} bytes, at most ${specialBytesMax} are allowed`,
+        `an extended header has ${size} bytes, but at most ${specialBytesMax} are allowed`,
       );
     const data = await reader.whole(size);
     await reader.whole(-size & (blockBytes - 1));

@@ -112,7 +112,7 @@ describe('images for tasks', function () {
   it("fail rather than run an old image in place of a manager's build", async () => {
     await forTask();
     claims = [claimOf(two, { isManager: true })];
-    expect(await forTask().catch(String)).to.contain('no node that has it can be reached');
+    expect(await forTask().catch(String)).to.contain('none of the nodes that have the image can be reached');
   });
 
   it('ask nobody about an id or a digest that the node has', async () => {

@@ -85,7 +85,7 @@ export class ClusterPulls {
     }
     // A failed pull leaves the task the image it has, as in Swarm. What a user built on a manager is not given up for an old one.
     if (own === undefined || (claim?.isManager === true && claim.source === 'user')) throw error;
-    const words = `cannot update ${familiarString(reference)}; using the image this node has`;
+    const words = `cannot update ${familiarString(reference)}; using the version that is already on this node`;
     this.#options.context.log(words, error);
     return own.imageId;
   }

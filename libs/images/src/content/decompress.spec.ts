@@ -31,7 +31,7 @@ describe('decompression', () => {
       () => 'nothing',
       (error: Error) => error.message,
     );
-    expect(message).to.equal('it is damaged: not valid xz');
+    expect(message).to.equal('it is damaged: not valid xz data');
   });
 
   it('is left half way', async () => {

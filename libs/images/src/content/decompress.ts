@@ -66,7 +66,7 @@ async function* byProgram(
   const ended = once(child, 'close').catch((cause: unknown) => {
     throw new EnxameError(
       'failed-precondition',
-      `${what} needs ${program}, which is not installed on this node`,
+      `cannot decompress ${what}: it needs ${program}, which is not installed on this node`,
       {
         cause,
       },
@@ -83,7 +83,8 @@ async function* byProgram(
   try {
     yield* child.stdout as AsyncIterable<Buffer>;
     const [[code]] = (await all) as [[number | null], void];
-    if (code !== 0) throw new EnxameError('invalid-argument', `${what} is damaged: not valid ${program}`);
+    if (code !== 0)
+      throw new EnxameError('invalid-argument', `${what} is damaged: not valid ${program} data`);
   } finally {
     child.kill('SIGKILL');
   }
@@ -125,7 +126,7 @@ export async function* decompress(source: AsyncIterable<Buffer>, what: string): 
     const isDamage =
       compression === 'zstd' ? !(error instanceof EnxameError) && errnoOf(error) === undefined : false;
     if (isDamage || errnoOf(error)?.startsWith('Z_') === true) {
-      throw new EnxameError('invalid-argument', `${what} is damaged: not valid ${compression}`, {
+      throw new EnxameError('invalid-argument', `${what} is damaged: not valid ${compression} data`, {
         cause: error,
       });
     }

@@ -111,14 +111,14 @@ export function parseManifest(bytes: Buffer, servedAs?: string): Manifest | Inde
   const isIndex = Array.isArray(document['manifests']);
   // Both at once is how CVE-2021-41190 made two readers see two images.
   if (isIndex && (document['layers'] !== undefined || document['config'] !== undefined)) {
-    throw invalid('it is both an index and an image');
+    throw invalid('it has the fields of both an image index and an image manifest');
   }
   const known: readonly string[] = isIndex
     ? [mediaTypes.ociIndex, mediaTypes.dockerIndex]
     : [mediaTypes.ociManifest, mediaTypes.dockerManifest];
   const said = document['mediaType'];
   if (said !== undefined && !known.includes(stringOr(said, ''))) {
-    throw invalid(`mediaType ${JSON.stringify(said)} does not match its content`);
+    throw invalid(`mediaType ${JSON.stringify(said)} does not match the manifest's content`);
   }
   const served = servedAs?.split(';')[0]?.trim();
   const mediaType =

@@ -60,14 +60,14 @@ function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
   if (!URL.canParse(realm, endpoint.baseUrl)) {
     throw new EnxameError(
       'unavailable',
-      `the registry's token realm is not a valid URL: ${JSON.stringify(realm)}`,
+      `the address of the registry's token service (realm) is not a valid URL: ${JSON.stringify(realm)}`,
     );
   }
   const url = keptSecure(new URL(realm, endpoint.baseUrl), new URL(endpoint.baseUrl));
   // A password must not go in the clear because a registry says so.
   const allowed = endpoint.baseUrl.startsWith('https:') ? ['https:'] : ['https:', 'http:'];
   if (!allowed.includes(url.protocol)) {
-    throw new EnxameError('forbidden', `the registry's token realm ${url.origin} does not use HTTPS`);
+    throw new EnxameError('forbidden', `the registry's token service ${url.origin} does not use HTTPS`);
   }
   return url;
 }

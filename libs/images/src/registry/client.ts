@@ -128,7 +128,7 @@ export class RegistryClient {
       if (said !== undefined && isDigest(said) && said !== digest) {
         throw new EnxameError(
           'data-damaged',
-          `manifest verification failed for digest ${said}: its content has ${digest}`,
+          `manifest verification failed for digest ${said}: its content has the digest ${digest}`,
         );
       }
       const isPrivate = headerOf(answer, privateHeader);
@@ -188,7 +188,7 @@ export class RegistryClient {
       answer.body.destroy();
       throw new EnxameError(
         'unavailable',
-        `Get "${url}": the response starts at byte ${start}, not at ${from}`,
+        `Get "${url}": the response starts at byte ${start}, but byte ${from} was requested`,
       );
     }
     return { body: this.#wrapped(url, answer.body), from: start };

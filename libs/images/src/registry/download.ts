@@ -95,7 +95,7 @@ async function receive(options: DownloadOptions, writer: BlobWriter): Promise<vo
     if (writer.sizeBytes + fresh.length > blob.size) {
       throw new EnxameError(
         'data-damaged',
-        `filesystem layer verification failed for digest ${blob.digest}: more than ${blob.size} bytes`,
+        `filesystem layer verification failed for digest ${blob.digest}: received more than the expected ${blob.size} bytes`,
       );
     }
     if (fresh.length > 0) await writer.write(fresh);

@@ -95,7 +95,7 @@ export async function pullImage(
     if (copy !== undefined) {
       throw new EnxameError(
         'unavailable',
-        `cannot fetch ${familiarString(reference)} (${request.digest}): no node that has it can be reached`,
+        `cannot fetch ${familiarString(reference)} (${request.digest}): none of the nodes that have the image can be reached`,
       );
     }
     const sharing = new SharingPeers(clients.slice(0, sharingPeersMax));
@@ -221,7 +221,7 @@ class Pull {
     if (size > configBytesMax) {
       throw new EnxameError(
         'invalid-argument',
-        `the image config has ${size} bytes, at most ${configBytesMax} are allowed`,
+        `the image config has ${size} bytes, but at most ${configBytesMax} are allowed`,
       );
     }
     const bytes = await this.client.smallBlob(digest, configBytesMax);

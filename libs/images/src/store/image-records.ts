@@ -97,7 +97,7 @@ export class ImageRecords {
       throw new Error(`${path} has an unknown format`);
     } catch (error) {
       if (errnoOf(error) === 'ENOENT') return undefined;
-      this.#log(`image record ${path} is damaged and was moved aside`, error);
+      this.#log(`image record ${path} is damaged and was renamed to ${path}.damaged`, error);
       await rename(path, `${path}.damaged`);
       return undefined;
     }

@@ -83,7 +83,7 @@ describe('planNetworkAllocation', () => {
     const next = allocated(objects);
     expect(next.networks.map(({ subnet }) => subnet)).to.deep.equal(['10.255.0.0/16', undefined]);
     expect(findIpv6Conflict(next.networks[1]!, next.networks)).to.equal(
-      'subnet fd77::/48 overlaps with that of network a',
+      'subnet fd77::/48 overlaps with a subnet of network a',
     );
   });
 

@@ -132,7 +132,7 @@ export function findIpv6Conflict(
     for (const other of others) {
       const taken = other.id === network.id ? [] : ipv6SubnetsOf(other);
       if (taken.some((subnet) => ipv6Overlap(own, subnet)))
-        return `subnet ${formatIpv6Prefix(own)} overlaps with that of network ${other.spec.Name}`;
+        return `subnet ${formatIpv6Prefix(own)} overlaps with a subnet of network ${other.spec.Name}`;
     }
   }
   return undefined;

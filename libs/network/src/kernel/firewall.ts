@@ -115,7 +115,9 @@ async function readFirewalls(listing: string): Promise<{ chains: SeenChain[]; ip
 function closedWarning(whom: string, closed: readonly NodePort[], chain: string): string[] {
   if (closed.length === 0) return [];
   const list = closed.map(({ port, protocol }) => `${port}/${protocol}`).join(', ');
-  return [`WARNING: The firewall blocks ${list} for ${whom}: chain ${chain} has no rule that accepts it`];
+  return [
+    `WARNING: The firewall blocks ${list} for ${whom}: chain ${chain} has no rule that accepts this traffic`,
+  ];
 }
 
 export class Firewall {

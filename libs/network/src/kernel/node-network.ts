@@ -261,7 +261,11 @@ class KernelNodeNetwork implements NodeNetwork {
   interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
-      if (!item) throw new EnxameError('unavailable', `network ${networkId} has not reached this node yet`);
+      if (!item)
+        throw new EnxameError(
+          'unavailable',
+          `this node has not yet received the configuration of network ${networkId}`,
+        );
       this.#reconciler.requireOverlay(item);
       return { item, address };
     });

@@ -171,7 +171,7 @@ export class SharedPorts {
     this.#reserved = reserved;
     for (const name of added)
       this.#options.warn?.(
-        `a service publishes port ${name}, which is in use on this node; see "enxame status"`,
+        `a service publishes port ${name}, but that port is already in use on this node; see "enxame status"`,
       );
     try {
       replaceWhole(this.#file, [...reserved].join('\n'));

@@ -82,7 +82,8 @@ class Lexer {
     let result = '';
     const add = (text: string, isQuoted: boolean): void => {
       result += text;
-      if (result.length > resultLengthMax) throw invalidArgument('a variable expands beyond the size limit');
+      if (result.length > resultLengthMax)
+        throw invalidArgument('a variable expands to more than ${resultLengthMax} characters');
       if (splits) this.#addToWords(text, isQuoted);
     };
     while (this.#at < this.#text.length) {
