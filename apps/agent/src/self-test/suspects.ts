@@ -36,7 +36,7 @@ export function suspectsOf(step: SelfTestStep, error: string, settings: NetworkS
   if (suspects.length > 0) return suspects;
   return isTraffic
     ? [{ reason: 'a forwarding rule or a routing rule drops the packets', command: 'iptables-legacy-save' }]
-    : [{ reason: "see the node's log", command: 'journalctl -u enxame' }];
+    : [{ reason: "unknown; see the node's log", command: 'journalctl -u enxame' }];
 }
 
 function trafficSuspects(

@@ -181,7 +181,7 @@ describe('loading a Compose project', () => {
       [withWeb('ports: 80'), 'compose.yaml:4: services.web.ports must be a list'],
       [
         withWeb('environment:\n  - A: 1'),
-        'compose.yaml:5: services.web.environment[0] must be a single value: quote',
+        'compose.yaml:5: services.web.environment[0] must be a single value: if the text contains ": ", put it in quotes',
       ],
       [withWeb('image: b'), 'compose.yaml:4: "image" is already defined in line 3'],
       [withWeb('ports:\n  - 80:99999'), 'compose.yaml:5: invalid port "80:99999"'],

@@ -457,7 +457,7 @@ describe('launcher', () => {
     const file = fixture.path('left', 'a-file');
     await writeFile(file, 'x');
     const message = await fixture.client.remove(file).catch((error: Error) => error.message);
-    expect(message).to.equal(`remove ${file}: open ${file}: not a directory`);
+    expect(message).to.equal(`cannot remove ${file}: open ${file}: not a directory`);
   });
 
   it('has the next shim waiting, which ends with the launcher however that ends', async () => {
