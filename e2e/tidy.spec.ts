@@ -102,6 +102,13 @@ describe('tidiness', () => {
     expect(pages.filter((page) => page !== 'README.md' && !index.includes(`](${page})`))).to.deep.equal([]);
   });
 
+  it('keeps each row of a table on its own line', () => {
+    const broken = files
+      .filter((file) => file.endsWith('.md'))
+      .filter((page) => /^(?:\|.*[^|\n]|.*[^-|\n].*\|---\|.*)$/m.test(read(page).replace(/^```[^]*?^```/gm, '')));
+    expect(broken).to.deep.equal([]);
+  });
+
   it('has no link to a page or heading that does not exist', () => {
     const anchorsOf = (page: string): string[] =>
       [...read(page).matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>

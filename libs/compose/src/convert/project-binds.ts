@@ -100,7 +100,7 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   }
   if (!isReadOnly)
     field.warn(
-      `${shown} is sent to the nodes as read-only files, and files that the container creates there are not kept. Add ":ro" to silence this warning`,
+      `${shown} is copied to the nodes, and the copies are read-only. New files that the container creates in this directory are not kept. Add ":ro" to silence this warning`,
     );
   return { configs: files.map((file) => ship(file, field, resources)) };
 }
