@@ -255,7 +255,7 @@ describe('the dashboard', function () {
     await button('Drain').click();
     await answer('Drain');
     await shows('Node node-3 is drained.');
-    await button('With ended').click();
+    await button('All tasks').click();
     await shows(/Shutdown/, row('odd.1'));
     await button('Current').click();
     await button('Activate').click();

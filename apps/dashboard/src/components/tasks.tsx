@@ -128,7 +128,7 @@ export function TaskList({ owner }: { owner: Owner }) {
         label="Tasks to show"
         options={[
           ['', 'Current'],
-          ['all', 'With ended'],
+          ['all', 'All tasks'],
         ]}
       />
     </>

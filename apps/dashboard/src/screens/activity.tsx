@@ -29,7 +29,7 @@ const columns: Column<Entry>[] = [
     cell: ({ kind, isBad }) => (
       <span class={`kind ${isBad ? 'bad' : ''}`}>
         <Icon name={icons.get(kind) ?? 'activity'} />
-        {sentence(kind)}
+        {sentence(kind.replace(/-.*/, ''))}
       </span>
     ),
   },

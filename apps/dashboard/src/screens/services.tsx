@@ -11,7 +11,7 @@ import { serviceState } from './service/state.js';
 
 export function NoServices() {
   const commands = [
-    'enxame deploy   # in a folder with a compose file',
+    'enxame deploy   # in a directory with a compose file',
     'docker service create --name web --publish 8080:80 nginx',
   ];
   return (

@@ -94,7 +94,7 @@ function TaskCharts({ id }: { id: string }) {
   return (
     <Section
       title="Usage"
-      note="recorded while somebody watches this service’s tasks"
+      note="recorded only while someone is viewing a task of this service"
       actions={<RangeChoice />}
     >
       <div class="charts">
