@@ -26,14 +26,19 @@ export const suites: Record<'quick' | 'slow', Suite> = {
     [['unit'], ['simulation', 'unit-network']],
     [['e2e-main']],
   ],
-  slow: [[['stock-server'], ['v2', 'v2-cluster']], [['e2e-rest']]],
+  slow: [[['stock-server'], ['v2', 'v2-network']], [['e2e-rest']]],
 };
 
 /** The paths that every user takes. */
 export const mainFiles = ['first-use', 'images', 'managers', 'traffic'];
 
-/** They boot an emulated machine, and are parts of their own. */
-export const emulatedFiles = { 'stock-server': 'stock-server', v2: 'cgroup-v2', 'v2-cluster': 'cluster-v2' };
+/** They boot an emulated machine, and are parts of their own. Only `npm run test:v2` runs `v2-cluster`, which overlaps with `stock-server`. */
+export const emulatedFiles = {
+  'stock-server': 'stock-server',
+  v2: 'cgroup-v2',
+  'v2-network': 'network-kernel',
+  'v2-cluster': 'cluster-v2',
+};
 
 /** They measure time or look at the whole machine, so nothing runs beside them. */
 export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];

@@ -105,7 +105,9 @@ describe('tidiness', () => {
   it('keeps each row of a table on its own line', () => {
     const broken = files
       .filter((file) => file.endsWith('.md'))
-      .filter((page) => /^(?:\|.*[^|\n]|.*[^-|\n].*\|---\|.*)$/m.test(read(page).replace(/^```[^]*?^```/gm, '')));
+      .filter((page) =>
+        /^(?:\|.*[^|\n]|.*[^-|\n].*\|---\|.*)$/m.test(read(page).replace(/^```[^]*?^```/gm, '')),
+      );
     expect(broken).to.deep.equal([]);
   });
 

@@ -21,6 +21,8 @@ import { followTutorialLocally, followTutorialOnServers } from './tutorial.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const readme = readFileSync(join(repository, 'README.md'), 'utf8');
+/** Cross-compiling takes minutes. */
+const buildsArm = process.env['ENXAME_TEST_ARM64'] === '1';
 /** Diagrams are indented; commands are not. */
 const commands = [...readme.matchAll(/^```\n([^]*?)^```/gm)]
   .flatMap(([, block = '']) => block.split('\n'))
@@ -146,11 +148,14 @@ describe('the commands of the README', function () {
     }
   });
 
-  it('build packages for both architectures', async () => {
+  it('build the packages', async () => {
     // HAProxy for amd64 comes from the cache that set-up filled, and the one for arm64 never runs here.
-    await sh(`export ENXAME_HAPROXY_UNOPTIMIZED=arm64; ${command('package')}`);
-    expect(readdirSync(packages).filter((name) => name.startsWith('haproxy-source_'))).to.have.length(2);
-    expect(readdirSync(packages).filter((name) => /\.(deb|tar\.gz|tgz)$/.test(name))).to.have.length(5);
+    await sh(`export ENXAME_HAPROXY_UNOPTIMIZED=arm64; ${command('package')}${buildsArm ? '' : ' -- amd64'}`);
+    const count = (pattern: RegExp): number =>
+      readdirSync(packages).filter((name) => pattern.test(name)).length;
+    expect(count(/^haproxy-source_/)).to.equal(buildsArm ? 2 : 1);
+    expect(count(/\.(deb|tar\.gz|tgz)$/)).to.equal(buildsArm ? 5 : 3);
+    if (!buildsArm) return;
     // Byte 18 of an ELF file names its machine; 183 is AArch64.
     const foreign = await sh(`cd build/package/arm64/files/usr/lib/enxame
       for file in bin/node bin/docker bin/haproxy libs/*/native/build/*; do od -An -j18 -N1 -tu1 "$file"; done | sort -u`);
