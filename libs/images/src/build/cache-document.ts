@@ -159,7 +159,8 @@ export function readCacheConfig(
   { layers }: Pick<CacheDocument, 'layers'>,
 ): Map<Digest, FoundStep> {
   const config = parseJson(bytes, "the cache's config");
-  if (!isRecord(config)) throw new EnxameError('invalid-argument', "the cache's config is not an object");
+  if (!isRecord(config))
+    throw new EnxameError('invalid-argument', 'invalid build cache: its config is not a JSON object');
   const chain = listIn(config['layers']).filter(isRecord);
   const layersTo = (top: unknown): CacheLayer[] | undefined => {
     const found: CacheLayer[] = [];
