@@ -25,7 +25,8 @@ const requests: Record<string, Large> = {
     starts: false,
   },
   'the UDP ports of a TURN server': {
-    body: { HostConfig: { PortBindings: ports('udp', 49_152, 16_383) } },
+    // Below the ephemeral ports, which any other process on this machine may be using.
+    body: { HostConfig: { PortBindings: ports('udp', 19_000, 13_000) } },
     starts: true,
   },
   'ports of any number': {
