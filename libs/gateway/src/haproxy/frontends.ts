@@ -36,6 +36,8 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
       // Each thread keeps this much freed memory. The default holds only 16 such buffers, and the rest cost page faults.
       'tune.memory.hot-size 8388608',
       'ssl-default-bind-options ssl-min-ver TLSv1.2',
+      // Nothing uses HAProxy's own HTTP client. Loading the system's CAs for it would take most of the time of a reload.
+      'httpclient.ssl.verify none',
       host.user && `uid ${host.user.uid}`,
       host.user && `gid ${host.user.gid}`,
       ...(host.globalLines ?? []),
