@@ -32,7 +32,7 @@ describe('enxame cluster restore', () => {
       (error: Error) => `${error.constructor.name}: ${error.message}`,
     );
   /** All checks before it were passed. */
-  const passes = (found: string): boolean => found.endsWith('the backup contains no cluster');
+  const passes = (found: string): boolean => found.endsWith('the backup contains no cluster state');
 
   it('refuses a file that is not there, or is a folder', async () => {
     expect(await words(join(folder, 'none'))).to.match(/^UserError: cannot read .*none: ENOENT/);

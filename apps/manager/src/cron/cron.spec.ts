@@ -40,7 +40,11 @@ describe('the cron API', () => {
         'enxame.apart=x, db: db is also listed in enxame.near',
       ],
       [{ 'enxame.apart': 'a/b' }, 'enxame.apart=a/b'],
-      [{ 'enxame.apart': 'db' }, 'enxame.apart=db: a global service', { Global: {} }],
+      [
+        { 'enxame.apart': 'db' },
+        'enxame.apart=db: this label cannot be used on a global service',
+        { Global: {} },
+      ],
     ];
     for (const [labels, message, mode] of cases) {
       const { status, body } = await create('wrong', labels, mode);
