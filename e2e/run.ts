@@ -21,7 +21,7 @@ import {
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const node = process.execPath;
-/** With this variable, each of the thousands of Node.js processes starts 0.2 s later. Only the README's test downloads anything. */
+/** With this variable, each of the thousands of Node.js processes starts 0.2 s later. Only the README's test and `makePackage` need it, for npm. */
 const { NODE_EXTRA_CA_CERTS: extraCertificates, ...inherited } = process.env;
 
 interface Totals {
@@ -115,6 +115,7 @@ async function runCommand(
     stdio: ['ignore', stdout, stderr],
     env: {
       ...inherited,
+      ENXAME_TEST_EXTRA_CA_CERTS: extraCertificates,
       PATH: `${join(root, 'build/tools/bin')}${delimiter}${process.env.PATH ?? ''}${delimiter}/usr/sbin:/sbin`,
       // Fresh worlds of the Raft simulation, besides the fixed ones.
       ENXAME_SIM_SECONDS: process.env.ENXAME_SIM_SECONDS ?? '60',

@@ -62,7 +62,12 @@ export async function makePackage(): Promise<string> {
   const command = [join(repository, 'deploy/package/main.mjs'), 'deb', 'client', 'amd64'];
   // Test files run side by side, and all build in the same directory.
   const lock = join(repository, 'build/package.lock');
-  const { code, stderr } = await run('flock', [lock, process.execPath, ...command], { timeoutMs: 560_000 });
+  // The test runner hides these certificates from other processes, but npm may need them to download Node.js.
+  const certificates = process.env['ENXAME_TEST_EXTRA_CA_CERTS'];
+  const prefix = certificates ? ['env', `NODE_EXTRA_CA_CERTS=${certificates}`] : [];
+  const { code, stderr } = await run('flock', [lock, ...prefix, process.execPath, ...command], {
+    timeoutMs: 560_000,
+  });
   if (code !== 0) throw new Error(`cannot build the package: ${stderr}`);
   const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
     version: string;

@@ -35,7 +35,10 @@ describe('manual', () => {
   });
 
   it('is loaded by zsh from its folder, and offers the same there', function () {
-    if (!hasShell('zsh')) this.skip();
+    if (!hasShell('zsh')) {
+      console.log('      skipped: zsh is not installed');
+      this.skip();
+    }
     const folder = mkdtempSync(join(tmpdir(), 'enxame-zsh-'));
     try {
       writeFileSync(join(folder, '_enxame'), completion(program, 'zsh'));
@@ -60,7 +63,10 @@ describe('manual', () => {
   });
 
   it('is loaded by fish, which shows what it offers', function () {
-    if (!hasShell('fish')) this.skip();
+    if (!hasShell('fish')) {
+      console.log('      skipped: fish is not installed');
+      this.skip();
+    }
     const script = `${completion(program, 'fish')}
       complete -C 'enxame dev '
       complete -C 'enxame dev up --wo'`;
