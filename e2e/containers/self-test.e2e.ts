@@ -65,7 +65,9 @@ describe('the self-test of nodes', function () {
     await cluster.form();
     const first = cluster.machine(1);
     const output = await first.until('enxame check', 120_000);
-    expect(output).to.contain('Self-test passed on 2 of 2 nodes').and.contain('on 2 nodes from another node');
+    expect(output)
+      .to.contain('Self-test passed on 2 of 2 nodes')
+      .and.contain('on 2 nodes was reachable from another node');
     await block(2, 'prerouting', 'iifname eth0 tcp flags == syn tcp dport > 10000 drop');
     expect(await first.sh('enxame check')).to.match(
       /on machine-1 cannot reach test port \d+, published on machine-2: timed out/,

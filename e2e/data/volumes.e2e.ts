@@ -182,7 +182,7 @@ describe('a database on a local volume', function () {
       'docker events --since 5m --until 0s -f type=volume-location | grep "its data is on machine-3"',
     );
 
-    expect(await sh(`${move(2)} --replace`)).to.match(/is now named shop_data-replaced-\d+/);
+    expect(await sh(`${move(2)} --replace`)).to.match(/has been renamed to shop_data-replaced-\d+/);
     expect(await eventually('the database', 60_000, () => client.lost())).to.deep.equal([]);
     expect(await sh(tasks)).to.not.contain('data is on');
   });

@@ -100,7 +100,9 @@ describe('rollouts', function () {
     expect((await reaches('tcp', 'waiting')).steps).to.containSubset([{ verdict: 'too-little-traffic' }]);
     await eventually('a share of 20%', 30_000, async () => Math.abs((await shareAt(port)) - 0.2) < 0.06);
     expect(await cluster.docker(['service', 'ps', '--no-trunc', 'tcp'])).to.include('20% of traffic');
-    expect((await enxame('rollout', 'status', 'tcp')).stdout).to.include('judged by health');
+    expect((await enxame('rollout', 'status', 'tcp')).stdout).to.include(
+      'too little traffic; passed on task health alone',
+    );
     expect(hasEnded, 'docker service update has ended').to.equal(false);
     expect((await enxame('rollout', 'promote', 'tcp')).code).to.equal(0);
     expect(await progress).to.include('waiting for "enxame rollout promote"');

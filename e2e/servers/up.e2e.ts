@@ -113,7 +113,7 @@ describe('machines over ssh', function () {
     expect(second).to.contain('3 machines, 3 managers; it tolerates the loss of 1 manager.');
     const again = await laptop.sh(`enxame up --yes --name prod ${all}`);
     expect(again).to.contain('Nothing to do.').and.contain('Self-test passed on 3 of 3 nodes');
-    expect(again).to.contain('Reached a published port on 3 nodes from another node.');
+    expect(again).to.contain('The published test port on 3 nodes was reachable from another node.');
     expect(await logins(3)).to.equal(2);
 
     await laptop.sh(`docker load -i ${demoImages}/enxame-demo-1.tar`);

@@ -98,7 +98,7 @@ export class ForwardAuthClient {
       if (nodeOnly.check(address, family === 6 ? 'ipv6' : 'ipv4'))
         throw new EnxameError(
           'forbidden',
-          `the forward auth host ${name} resolves to a loopback or link-local address. Use the name of a service`,
+          `the forward auth host ${name} resolves to a loopback or link-local address, which is not allowed. Use the name of a service instead`,
         );
       return { hostname: address };
     }

@@ -7,7 +7,8 @@ import { callTimeoutMs, type IssuedPems } from './own-manager.js';
 export function managerInTurn({ managers }: { managers(): readonly string[] }, attempt: number): string {
   const known = managers();
   const target = known[attempt % known.length];
-  if (target === undefined) throw new EnxameError('unavailable', 'no manager address is known');
+  if (target === undefined)
+    throw new EnxameError('unavailable', 'cannot request a certificate: no manager address is known');
   return target;
 }
 

@@ -187,7 +187,7 @@ export class CertificateRenewer {
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
         throw new EnxameError(
           'conflict',
-          `${target} is a manager of another copy of this cluster (from before or after a restore)`,
+          `manager ${target} and this node are in different copies of the cluster, because the cluster was restored from a backup`,
         );
       }
       const fault = notYetValid(`the certificate from ${target}`, pems.certificatePem, nowMs());

@@ -119,8 +119,8 @@ function expiredFor({ notAfterMs }: NodeIdentity, cause: EnxameError): EnxameErr
   const at = new Date(notAfterMs).toISOString();
   return new EnxameError(
     cause.code,
-    `the certificate of this node expired at ${at}, and the cluster no longer accepts the token that this node ` +
-      `joined with (${cause.message}). Run "docker swarm leave" here and join again with a fresh token`,
+    `this node's certificate expired at ${at}, and the cluster no longer accepts the node's original join ` +
+      `token (${cause.message}). Run "docker swarm leave" here and join again with a fresh token`,
     { cause },
   );
 }

@@ -126,7 +126,10 @@ async function askUnlockKeys({ managerSocket }: Pick<NodeConfig, 'managerSocket'
   });
   const { unlockKey, earlierUnlockKeys = [] } = (body ?? {}) as Partial<UnlockKeys>;
   if (status >= 300 || unlockKey === undefined) {
-    throw new EnxameError('unavailable', `the manager returned status ${status} without an unlock key`);
+    throw new EnxameError(
+      'unavailable',
+      `cannot get the unlock key from this node's manager (HTTP status ${status})`,
+    );
   }
   return { unlockKey, earlierUnlockKeys };
 }
@@ -162,7 +165,10 @@ export async function askOwnManager(config: NodeConfig, requestPem: string): Pro
   >;
   if (status >= 300 || !certificatePem || !rootCertificatePem) {
     const code = status === 403 ? 'forbidden' : status === 401 ? 'unauthorized' : 'unavailable';
-    throw new EnxameError(code, message ?? `the manager returned status ${status} without a certificate`);
+    throw new EnxameError(
+      code,
+      message ?? `this node's manager did not issue a certificate (HTTP status ${status})`,
+    );
   }
   return { certificatePem, rootCertificatePem };
 }

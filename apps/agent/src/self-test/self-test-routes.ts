@@ -33,7 +33,10 @@ export function selfTestRoutes(test: SelfTest, forward: Pick<ClusterForward, 'ca
         !Number.isInteger(target.port) ||
         typeof target.id !== 'string'
       )
-        throw new EnxameError('invalid-argument', '"target" must have an IP address, a port and an id');
+        throw new EnxameError(
+          'invalid-argument',
+          '"target" must contain "address" (an IP address), "port" and "id"',
+        );
       return test.reach(String(id), target);
     }),
     post(selfTestFinish, async (request) => {

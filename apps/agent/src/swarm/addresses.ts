@@ -94,7 +94,7 @@ function requireOwn(address: string, what: string, interfaces: Interfaces): void
   if (isLinkLocal(address)) {
     throw new EnxameError(
       'invalid-argument',
-      `${what} ${address} is link-local: other nodes cannot tell which interface to use for it`,
+      `${what} ${address} is link-local, so other nodes cannot reach it reliably. Use a routable address`,
     );
   }
   const own = addressesOf(interfaces).filter((each) => !isLinkLocal(each));

@@ -181,7 +181,9 @@ export class ClusterMember {
     const { config, log } = this.#options;
     const renewer = new CertificateRenewer(this.#identityOptions(), identity, (renewed) => {
       this.#useIdentity(renewed).catch((error: unknown) =>
-        log('error', "cannot load the renewed certificate on this node's engine port", { error }),
+        log('error', 'cannot start using the renewed certificate for connections from other nodes', {
+          error,
+        }),
       );
       this.#takeRole(renewed.identity.role);
       this.#connection?.tlsChanged();

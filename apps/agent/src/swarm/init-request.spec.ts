@@ -43,7 +43,7 @@ describe('docker swarm init', () => {
     [
       'a pool without room',
       { DefaultAddrPool: ['10.0.0.0/25'] },
-      /10\.0\.0\.0\/25 is smaller than SubnetSize 24/,
+      /10\.0\.0\.0\/25 is too small to hold a \/24 subnet/,
     ],
     [
       'an external CA that would have to know the key of the root which is made now',

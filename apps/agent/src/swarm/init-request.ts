@@ -60,7 +60,7 @@ function checkPool(pool: string, subnetSize: number): void {
   if (length > subnetSize) {
     throw new EnxameError(
       'invalid-argument',
-      `invalid DefaultAddrPool: ${pool} is smaller than SubnetSize ${subnetSize}`,
+      `invalid DefaultAddrPool: ${pool} is too small to hold a /${subnetSize} subnet (SubnetSize)`,
     );
   }
 }
@@ -73,8 +73,8 @@ function checkExternalCas(spec: SwarmInitDto['Spec']): void {
   if (position < 0) return;
   throw new EnxameError(
     'invalid-argument',
-    `invalid CAConfig.ExternalCAs[${position}]: an external CA cannot sign certificates for a new cluster, because the CA does not ` +
-      'have the root key of the new cluster. Create the cluster without an external CA, then run: docker swarm ca ' +
+    `invalid CAConfig.ExternalCAs[${position}]: CACert is missing, so the cluster would generate a root key that the external CA ` +
+      'does not have. Create the cluster without an external CA, then run: docker swarm ca ' +
       '--rotate --ca-cert ROOT.pem --external-ca protocol=cfssl,url=URL',
   );
 }

@@ -162,7 +162,11 @@ export class Swarm {
     const { address, dataPathAddress, ...state } = this.#state;
     const { clusterPort } = state;
     if (dataPathAddress !== undefined && !own.includes(dataPathAddress) && own.length > 0) {
-      log('warn', 'this node no longer has its data path address', { address: dataPathAddress });
+      log(
+        'warn',
+        'the data path address is no longer assigned to this machine; using the advertise address instead',
+        { address: dataPathAddress },
+      );
       this.#keep({ ...state, address });
     }
     const now = this.#presentAddress();
@@ -311,7 +315,7 @@ export class Swarm {
     if (chosen.port === config.enginePort) {
       throw new EnxameError(
         'invalid-argument',
-        `port ${chosen.port} is this node's engine port, used for traffic between nodes. Choose another port`,
+        `port ${chosen.port} is reserved for requests from other nodes (the engine port). Choose another port`,
       );
     }
     const dataPathAddress = resolveDataPathAddress(request.DataPathAddr ?? '', {

@@ -48,6 +48,6 @@ describe("a task's places on networks", () => {
 
   it('are refused with options that cannot be', () => {
     expect(() => named(['n1', 'a/b'], ['n2'])).to.throw('ifname');
-    expect(() => named(['n1', 'eth1'], ['n2'])).to.throw('two interfaces of the container are named eth1');
+    expect(() => named(['n1', 'eth1'], ['n2'])).to.throw('cannot have two network interfaces named eth1');
   });
 });

@@ -64,7 +64,7 @@ export function payloadFilesOf(
   if (bytes > bytesMax) {
     throw new EnxameError(
       'invalid-argument',
-      `secrets and configs total ${bytes} bytes, but the limit for a task is ${bytesMax} bytes`,
+      `the task's secrets and configs add up to ${bytes} bytes, but the limit for a task is ${bytesMax} bytes`,
     );
   }
   return files;

@@ -61,7 +61,7 @@ describe('enxame cluster restore', () => {
   it('refuses the folder of a node that is running', async () => {
     const server = createServer((_request, response) => response.end());
     await new Promise<void>((resolve) => server.listen(join(folder, 'node.sock'), resolve));
-    expect(await words()).to.match(/the node that uses .* is running: stop the node/);
+    expect(await words()).to.match(/cannot restore into .* while the node is running: stop the node/);
     await new Promise((resolve) => server.close(resolve));
     expect(await words()).to.satisfy(passes);
   });

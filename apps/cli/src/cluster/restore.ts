@@ -59,7 +59,7 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   const present = requireRoom(stateDir);
   if (await isRunning(config)) {
     throw new UserError(
-      `the node that uses ${stateDir} is running: stop the node, run this command again, then start the node again`,
+      `cannot restore into ${stateDir} while the node is running: stop the node, run this command again, then start the node`,
     );
   }
   const raftId = randomBytes(8).toString('hex');

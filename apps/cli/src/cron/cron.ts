@@ -29,7 +29,7 @@ export async function listJobs({ json }: { json: boolean }): Promise<void> {
     aligned([['SERVICE', 'SCHEDULE', 'TIME ZONE', 'OVERLAP', 'LAST RUN', 'NEXT RUN'], ...rows]).join('\n'),
   );
   for (const { service, error } of list.items)
-    if (error) console.error(`Service ${service} is not scheduled: ${error}`);
+    if (error) console.error(`Cannot schedule service ${service}: ${error}`);
 }
 
 export async function listRuns(service: string, { json }: { json: boolean }): Promise<void> {
@@ -72,7 +72,9 @@ async function untilEnded(client: ApiClient, service: string, { number }: Run): 
     const { items } = await throughOutage(() => client.call('listCronRuns', { params: { service } }));
     const run = items.find((each) => each.number === number);
     if (run === undefined)
-      throw new UserError(`run ${number} of ${service} has ended and is no longer in the history`);
+      throw new UserError(
+        `cannot get the result of run ${number} of ${service}: the run has ended and is no longer in the history`,
+      );
     if (run.state !== 'running') return run;
   }
 }

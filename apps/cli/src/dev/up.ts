@@ -42,7 +42,7 @@ const managersMax = 7;
 export function checkUpOptions(options: UpOptions): void {
   if (process.getuid?.() !== 0) {
     throw new UserError(
-      `a cluster needs root (namespaces, mounts, cgroups). Use: sudo npx enxame ${process.argv.slice(2).join(' ')}`,
+      `starting a cluster needs root, to create namespaces, mounts and cgroups. Use: sudo npx enxame ${process.argv.slice(2).join(' ')}`,
     );
   }
   if (!clusterNamePattern.test(options.name)) {

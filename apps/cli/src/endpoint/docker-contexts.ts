@@ -74,7 +74,7 @@ export function writeContext(
 export function checkContextName(name: string): void {
   if (name === 'default' || !/^[a-zA-Z0-9][a-zA-Z0-9_.+-]+$/.test(name)) {
     throw new UserError(
-      `"${name}" is not a valid Docker context name: use two or more letters, digits or "_.+-", and not "default"`,
+      `"${name}" is not a valid Docker context name: use two or more letters, digits or "_.+-", starting with a letter or digit. The name "default" is reserved`,
     );
   }
 }

@@ -286,7 +286,7 @@ describe('plans for machines', () => {
       steps: [],
     });
     expect(planRemoval({ machine: member(4, four), withState: false }).problem).to.contain(
-      'cannot reach another manager of its cluster (10.0.1.11:2377, 10.0.1.12:2377, 10.0.1.13:2377)',
+      'cannot reach a manager that can remove this machine from the cluster (managers: 10.0.1.11:2377, 10.0.1.12:2377, 10.0.1.13:2377)',
     );
   });
 
@@ -410,7 +410,7 @@ describe('plans for machines', () => {
         'while a machine is not reached',
         four,
         [...all().slice(0, 3), 'ssh m4: No route to host'],
-        "m4: ssh m4: No route to host\n  If the machine's ssh address is not 10.0.1.14, give its address: enxame upgrade USER@HOST",
+        "m4: ssh m4: No route to host\n  If the machine's ssh address is not 10.0.1.14, pass the correct address: enxame upgrade USER@HOST",
       ],
       [
         'on from a node that it has not become well with',

@@ -48,7 +48,7 @@ export function planDeadRemoval(name: string, nodes: ClusterNode[]): RemovalPlan
     const listed = nodes.map((one) => `${one.name} (${one.address})`).join(', ');
     const problem =
       matches.length > 0
-        ? `the cluster still sees ${name} as running. Fix the ssh login, or shut the machine down and try again`
+        ? `the ssh login failed, but the cluster still sees ${name} as running. Fix the login, or shut the machine down and try again`
         : `the cluster has no node named ${name}. Its nodes are ${listed}`;
     return { problem, steps: [] };
   }
@@ -71,7 +71,7 @@ function replacement(removed: ClusterNode, others: ClusterNode[]): Step[] {
 function missingManagerReason({ node, nodes }: MachineFacts): string {
   const others = nodes?.filter(({ id }) => id !== node?.id) ?? [];
   if (node?.isManager !== true || others.some(({ isManager }) => isManager))
-    return `cannot reach another manager of its cluster (${node?.managers.join(', ')})`;
+    return `cannot reach a manager that can remove this machine from the cluster (managers: ${node?.managers.join(', ')})`;
   const next = others.find(({ isWell }) => isWell)?.name ?? 'NODE';
   return `this machine is the only manager. Promote another node first: docker node promote ${next}`;
 }

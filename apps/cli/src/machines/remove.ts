@@ -42,7 +42,7 @@ async function removeDeadMachine(host: string, options: RemovalOptions): Promise
   const manager = await firstMachine(candidates, ({ nodes }) => nodes !== undefined);
   if (manager?.nodes === undefined) {
     throw refusal([
-      `${host} is unreachable, and no working manager was found to remove it from the cluster. Run this command on a manager or with the cluster's Docker context. If most managers are down, see "enxame status".`,
+      `${host} is unreachable, and no working manager was found to remove it from the cluster. Run this command on a manager, or switch to the cluster's Docker context first. If most managers are down, see "enxame status".`,
     ]);
   }
   const plan = planDeadRemoval(hostNameOf(host), manager.nodes);

@@ -47,7 +47,7 @@ function stepOf(
   target: Target,
 ): UpgradePlan['steps'][number] | string | undefined {
   if (typeof machine === 'string')
-    return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, give its address: enxame upgrade USER@HOST`;
+    return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, pass the correct address: enxame upgrade USER@HOST`;
   const { host, name, version, architecture } = machine;
   const found = target.packageFor(architecture);
   if (hasTarget(machine, target, found?.sum)) {

@@ -105,7 +105,7 @@ async function membersOf(hosts: string[], name: string | undefined): Promise<Mem
   const strangers = named.filter((one) => !members.some(({ machine }) => machine === one));
   if (strangers.length > 0)
     throw new UserError(
-      `these machines are not in the cluster of ${manager.name}: ${strangers.map(({ host }) => host).join(', ')}`,
+      `these machines are not in the same cluster as ${manager.name}: ${strangers.map(({ host }) => host).join(', ')}`,
     );
   return members;
 }

@@ -50,7 +50,8 @@ export async function migrate(options: MigrateOptions): Promise<void> {
     knownSecrets: new Set([...secrets.keys(), ...secretsThere(target, journal)]),
   });
   tellPlan(plan, { old, secrets, from, to });
-  if (plan.problems.length > 0) throw new UserError(`nothing was changed\n  ${plan.problems.join('\n  ')}`);
+  if (plan.problems.length > 0)
+    throw new UserError(`cannot migrate; nothing was changed\n  ${plan.problems.join('\n  ')}`);
   await askWhetherToGoOn(options);
   const tell = (words: string): void => console.log(words);
   const preparation = { from, to, old, plan, secrets, folder: file.folder, tell };

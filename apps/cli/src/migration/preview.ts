@@ -49,7 +49,7 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
   );
   say(
     plan.imageNames.map(({ name }) => name),
-    (names) => `${names}: this tag is added to an image that had only a digest.`,
+    (names) => `${names}: this tag is new. The image had no tag in dockerd, only a digest.`,
   );
   const usesSocket = /"\/(?:var\/)?run\/docker\.sock[":]/;
   say(
@@ -58,7 +58,7 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
       ...containers.filter((one) => usesSocket.test(JSON.stringify(one.body))).map(({ name }) => name),
     ],
     (names) =>
-      `${names}: uses /run/docker.sock, which belongs to dockerd for as long as dockerd is installed.`,
+      `${names}: uses /run/docker.sock, so it will talk to dockerd instead of Enxame until you uninstall dockerd.`,
   );
   if (containers.length > 0)
     said.push('Files that containers wrote outside volumes are not migrated: `docker diff NAME` lists them.');

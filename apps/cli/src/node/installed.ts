@@ -36,7 +36,7 @@ async function waitForNode(socket: string): Promise<Info> {
   const probe = async (): Promise<Info> => {
     if (performance.now() - checkedAtMs > 2_000) {
       checkedAtMs = performance.now();
-      if (hasServiceFailed()) throw failure('its service does not start');
+      if (hasServiceFailed()) throw failure('its systemd service failed to start');
     }
     return readEngine<Info>(socket, '/info');
   };

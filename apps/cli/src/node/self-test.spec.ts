@@ -15,8 +15,8 @@ describe('the report of a cluster self-test', () => {
     ];
     const { summary, findings } = reportOf({ nodes, nodesReady: 50 }, 'ana');
     expect(summary).to.deep.equal([
-      'Self-test passed on 2 of 5 nodes (sampled at random from 50 ready nodes): container start, DNS, outgoing traffic and published ports.',
-      'Reached a published port on 1 node from another node.',
+      'Self-test passed on 2 of 5 nodes (sampled at random from 50 ready nodes). The test covers container startup, DNS, outgoing traffic and published ports.',
+      'The published test port on 1 node was reachable from another node.',
       'Skipped m4: the Enxame version installed there has no self-test.',
     ]);
     expect(findings.map(({ kind, what }) => `${kind}: ${what}`)).to.deep.equal([

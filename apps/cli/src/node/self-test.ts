@@ -41,7 +41,7 @@ export async function testNode(endpoint: Endpoint, name: string): Promise<SelfTe
   if (found.length > 0)
     return { summary: ['Self-test failed.'], findings: forLogin(found, 'root'), nodesPassed: 0 };
   const summary = [
-    'Self-test passed: a container started, and its DNS, outgoing traffic and published port work.',
+    'Self-test passed: a test container started, resolved a name, sent outgoing traffic and answered on a published port.',
   ];
   return { summary, findings: [], nodesPassed: 1 };
 }
@@ -60,9 +60,9 @@ export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string):
   const old = nodes.filter(({ isTooOld }) => isTooOld).map(({ name }) => name);
   const sample = nodes.length < nodesReady ? ` (sampled at random from ${nodesReady} ready nodes)` : '';
   const summary = [
-    `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}: container start, DNS, outgoing traffic and published ports.`,
+    `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}. The test covers container startup, DNS, outgoing traffic and published ports.`,
     ...(reached.length > 0
-      ? [`Reached a published port on ${counted(reached.length, 'node')} from another node.`]
+      ? [`The published test port on ${counted(reached.length, 'node')} was reachable from another node.`]
       : []),
     ...(old.length > 0
       ? [`Skipped ${listed(old)}: the Enxame version installed there has no self-test.`]

@@ -43,7 +43,7 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
 const verdictWords = {
   pass: 'pass',
   fail: 'fail',
-  'too-little-traffic': 'too little traffic, judged by health',
+  'too-little-traffic': 'too little traffic; passed on task health alone',
 } satisfies Record<Step['verdict'], string>;
 
 function stepRow(step: Step, verdict: string): string[] {

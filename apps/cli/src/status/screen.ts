@@ -46,7 +46,7 @@ export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
 
 export function checkLines({ tested, silent, findings }: CheckResult): string[] {
   return [
-    `Tested ${counted(tested, 'path')} between nodes: the cluster's ports, and the overlay with full-size packets.`,
+    `Tested ${counted(tested, 'path')} between nodes. The test connects to the cluster's ports and sends full-size packets over the overlay network.`,
     ...(silent.length > 0 ? [`No results from ${silent.join(', ')}. See "enxame status".`] : []),
     ...(findings.length > 0 ? ['', 'Problems', ...findings.flatMap(findingLines)] : []),
     ...(findings.length + silent.length === 0 ? ['All paths are open, and the clocks agree.'] : []),
@@ -121,7 +121,9 @@ function trafficLines({ nodes, encryption }: ClusterFacts): string[] {
   if (encryption === 'on') return ['Traffic between nodes: encrypted.'];
   return encryption === 'off' || linked.length === 0
     ? ['Traffic between nodes: not encrypted, except on encrypted overlay networks.']
-    : [`Traffic between nodes: encrypted to and from public addresses (${linked.join(', ')}).`];
+    : [
+        `Traffic between nodes: encrypted to and from the nodes that have a public address (${linked.join(', ')}).`,
+      ];
 }
 
 function nodeLines({ name, version, state, managers, health }: NodeAloneFacts, login: string): string[] {

@@ -24,7 +24,7 @@ export async function trustedCa(
   const ca = options.ca === undefined ? await caInChain(host, fingerprint) : readFileOf(options.ca);
   const mismatch =
     `the certificate of ${urlOf(host)} is not from the CA with fingerprint ${fingerprint}, so the token was not sent. ` +
-    'Check the address. If the CA was rotated, pass the new fingerprint with --fingerprint. If the manager has its own certificate, pass --ca';
+    'Check the address. If the CA was rotated, pass the new fingerprint with --fingerprint. If the manager uses a certificate from another CA, pass that CA with --ca';
   if (ca === undefined && options.fingerprint !== undefined) throw new UserError(mismatch);
   try {
     (await connect({ host, tls: { ca, rejectUnauthorized: true } })).destroy();

@@ -48,7 +48,7 @@ export async function moveVolumes(
     }
     console.log(`Volume ${name} is now on ${move.to}.`);
     if (move.replacedVolume)
-      console.log(`The replaced volume on ${move.to} is now named ${move.replacedVolume}.`);
+      console.log(`The volume that was already on ${move.to} has been renamed to ${move.replacedVolume}.`);
     console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
   }
   for (const name of names) await untilStarted(client, name);
@@ -62,7 +62,7 @@ export async function cancelMove(name: string): Promise<void> {
 export async function forgetVolume(name: string): Promise<void> {
   await apiClient().call('forgetVolumeLocation', { params: { name } });
   console.log(
-    `Forgot the location of volume ${name}. The cluster will record the node where a task is using the volume now, or where such a task next starts.`,
+    `Forgot the location of volume ${name}. Its new location will be the node where a task is using it now or, if there is none, the node where a task next uses it.`,
   );
 }
 

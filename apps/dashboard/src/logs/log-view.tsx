@@ -60,7 +60,7 @@ export function LogView({ of, id }: { of: 'services' | 'tasks'; id: string }) {
         <Filter label="Search logs" />
         <span class="muted">
           {counted(lines.length, search ? 'matching line' : 'line')}
-          {buffer?.dropped ? ', older ones dropped' : ''}
+          {buffer?.dropped ? ' (older lines are not shown)' : ''}
         </span>
         <Choice
           name="lines"

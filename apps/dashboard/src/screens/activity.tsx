@@ -74,7 +74,7 @@ export function ActivityScreen() {
     if (!isAllowed)
       return (
         <Empty icon="lock" title="Not allowed">
-          Activity covers the whole cluster, and your token is limited to stacks.
+          Activity covers the whole cluster, and your token is limited to specific stacks.
         </Empty>
       );
     if (show === 'audit' && auditRefusal)
@@ -92,7 +92,7 @@ export function ActivityScreen() {
       <Empty
         icon="activity"
         title="Nothing has happened yet"
-        commands={['docker events   # the same in a terminal']}
+        commands={['docker events   # watch events in a terminal']}
       >
         Changes to services and nodes appear here as they happen.
       </Empty>
@@ -115,7 +115,7 @@ export function ActivityScreen() {
   return (
     <Page
       title="Activity"
-      summary={`Events of the last 24 hours${auditRefusal ? '' : ', and who changed what'}`}
+      summary={`Events in the last 24 hours${auditRefusal ? '' : ', and who changed what'}`}
       actions={actions}
     >
       {content()}

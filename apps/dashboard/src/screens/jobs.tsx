@@ -117,7 +117,7 @@ export function JobsScreen() {
             "docker service create -d --name backup --mode replicated-job --label enxame.cron='0 3 * * *' IMAGE",
           ]}
         >
-          One label runs a job on a schedule.
+          To run a job on a schedule, add the enxame.cron label.
         </Empty>
       )}
       {items?.[0] &&

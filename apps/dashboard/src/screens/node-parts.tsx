@@ -60,7 +60,7 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
   const drain = (): void =>
     ask({
       title: `Drain ${name}?`,
-      text: 'Its tasks move to other nodes, and it gets no new ones until you activate it. Local volumes stay here, so move them first with “enxame volume move”.',
+      text: 'Its tasks move to other nodes, and it gets no new ones until you activate it. Local volumes stay on this node, so move them first with “enxame volume move”.',
       confirm: 'Drain',
       isDestructive: true,
       run: () => setAvailability('drain').then(() => `Draining ${name}`),
@@ -106,7 +106,7 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
         label="Labels"
         icon="tag"
         run={editLabels}
-        refusal={isMultiline && 'A label has several lines. Use "docker node update".'}
+        refusal={isMultiline && 'Multi-line labels cannot be edited here. Use "docker node update".'}
       />
       {availability === 'active' ? (
         <Action {...shared} label="Drain" icon="drain" run={drain} />

@@ -85,7 +85,7 @@ function useVerdict(): { tone: Tone; icon: IconName; title: string; text: string
       tone: 'idle',
       icon: 'lock',
       title: 'Your stacks',
-      text: 'Your token is limited to stacks. Each service’s page shows its problems.',
+      text: 'Your token is limited to specific stacks. Each service’s page shows its problems.',
     };
   if (error) return { tone: 'warn', icon: 'alert', title: 'Cannot check for problems', text: error.message };
   if (!data) return { tone: 'idle', icon: 'clock', title: 'Checking…', text: 'Asking every node.' };

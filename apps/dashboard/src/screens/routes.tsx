@@ -134,7 +134,7 @@ export function RoutesScreen() {
       [
         ...errors,
         ...certificates.flatMap(({ name, error }) =>
-          error ? `No new certificate for ${name}: ${error}` : [],
+          error ? `Cannot get a new certificate for ${name}: ${error}` : [],
         ),
       ].map((message) => ({ message, service })),
     ),
@@ -167,7 +167,7 @@ export function RoutesScreen() {
           title="No routes yet"
           commands={['docker service update --label-add enxame.http=app.example.com SERVICE']}
         >
-          One label gives a service a host name and HTTPS on every node.
+          To serve a service over HTTPS under a host name, add the enxame.http label.
         </Empty>
       )}
       {items?.[0] &&

@@ -184,6 +184,6 @@ function refuseMissing(
   message: string,
 ): void {
   if (!required) return;
-  const hint = client.hasNone === true ? '; pass it with --secret or --ssh, which need BuildKit' : '';
+  const hint = client.hasNone === true ? '. Build with BuildKit and pass --secret or --ssh' : '';
   throw new EnxameError('invalid-argument', message + hint);
 }

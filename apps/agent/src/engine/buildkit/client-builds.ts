@@ -66,8 +66,7 @@ export class ClientBuilds {
 
   /** The build of that reference, whether it has begun or not. */
   at(reference: string): ClientBuild {
-    if (reference === '')
-      throw new EnxameError('invalid-argument', 'the request has no build reference (build ID)');
+    if (reference === '') throw new EnxameError('invalid-argument', 'the request has no build ID (Ref)');
     const present = this.#builds.get(reference);
     if (present !== undefined) return present;
     const build = new ClientBuild(this.#deps, this.#sessions, () => this.#builds.delete(reference));
@@ -183,7 +182,10 @@ export class ClientBuild {
   filesAt(reference: string): SourceTree {
     const files = this.#files.get(reference);
     if (files === undefined)
-      throw new EnxameError('not-found', `this build has no files for the result with ID ${reference}`);
+      throw new EnxameError(
+        'not-found',
+        `cannot read files from result ${reference}: this build has no such result`,
+      );
     return files;
   }
 

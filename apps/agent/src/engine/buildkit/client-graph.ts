@@ -42,7 +42,7 @@ export const graphFeatures = [
 export function noGraphs(): EnxameError {
   return new EnxameError(
     'not-implemented',
-    'this client-defined build graph is not available in this version: use a Dockerfile, or a graph that has only git and HTTP sources',
+    'the build graph (LLB) sent by the client uses a feature that is not available in this version: use a Dockerfile, or a graph that only fetches git and HTTP sources',
   );
 }
 

@@ -46,7 +46,7 @@ export function peerOf(connection: Duplex, clusterId: string, roster: ManagerRos
   const { subject, valid_from: validFrom } = connection.getPeerCertificate() ?? {};
   const identity = subject && identityFromSubject(subject);
   if (identity?.clusterId !== clusterId) {
-    throw new EnxameError('unauthorized', 'the certificate does not name a node of this cluster');
+    throw new EnxameError('unauthorized', 'the client certificate does not belong to a node of this cluster');
   }
   const { nodeId, role } = identity;
   return role === 'manager' ? { nodeId, asManager: judgeManager(roster, { nodeId, validFrom }) } : { nodeId };

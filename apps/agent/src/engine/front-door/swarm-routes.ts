@@ -23,7 +23,7 @@ export function swarmRoutes(swarm: SwarmVerbs, forward: ClusterForward): Route[]
       if (request.caller.kind !== 'local') {
         throw new EnxameError(
           'forbidden',
-          "a request to join or leave a cluster must be sent to the node's local socket",
+          "a request to create, join or leave a cluster must be sent to the node's local socket",
         );
       }
       await handler(request, response);

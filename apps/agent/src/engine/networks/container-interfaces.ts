@@ -155,7 +155,7 @@ export function requireOwnNames(links: readonly ContainerInterface[]): void {
   const names = links.map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) !== i);
   if (twice === undefined) return;
-  throw new EnxameError('conflict', `two interfaces of the container are named ${twice}`);
+  throw new EnxameError('conflict', `the container cannot have two network interfaces named ${twice}`);
 }
 
 /**

@@ -78,7 +78,7 @@ describe('the bridge that a network is called by', () => {
   it('is made for it, or there already, and of one network alone', () => {
     expect(find('br1', true)).to.equal('{"device":"br1","isMade":true}');
     expect(find('br0')).to.equal('{"device":"br0","isMade":false}');
-    expect(find('br0', true)).to.include('IPv6 on an existing device');
+    expect(find('br0', true)).to.include('IPv6 on an existing bridge');
     expect(find('br5')).to.include('conflicts with network n0 (old): networks have same bridge name');
   });
 });

@@ -61,7 +61,7 @@ export function bridgeOf(
   if (!isMade && hasIpv6)
     throw new EnxameError(
       'not-implemented',
-      `cannot enable IPv6 on the network: com.docker.network.bridge.name=${device} names a device that already exists. IPv6 on an existing device is not available in this version`,
+      `IPv6 on an existing bridge (com.docker.network.bridge.name=${device}) is not available in this version: create the network without IPv6, or choose an unused bridge name`,
     );
   return { device, isMade, ...(isSwitched ? { isSwitched } : {}) };
 }

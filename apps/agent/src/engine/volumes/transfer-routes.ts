@@ -184,7 +184,11 @@ function requireIdle(deps: TransferDependencies, name: string): LocalVolume {
   const volume = deps.volumes.get(name);
   if (volume === undefined) throw new EnxameError('not-found', `no such volume: ${name}`);
   const { isLocal, users } = describe(deps, volume);
-  if (!isLocal) throw new EnxameError('conflict', `volume ${name} is not on the node's own disk`);
+  if (!isLocal)
+    throw new EnxameError(
+      'conflict',
+      `cannot move volume ${name}: it uses a volume plugin or the "device" option`,
+    );
   const user = users.find(({ isRunning }) => isRunning);
   if (user !== undefined)
     throw new EnxameError('conflict', `volume ${name} is in use by container ${user.name}`);

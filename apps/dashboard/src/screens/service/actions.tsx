@@ -33,7 +33,7 @@ export function ScaleAction({
       },
     });
   const refusal = isScheduled
-    ? 'It runs on a schedule.'
+    ? 'A scheduled job cannot be scaled.'
     : mode !== 'replicated' && `Only replicated services can be scaled, and this one is ${mode}.`;
   return <Action label="Scale" icon="scale" needs="operator" run={run} refusal={refusal} rowName={rowName} />;
 }
@@ -61,7 +61,7 @@ export function RestartAction({ service: { id, name, mode }, isScheduled, rowNam
       icon="restart"
       needs="operator"
       run={run}
-      refusal={isScheduled && 'It runs on a schedule. Use “Run now”.'}
+      refusal={isScheduled && 'A scheduled job cannot be restarted. Use “Run now”.'}
       rowName={rowName}
     />
   );
@@ -71,7 +71,7 @@ export function ChangeImageAction({ service: { id, name, image } }: Props) {
   const run = (): void =>
     ask({
       title: `Change the image of ${name}`,
-      text: 'This starts a rollout. The next deployment from a compose file sets that file’s image again.',
+      text: 'This starts a rollout. If you later deploy from a compose file, the image in that file replaces this one.',
       field: (
         <label class="field">
           Image

@@ -41,7 +41,7 @@ function Revision({
   const rollBack = (): void =>
     ask({
       title: `Roll ${name} back to revision ${number}?`,
-      text: `Its tasks are replaced by ones with that revision’s settings and the image ${shortImage(image)}.`,
+      text: `The service’s tasks are replaced. The new tasks use that revision’s settings and the image ${shortImage(image)}.`,
       confirm: 'Roll back',
       isDestructive: true,
       run: () =>

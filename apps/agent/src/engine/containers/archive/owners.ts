@@ -22,6 +22,6 @@ export function ownerOnNode(owner: Owner, users: UserNamespace | undefined): Own
   if (uid !== undefined && gid !== undefined) return { uid, gid };
   throw new EnxameError(
     'invalid-argument',
-    `the container's user namespace has no mapping for owner ${owner.uid}:${owner.gid}`,
+    `cannot set the file owner to ${owner.uid}:${owner.gid}: the container's user namespace has no mapping for that user or group`,
   );
 }

@@ -222,7 +222,7 @@ async function containerMountOf(
       };
     }
     default:
-      throw new Error(`a mount of type ${mount.Type} was not refused`);
+      throw new Error(`internal error: unexpected mount type ${mount.Type}`);
   }
 }
 
