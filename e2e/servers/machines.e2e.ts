@@ -231,7 +231,9 @@ describe('machines as people have them', function () {
     await cluster.machine(2).sh('ufw delete allow 4789/udp');
     const { code, stdout } = await first.trySh('enxame check');
     expect(code, stdout).to.equal(1);
-    expect(stdout, stdout).to.contain('Port 4789/udp on machine-2 is blocked for machine-1 and machine-3.');
+    expect(stdout, stdout).to.contain(
+      'Port 4789/udp on machine-2 is blocked for traffic from machine-1 and machine-3.',
+    );
     const [, mending = ''] = /ssh root@10\.0\.1\.12 (ufw [^#\n]*)/.exec(stdout) ?? [];
     expect(await first.sh('docker info -f "{{.Warnings}}"')).to.contain(
       'machine-2 does not answer this node',

@@ -129,7 +129,7 @@ export class AcmeClient {
     if (renewalInfo === undefined) return undefined;
     const url = `${renewalInfo.replace(/\/$/, '')}/${renewalId}`;
     const answer = await this.#exchange('GET', url);
-    if (answer.status !== 200) throw refusalOf('the CA gave no renewal information', answer);
+    if (answer.status !== 200) throw refusalOf('the CA did not say when to renew the certificate', answer);
     const { start = '', end = '' } =
       jsonOf<{ suggestedWindow?: Record<string, string> }>(answer, url).suggestedWindow ?? {};
     const [startMs, endMs] = [Date.parse(start), Date.parse(end)];

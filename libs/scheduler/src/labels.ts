@@ -70,7 +70,7 @@ export const placementLabels: LabelGroup = {
     {
       name: placementLabel,
       summary:
-        '`spread` puts tasks on the emptiest nodes. `pack` puts each task on the fullest node that still has room for it.',
+        '`spread` distributes the tasks evenly across the nodes. `pack` puts each task on the fullest node that still has room for it.',
       example: 'pack',
       default: 'spread',
     },
@@ -81,7 +81,7 @@ export const placementLabels: LabelGroup = {
     },
     {
       name: apartLabel,
-      summary: 'Place tasks only on nodes that have no task from any listed service.',
+      summary: 'Never place tasks on a node that has a task from one of the listed services.',
       example: 'db,search',
     },
   ],
@@ -104,7 +104,7 @@ export const placementLabels: LabelGroup = {
       throw invalidLabel(
         nearLabel,
         labels[nearLabel]!,
-        `a service cannot be near itself. To put its tasks on fewer nodes, use ${placementLabel}=pack`,
+        `a service cannot list itself in this label. To put its tasks on fewer nodes, use ${placementLabel}=pack`,
       );
     const both = near.find(({ name }) => apart.some((other) => other.name === name));
     if (both !== undefined)

@@ -136,7 +136,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         `! The certificate of m2 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-          "Either this manager's clock is behind, or the manager that issued the certificate had its clock set ahead. The node renews the certificate once the clocks are correct.",
+          "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.12 timedatectl set-ntp true',
       ],
@@ -149,7 +149,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ['! The cluster has no leader at the moment: wrong clock'],
       [
         `! The certificate of m1 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-          "Either this manager's clock is behind, or the manager that issued the certificate had its clock set ahead. The node renews the certificate once the clocks are correct.",
+          "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.11 timedatectl set-ntp true',
       ],
@@ -202,7 +202,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         '+ The cluster has 2 managers. Use an odd number: an even number adds no fault tolerance.',
-        'docker node demote m2   # or add a machine',
+        'docker node demote m2   # or add another manager',
       ],
       ['+ Node m3 is drained.', 'docker node update --availability active m3'],
     ],
@@ -315,7 +315,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       [
         '! /run/docker.sock belongs to another container engine, not to Enxame.',
         'enxame daemon   # or install the package, which includes a systemd service',
-        'DOCKER_HOST=unix:///run/enxame/dev/node-1.sock enxame status   # a local cluster',
+        'DOCKER_HOST=unix:///run/enxame/dev/node-1.sock enxame status   # or check this local cluster instead',
       ],
     ],
   ],
@@ -348,17 +348,20 @@ describe('ways between nodes', () => {
     [
       'a port that some are kept from',
       gathered({ 1: [fault(2, '2378/tcp')], 3: [fault(2, '2378/tcp')] }, {}),
-      ['Port 2378/tcp on m2 is blocked for m1 and m3.'],
+      ['Port 2378/tcp on m2 is blocked for traffic from m1 and m3.'],
     ],
     [
       'an overlay that is closed on one side, which both notice',
       gathered({ 1: [fault(2, '4789/udp')], 2: [fault(1, '4789/udp')] }, { 1: [2, 3], 2: [] }),
-      ['Port 4789/udp on m2 is blocked for m1.'],
+      ['Port 4789/udp on m2 is blocked for traffic from m1.'],
     ],
     [
       'an overlay that is closed on both sides',
       gathered({ 1: [fault(2, '4789/udp')], 2: [fault(1, '4789/udp')] }, {}),
-      ['Port 4789/udp on m2 is blocked for m1.', 'Port 4789/udp on m1 is blocked for m2.'],
+      [
+        'Port 4789/udp on m2 is blocked for traffic from m1.',
+        'Port 4789/udp on m1 is blocked for traffic from m2.',
+      ],
     ],
     [
       'a port without a program',
@@ -370,7 +373,10 @@ describe('ways between nodes', () => {
       gathered({ 1: [fault(2, '2378/tcp'), fault(2, '4789/udp')] }, {}).map((node) =>
         node.hostname === 'm2' ? { ...node, health: undefined } : node,
       ) as GatheredHealth[],
-      ['Port 2378/tcp on m2 is blocked for m1.', 'Port 4789/udp on m2 is blocked for m1.'],
+      [
+        'Port 2378/tcp on m2 is blocked for traffic from m1.',
+        'Port 4789/udp on m2 is blocked for traffic from m1.',
+      ],
     ],
     [
       'a node that is away, which is told elsewhere',

@@ -21,13 +21,13 @@ export const autoscalingLabels: LabelGroup = {
       throw invalidLabel(
         scaleLabel,
         range,
-        `a service with 0 replicas is started only by a request through the gateway. ${advice}, or use a minimum of 1`,
+        `only a request through the gateway can start a service that has scaled to zero, but this service has no gateway route. ${advice}, or use a minimum of 1`,
       );
     if (requests !== undefined)
       throw invalidLabel(
         requestsLabel,
         requests,
-        `only requests that pass through the gateway are counted. ${advice}`,
+        `only requests that pass through the gateway are counted, but this service has no gateway route. ${advice}`,
       );
   },
 };

@@ -63,7 +63,7 @@ function checkCredentials(credentials: Record<string, string>): Record<string, s
     Object.entries(credentials).some(([name, value]) => !/^[A-Za-z_]\w*$/.test(name) || value.includes('\0'))
   )
     throw invalidArgument(
-      'invalid DNS credentials: they must be environment variables, such as CF_DNS_API_TOKEN',
+      'invalid DNS credentials: each name must be a valid environment variable name, such as CF_DNS_API_TOKEN, and values must not contain NUL characters',
     );
   return credentials;
 }

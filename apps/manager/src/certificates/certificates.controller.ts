@@ -42,7 +42,7 @@ export class CertificatesController {
   @Permission('admin')
   @Operation({
     summary:
-      "Turn on ACME or replace its settings. This accepts the CA's terms of service and retries failed orders",
+      "Turn on ACME or replace its settings. By calling this, you accept the CA's terms of service. Failed certificate orders are retried",
     response: UpdatedAcmeDto,
   })
   async setAcme(@Caller() access: Access, @Body() body: SetAcmeDto): Promise<UpdatedAcmeDto> {

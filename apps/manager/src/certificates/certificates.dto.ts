@@ -34,7 +34,8 @@ export class SetAcmeDto {
   })
   @Field('string', {
     optional: true,
-    description: 'The lego code for the DNS provider to use in DNS-01 challenges',
+    description:
+      'The DNS provider for DNS-01 challenges, as a code from `lego dnshelp`, such as `cloudflare`',
   })
   dnsProvider?: string;
   @Field('labels', {

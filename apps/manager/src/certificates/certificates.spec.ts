@@ -69,7 +69,7 @@ describe('certificates in the manager', function () {
   it('warns of a missing secret, and serves its certificate once it exists', async () => {
     await createSecret('shop_old', 'shop.test');
     expect((await create('services', service('shop_a', 'a.test', 'old'))).join()).to.contain(
-      'Use the name with the stack prefix, shop_old',
+      "Use the secret's full name, which includes the stack prefix: shop_old",
     );
     await create('services', service('shop_web', 'shop.test', 'shop_tls'));
     await issuedBy('shop.test', 'cluster');

@@ -51,7 +51,7 @@ function read(source: string, secrets: readonly Readonly<Secret>[]): OwnCertific
 function missingSecret(view: ClusterView, spec: ServiceSpec, name: string): string {
   const inStack = `${spec.Labels?.[stackLabel]}_${name}`;
   const advice = view.secretByName(inStack)
-    ? `Use the name with the stack prefix, ${inStack}`
+    ? `Use the secret's full name, which includes the stack prefix: ${inStack}`
     : `Create it with: cat CHAIN_FILE KEY_FILE | docker secret create ${name} -`;
   return `secret ${name} in the label ${label} does not exist. ${advice}`;
 }
@@ -64,7 +64,7 @@ export const certificateLabels: LabelGroup = {
     {
       name: label,
       summary:
-        "The name of the secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, list both secrets.",
+        "The name of the secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, give both names, separated by a comma.",
       example: 'shop_tls',
     },
   ],

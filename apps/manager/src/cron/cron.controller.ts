@@ -61,7 +61,7 @@ export class CronController {
 
   @Put('swarm-cronjob')
   @Permission('admin')
-  @Operation({ summary: "Start or stop reading swarm-cronjob's labels", response: SwarmCronjobDto })
+  @Operation({ summary: "Turn support for swarm-cronjob's labels on or off", response: SwarmCronjobDto })
   async setSwarmCronjob(@Body() { enabled, timezone }: SwarmCronjobDto): Promise<SwarmCronjobDto> {
     const before = swarmCronjobSetting(this.store.view());
     if (!enabled) {

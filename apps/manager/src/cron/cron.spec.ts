@@ -34,7 +34,7 @@ describe('the cron API', () => {
       [{ 'enxame.cron.overlap': 'forbid' }, 'enxame.cron.overlap=forbid'],
       [{ 'enxame.cron': '@daily', 'enxame.rollout': 'canary' }, 'enxame.rollout=canary'],
       [{ 'enxame.placement': 'binpack' }, 'enxame.placement=binpack'],
-      [{ 'enxame.near': 'wrong' }, 'enxame.near=wrong: a service cannot be near itself'],
+      [{ 'enxame.near': 'wrong' }, 'enxame.near=wrong: a service cannot list itself in this label'],
       [
         { 'enxame.near': 'db', 'enxame.apart': 'x, db' },
         'enxame.apart=x, db: db is also listed in enxame.near',

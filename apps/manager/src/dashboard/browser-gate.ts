@@ -69,7 +69,9 @@ export class BrowserGate implements OnModuleInit {
     requireOwnOrigin(exchange);
     const { headers, socket } = exchange.request;
     if (!(Number(headers['content-length']) <= loginBytesMax))
-      throw invalidArgument(`a login needs a Content-Length of at most ${loginBytesMax} bytes`);
+      throw invalidArgument(
+        `a login request must have a Content-Length header, and its body must be at most ${loginBytesMax} bytes`,
+      );
     const { code, token = '' } = validateBody(
       LoginDto,
       await readJson(exchange.body, headers['content-length']),

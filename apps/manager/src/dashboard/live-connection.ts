@@ -128,7 +128,7 @@ export class LiveConnection {
       // A stream never ends, and would fill the memory. Documents have a length, unless they are very long.
       if (status === 200 && (output as IncomingMessage).headers['content-length'] === undefined) {
         const body = JSON.stringify({
-          message: `cannot watch ${path}: the response is a stream or a list that is too long`,
+          message: `cannot watch ${path}: its response is either a stream or too large`,
         });
         return this.#send({ type: 'response', id, status: 400, body });
       }

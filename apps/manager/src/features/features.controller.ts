@@ -8,7 +8,7 @@ export class FeatureDto {
   @Field('string', { description: 'The first version of Enxame that has the feature' }) since!: string;
   @Field('boolean', {
     description:
-      'Whether the feature has stored data. If true, managers cannot be downgraded below the version in `since`',
+      'Whether the cluster state contains data from this feature. If true, managers cannot be downgraded below the version in `since`',
   })
   used!: boolean;
   @Field(['string'], { description: 'The managers that must be upgraded before the feature can store data' })
@@ -26,7 +26,7 @@ export class FeaturesController {
   @Get()
   @Permission('viewer', { scoped: true })
   @Operation({
-    summary: 'List the features that depend on the version of the managers',
+    summary: 'List the features that need a minimum Enxame version on every manager',
     response: FeatureListDto,
   })
   listFeatures(): FeatureListDto {

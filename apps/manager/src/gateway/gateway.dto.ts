@@ -40,7 +40,7 @@ export class RouteDto {
   @Field('string', {
     values: ['active', 'no-tasks', 'closed', 'refused'],
     description:
-      "The route's state. With `no-tasks`, the gateway returns 503 or holds requests. With `closed`, it returns 404. With `refused`, it does not serve the route",
+      "The route's state. `no-tasks`: the gateway returns 503 or makes requests wait. `closed`: the gateway returns 404. `refused`: the gateway does not serve the route",
   })
   state!: 'active' | 'no-tasks' | 'closed' | 'refused';
   @Field('integer', { description: "The number of tasks that can handle the route's requests" })

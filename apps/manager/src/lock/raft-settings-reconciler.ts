@@ -61,7 +61,11 @@ export class RaftSettingsReconciler {
         log('error', "cannot apply the cluster's Raft settings", { error });
       });
     } catch (error) {
-      log('error', 'cannot write the storage keys; retrying at the next cluster change', { error });
+      log(
+        'error',
+        "cannot save the keys that encrypt this manager's data; retrying when the cluster's settings next change",
+        { error },
+      );
     }
   }
 

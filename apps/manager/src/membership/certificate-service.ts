@@ -12,7 +12,11 @@ export function certifiedCaller(
   const subject = callerOf(call);
   if (!subject) return undefined;
   const identity = identityFromSubject(subject);
-  if (!identity) throw new EnxameError('unauthorized', 'the certificate does not identify a node');
+  if (!identity)
+    throw new EnxameError(
+      'unauthorized',
+      'the client certificate is not a valid node certificate: its subject does not identify a node',
+    );
   return identity;
 }
 

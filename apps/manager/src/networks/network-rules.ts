@@ -117,7 +117,7 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
     if (!hasRoomFor({ ...pair, ipv6Subnet: IPRange ?? Subnet ?? '' }, length))
       throw new EnxameError(
         'invalid-argument',
-        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} has fewer addresses than the IPv4 subnet${number === 0 ? '' : 's'}: use a prefix length of /${96 + length} or shorter`,
+        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} has fewer addresses than the IPv4 subnet${number === 0 ? '' : 's'}, but needs at least as many: use a prefix length of /${96 + length} or shorter`,
       );
   }
   // The allocator looks once more: another network may be made at the same moment.
@@ -130,7 +130,10 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
 function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
   const { Name, Labels = {}, Driver = '', Internal, Attachable, Options, IPAM, ConfigFrom } = body;
   if (body.Ingress === true)
-    throw new EnxameError('invalid-argument', `invalid Ingress: not supported with the driver ${Driver}`);
+    throw new EnxameError(
+      'invalid-argument',
+      `invalid Ingress: an ingress network cannot use the driver ${Driver}`,
+    );
   if (body.ConfigOnly === true)
     throw new EnxameError(
       'invalid-argument',

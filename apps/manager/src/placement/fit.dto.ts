@@ -25,7 +25,10 @@ export class ServiceFitDto {
   nodes!: NodeTasksDto[];
   @Field('string', { optional: true }) reason?: string;
   @Field(['string'], { description: 'Why each node cannot take the remaining tasks' }) details!: string[];
-  @Field('string', { optional: true, description: 'Why the manager would refuse the labels of this spec' })
+  @Field('string', {
+    optional: true,
+    description: "The error that the spec's labels would cause if you deployed the spec",
+  })
   labelError?: string;
 }
 

@@ -38,7 +38,7 @@ function whyFixed(
   );
   if (isWritable || isWriter(view, first)) return 'it has a writable mount';
   if (localVolumesOf(view, first).length > 0) return 'it uses a local volume';
-  if (restart?.Condition === 'none') return 'its restart condition is none';
+  if (restart?.Condition === 'none') return 'its restart condition is "none"';
   if (service.updateStatus?.state.endsWith('completed') === false) return 'its update has not finished';
   const isSettled =
     tasks.every(({ status }) => status.state === 'running') &&

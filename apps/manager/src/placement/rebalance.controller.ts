@@ -22,7 +22,7 @@ export class RebalanceController {
   @Get()
   @Permission('viewer')
   @Operation({
-    summary: 'Get the automatic rebalancing setting and the latest task moves',
+    summary: 'Show whether automatic rebalancing is on, and list the latest task moves',
     response: RebalanceStatusDto,
   })
   getRebalance(): RebalanceStatusDto {

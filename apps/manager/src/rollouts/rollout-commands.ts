@@ -46,7 +46,8 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
       `service ${name} has no spec ${to} in its history. Available specs: ${numbers}`,
     );
   }
-  if (entry === history.at(-1)) throw refusal(`spec ${to} is the current spec of service ${name}`);
+  if (entry === history.at(-1))
+    throw refusal(`nothing to undo: spec ${to} is the current spec of service ${name}`);
   for (const { Target = '' } of entry.spec.TaskTemplate.Networks ?? []) {
     if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
       throw refusal(`spec ${entry.number} of service ${name} uses network ${Target}, which was removed`);

@@ -32,7 +32,7 @@ export class RolloutsController {
 
   @Get('history')
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: "List a service's last ten specs", response: HistoryDto })
+  @Operation({ summary: "List the last ten versions of a service's spec", response: HistoryDto })
   listServiceHistory(@Caller() access: Access, @Param('service') reference: string): HistoryDto {
     return presentHistory(access, this.store.view(), this.#find(access, reference));
   }
@@ -41,7 +41,7 @@ export class RolloutsController {
   @HttpCode(200)
   @Permission('operator', { scoped: true })
   @Operation({
-    summary: 'Accept a canary, or switch a blue-green rollout to the new version',
+    summary: 'Promote the new version in a canary or blue-green rollout',
     response: RolloutDto,
   })
   async promoteRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
@@ -61,7 +61,7 @@ export class RolloutsController {
   @Post('rollout/undo')
   @HttpCode(200)
   @Permission('operator', { scoped: true })
-  @Operation({ summary: 'Roll back to a spec in the history', response: RolloutDto })
+  @Operation({ summary: 'Roll back a service to an earlier spec from its history', response: RolloutDto })
   async undoRollout(
     @Caller() access: Access,
     @Param('service') reference: string,

@@ -22,7 +22,7 @@ export class SecretComparisonController {
   @HttpCode(200)
   @Permission('deployer', { scoped: true })
   @Operation({
-    summary: "Check whether data differs from a secret's content. Changes nothing",
+    summary: "Check whether the given data differs from a secret's content. Changes nothing",
     response: SecretComparisonDto,
   })
   compareSecret(

@@ -70,7 +70,7 @@ describe('services of plugins', () => {
     [
       'another runtime',
       withPlugin({ remote: 'x' }, { Runtime: 'container' }),
-      'only with the Runtime "plugin"',
+      'requires the Runtime "plugin"',
     ],
     [
       'replicas',

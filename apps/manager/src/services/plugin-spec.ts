@@ -13,7 +13,7 @@ export function withPluginSpec(spec: ServiceSpec): ServiceSpec {
   const { Runtime: runtime, PluginSpec: sent, ContainerSpec: container } = spec.TaskTemplate;
   if (runtime !== pluginRuntime) {
     if (sent === undefined || sent === null) return spec;
-    throw invalidArgument(`invalid ${at}: only with the Runtime "${pluginRuntime}"`);
+    throw invalidArgument(`invalid ${at}: this field requires the Runtime "${pluginRuntime}"`);
   }
   if (container !== undefined && container !== null)
     throw invalidArgument('invalid TaskTemplate: ContainerSpec and PluginSpec are mutually exclusive');

@@ -95,7 +95,7 @@ describe('the volumes of a service on n1', () => {
       [facts({ users: [own, { name: 'old', isRunning: false }] }), facts({ isEmpty: true }), undefined],
       [facts({}), facts({ moveId: 'm1' }), undefined],
       [facts(), facts(), 'node n1 has no volume a'],
-      [facts({ isLocal: false }), facts(), "not on the node's own disk"],
+      [facts({ isLocal: false }), facts(), 'uses a volume driver'],
       [facts({ users: [{ name: 'backup', isRunning: true }] }), facts(), 'in use by container backup'],
       [facts({}), facts({ moveId: 'earlier' }), 'Use --replace'],
       [facts({ diskBytes: 6e6 }), facts(), 'needs 6 MB, and 5 MB are free'],

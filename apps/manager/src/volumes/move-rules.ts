@@ -71,7 +71,9 @@ export function checkVolumes(
     [to, target],
   ] as const) {
     if (volume?.isLocal === false)
-      throw refuse(`volume ${name} on node ${hostname} is not on the node's own disk, so it cannot be moved`);
+      throw refuse(
+        `cannot move volume ${name}: on node ${hostname}, it uses a volume driver or the "device" option`,
+      );
     const user = volume?.users.find(({ isRunning, taskId }) => {
       const task = view.tasks.get(taskId ?? '');
       return isRunning && (task === undefined || !isHeldBy(view, task, move));

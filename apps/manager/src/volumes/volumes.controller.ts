@@ -47,7 +47,7 @@ export class VolumesController {
   @Get('volume-locations')
   @Permission('viewer')
   @Operation({
-    summary: 'List the node that holds the local volumes of each service slot',
+    summary: 'List which node holds the local volumes of each service replica',
     response: VolumeLocationListDto,
   })
   listVolumeLocations(): VolumeLocationListDto {

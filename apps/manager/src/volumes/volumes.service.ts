@@ -70,7 +70,10 @@ export class VolumesService {
     const last = volumeMoves.rows(view).get(checkName(volume));
     if (isActiveMove(last)) {
       if (last.to.id === to.id) return presentMove(view, last);
-      throw new EnxameError('conflict', `volume ${volume} is being moved to node ${last.to.hostname}`);
+      throw new EnxameError(
+        'conflict',
+        `volume ${volume} is already being moved to node ${last.to.hostname}`,
+      );
     }
     const from = request.from ? referenceTo(findNode(view, request.from)) : await this.#findSource(volume);
     const isRepeated = last?.to.id === to.id;
@@ -111,7 +114,8 @@ export class VolumesService {
   cancelMove(volume: string): Promise<void> {
     return proposeInSequence(this.store, () => {
       const move = findMove(this.store.view(), volume);
-      if (!isActiveMove(move)) throw new EnxameError('conflict', `volume ${volume} is not being moved`);
+      if (!isActiveMove(move))
+        throw new EnxameError('conflict', `nothing to cancel: volume ${volume} is not being moved`);
       return [volumeMoves.patch(move, { state: 'failed', error: 'the move was cancelled' })];
     });
   }
@@ -162,7 +166,7 @@ function checkName(volume: string): string {
 
 function findMove(view: ClusterView, volume: string): Readonly<VolumeMove> {
   const move = volumeMoves.rows(view).get(volume);
-  if (move === undefined) throw new EnxameError('not-found', `volume ${volume} has not been moved`);
+  if (move === undefined) throw new EnxameError('not-found', `no move is recorded for volume ${volume}`);
   return move;
 }
 

@@ -23,7 +23,10 @@ export class WhyController {
 
   @Get(':id/why')
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: 'Explain why a service is not running as declared', response: ExplanationDto })
+  @Operation({
+    summary: 'Explain why a service is not running as its spec describes',
+    response: ExplanationDto,
+  })
   async explainService(@Caller() access: Access, @Param('id') id: string): Promise<ExplanationDto> {
     const view = this.store.view();
     const nowMs = this.clock.nowMs();

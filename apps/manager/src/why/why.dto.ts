@@ -42,7 +42,9 @@ export class CauseDto {
 
 export class ExplanationDto {
   @Field('string') service!: string;
-  @Field('boolean', { description: 'Whether the service is running as declared. True if `causes` is empty' })
+  @Field('boolean', {
+    description: 'Whether the service is running as its spec describes. True if `causes` is empty',
+  })
   asDeclared!: boolean;
   @Field('string') summary!: string;
   @Field([CauseDto]) causes!: CauseDto[];

@@ -11,7 +11,9 @@ export function buildOf(service: Field, resources: Resources): Build | undefined
     if (build.get(key).children().length > 0)
       build
         .get(key)
-        .fail('not supported: run "docker compose build" on the cluster, and deploy with --no-build');
+        .fail(
+          '"enxame deploy" cannot build with this option. Run "docker compose build" against the cluster, then deploy with --no-build',
+        );
   }
   const context = build.get('context');
   const isRemote = /^(https?:\/\/|git@|(git|ssh):\/\/)/.test(context.required());

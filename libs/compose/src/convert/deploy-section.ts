@@ -97,7 +97,7 @@ function nanoCpusOf(field: Field): number | undefined {
 function swapBytesOf(field: Field, memoryBytes: number | undefined): number | undefined {
   const total = field.text() === '-1' ? -1 : field.bytes();
   if (!total) return undefined;
-  if (memoryBytes === undefined) field.fail('needs a memory limit: set mem_limit');
+  if (memoryBytes === undefined) field.fail('a swap limit needs a memory limit: set mem_limit');
   if (total === -1) return -1;
   return total >= memoryBytes
     ? total - memoryBytes

@@ -36,7 +36,7 @@ export function endpointOf(service: Field): EndpointSpec {
   // Every port of a task is open to the other tasks of its networks.
   service.get('expose').skip();
   if (service.get('network_mode').text() === hostNetwork) {
-    list.ignore("with network_mode: host, the container listens on the node's own ports");
+    list.ignore("network_mode is host, so the container listens directly on the node's ports");
     return compact({ Mode });
   }
   const ports = new Map<string, PortConfig>();

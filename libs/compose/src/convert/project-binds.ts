@@ -83,7 +83,9 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
     files === undefined || files.every(({ path }) => /^\.(git)?(keep|ignore)$/.test(basename(path)));
   if (isData && !isReadOnly && context.bindsAsVolumes) {
     const volume = resources.scoped(slug(shown) || 'data');
-    field.warn(`${shown} becomes the volume ${volume}. Files in ${shown} are not copied`);
+    field.warn(
+      `${shown} is replaced by the named volume ${volume}. Files in ${shown} are not copied to the volume`,
+    );
     return { volume };
   }
   if (files === undefined) {

@@ -62,7 +62,7 @@ describe('loading a Compose project', () => {
       expect(environment(file, { shell: { SET: 'v', EMPTY: '' } })).to.deep.equal({ $SET: value });
     }
     expect(warningsOf(stackOf(withWeb('hostname: $HOST\nuser: $HOST')))).to.deep.equal([
-      'compose.yaml:4: variable HOST is not set, so it is empty',
+      'compose.yaml:4: variable HOST is not set, so an empty string is used',
     ]);
   });
 

@@ -72,7 +72,8 @@ export class SourceFiles {
   variables(environment: Environment): Variables {
     return {
       get: (name) => environment.get(name),
-      onUnset: (name, at) => this.warn(at, `variable ${name} is not set, so it is empty`, `$${name}`),
+      onUnset: (name, at) =>
+        this.warn(at, `variable ${name} is not set, so an empty string is used`, `$${name}`),
       onInsert: (length, at) => this.count(length, at),
     };
   }

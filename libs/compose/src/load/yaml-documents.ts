@@ -78,7 +78,10 @@ class NodeReader {
       node.tag !== '!' &&
       !node.tag.startsWith('tag:yaml.org')
     )
-      throw new ComposeError(at, `unknown YAML tag ${quoted(node.tag)}: quote a value that starts with "!"`);
+      throw new ComposeError(
+        at,
+        `unknown YAML tag ${quoted(node.tag)}: if the value starts with "!", put it in quotes`,
+      );
     const value: Value = { ...this.#content(node, depth), at, ...(tag && { tag }) };
     if (node.anchor !== undefined)
       this.#anchors.set(node.anchor, {

@@ -21,7 +21,7 @@ export const gatewayLabels: LabelGroup = {
     {
       name: httpLabel,
       summary:
-        'Host names that the gateway routes to the service, separated by commas. Each name may start with `*.` and may be followed by a path.',
+        'Comma-separated host names. The gateway sends requests for these names to the service. Each name may start with `*.` and may be followed by a path.',
       example: 'example.com,*.example.com,example.org/api',
     },
     {
@@ -49,7 +49,8 @@ export const gatewayLabels: LabelGroup = {
     },
     {
       name: timeoutLabel,
-      summary: 'How long a task may take to start its response. With `h2c`, the default is `1h`.',
+      summary:
+        'How long the gateway waits for a task to start responding. If the protocol is `h2c`, the default is `1h`.',
       example: '5m',
       default: '60s',
     },

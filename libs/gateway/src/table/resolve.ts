@@ -183,5 +183,5 @@ function withService(auth: ForwardAuth, owner: ServiceFacts, others: Others): Fo
       );
     if (first) return { ...auth, serviceId: first.id };
   }
-  throw invalidArgument(`there is no service ${name}, which the forwardauth address refers to`);
+  throw invalidArgument(`the forwardauth address refers to service ${name}, which does not exist`);
 }

@@ -45,9 +45,9 @@ describe('the route table', () => {
     [labelsOf('web', 'PathRegexp(`(?!x)`)'), 'lookarounds'],
     [labelsOf('web', a, {}, { entrypoints: 'admin' }), 'unknown entry point "admin"'],
     [labelsOf('web', a, {}, { middlewares: 'auth@file' }), 'middleware "auth@file" does not exist'],
-    [labelsOf('web', a, { 'm.basicauth.users': 'me:$$apr1$$x$$y' }), 'In a Compose file, write each $ as $$'],
+    [labelsOf('web', a, { 'm.basicauth.users': 'me:$$apr1$$x$$y' }), 'Write each $ as $$ in a Compose file'],
     [labelsOf('web', a, { 'm.headers.customrequestheaders.X-A': 'a\0b' }), 'control character'],
-    [labelsOf('web', a, { 'm.forwardauth.address': 'http://sso' }), 'there is no service sso'],
+    [labelsOf('web', a, { 'm.forwardauth.address': 'http://sso' }), 'service sso, which does not exist'],
     [labelsOf('web', a, { 'm.compress': 'true', 'm.addprefix.prefix': '/x' }), 'it has several types'],
     [
       { ...labelsOf('web', a), 'traefik.http.services.b.loadbalancer.server.port': '1' },

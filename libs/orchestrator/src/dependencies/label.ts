@@ -78,7 +78,7 @@ export const dependencyLabels: LabelGroup = {
     {
       name: dependsOnLabel,
       summary:
-        'Services that this service waits for before it starts its first task, or starts again after all its tasks have stopped. Each name can be followed by a condition: `started` (the default), `healthy` or `completed`.',
+        'Services that must be ready before this service starts. The service waits for them whenever it has no running task. Each name can be followed by a condition: `started` (the default), `healthy` or `completed`.',
       example: 'db:healthy,migrate:completed',
     },
   ],

@@ -96,7 +96,7 @@ function parsePromotion(text: string): boolean | undefined {
 export function sideBySideRefusal(spec: Readonly<ServiceSpec>): string | undefined {
   if (isJob(spec)) return 'a job cannot use a rollout strategy, because every update runs the job again';
   if (hasWritableData(spec.TaskTemplate) && spec.UpdateConfig?.Order !== 'start-first')
-    return 'the old and the new version would write to the same mount at the same time. Make the mount read-only, or allow two writers with --update-order start-first';
+    return 'the old and the new version would write to the same mount at the same time. Make the mount read-only, or set --update-order start-first if both versions can safely write to it';
   if (spec.Mode?.Global && spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host'))
     return 'the old and the new task of a global service cannot share a port that is published in host mode';
   return undefined;
@@ -121,14 +121,15 @@ export const rolloutLabels: LabelGroup = {
     },
     {
       name: `${strategyLabel}.step-time`,
-      summary: 'How long each step lasts.',
+      summary:
+        'How long each canary step lasts. In a blue-green rollout, how long to wait before switching traffic, and then before stopping the old tasks.',
       example: '5m',
       default: defaults['step-time'],
     },
     {
       name: `${strategyLabel}.max-errors`,
       summary:
-        "The new version's rate of 5xx responses may exceed the old version's rate by at most this many percentage points.",
+        "Roll back if the new version's rate of 5xx responses is more than this many percentage points above the old version's rate.",
       example: '0.5%',
       default: defaults['max-errors'],
     },
@@ -141,7 +142,7 @@ export const rolloutLabels: LabelGroup = {
     },
     {
       name: `${strategyLabel}.deadline`,
-      summary: `An update fails if no new task starts for this long. The default applies only if \`${strategyLabel}\` is set.`,
+      summary: `An update fails if this much time passes without a new task starting. Services without the \`${strategyLabel}\` label have no deadline by default.`,
       example: '2m',
       default: defaults.deadline,
     },

@@ -112,7 +112,7 @@ export class ServiceScaler {
     if (enough >= replicas || sinceChangeMs < Math.min(pauseMs, downAfterMs))
       return {
         replicas,
-        reason: `scaling down once the load has been lower for ${durationText(downAfterMs)}`,
+        reason: `will scale down if the load stays low for ${durationText(downAfterMs)}`,
       };
     return {
       replicas: enough,

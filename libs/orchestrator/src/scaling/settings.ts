@@ -140,7 +140,7 @@ export const scaleLabels: LabelGroup = {
     {
       name: label.cpu,
       summary:
-        "Target CPU use per task, as a percentage of the task's CPU reservation. If the task has no reservation, the percentage refers to its CPU limit, or to one CPU if it has no limit either. The default applies only if the service has no other scaling target.",
+        "Target CPU use per task, as a percentage of the task's CPU reservation. Without a reservation, it is a percentage of the CPU limit. Without either, it is a percentage of one CPU. The default applies only if the service has no other scaling target.",
       example: '50',
       default: String(defaults.cpu),
     },
@@ -150,17 +150,21 @@ export const scaleLabels: LabelGroup = {
         "Target memory use per task, as a percentage of the task's memory reservation. If the task has no reservation, the percentage refers to its memory limit.",
       example: '80',
     },
-    { name: label.requests, summary: 'Target number of open requests per task.', example: '10' },
+    {
+      name: label.requests,
+      summary: 'Target number of concurrent requests per task, as counted by the gateway.',
+      example: '10',
+    },
     {
       name: label.url,
       summary:
-        'Port and path at which the tasks report one number for the whole service, such as a queue length.',
+        'The port and path of an HTTP endpoint in your service that returns a number to scale on, such as a queue length. The number must be the total for the whole service.',
       example: ':8080/queue',
     },
     {
       name: label.urlTarget,
       summary:
-        'How much of the number reported at `enxame.scale.url` one task should handle, such as 100 queued jobs per task.',
+        'Target value per task for the number from `enxame.scale.url`. For example, `100` runs one task for every 100 queued jobs.',
       example: '100',
       default: String(defaults.urlTarget),
     },

@@ -151,7 +151,7 @@ export function dataPlacementOf(view: ClusterView, task: Readonly<Task>): DataPl
   const wayOut =
     home === undefined || home.status.state === 'down'
       ? `Bring the node back, or start without the data: enxame volume forget ${volume}`
-      : `Make the node available to the service, or move the data: enxame volume move ${volume} --to NODE`;
+      : `Make sure that the node can run the task, or move the data: enxame volume move ${volume} --to NODE`;
   return { nodeIds, waitsFor, wayOut };
 }
 

@@ -39,7 +39,7 @@ export function redis({ redisProblem }: ClusterFacts): Found[] {
   if (redisProblem === undefined) return [];
   return [
     problem(
-      `Redis is not storing events and stats: ${redisProblem.replace(/\.$/, '')}. Services are not affected, but a new leader would start without the earlier events and stats.`,
+      `Redis is not storing events and stats: ${redisProblem.replace(/\.$/, '')}. Services are not affected, but past events and stats will be lost if another manager becomes the leader.`,
       'redis-cli -u URL info memory   # URL is the "redis" setting in /etc/enxame/config.json on the leader',
     ),
   ];

@@ -20,7 +20,9 @@ export function noNode({ socket, reason, hasService, localClusters }: NoNodeFact
   const start = hasService
     ? 'systemctl start enxame'
     : 'enxame daemon   # or install the package, which includes a systemd service';
-  const local = localClusters.map((path) => `DOCKER_HOST=unix://${path} enxame status   # a local cluster`);
+  const local = localClusters.map(
+    (path) => `DOCKER_HOST=unix://${path} enxame status   # or check this local cluster instead`,
+  );
   return [problem(what, sudo + start, ...local)];
 }
 

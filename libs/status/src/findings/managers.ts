@@ -44,7 +44,7 @@ export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {
     advice(
       `The cluster has ${managers.length} managers. Use an odd number: an even number adds no fault tolerance.`,
       workers[0] === undefined
-        ? `docker node demote ${follower}   # or add a machine`
+        ? `docker node demote ${follower}   # or add another manager`
         : `docker node promote ${workers[0]}`,
     ),
   ];

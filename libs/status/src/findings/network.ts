@@ -32,8 +32,11 @@ function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string)
     );
   }
   return problem(
-    `Port ${port} on ${into.name} is blocked for ${from}.`,
-    onNode(into, `ufw allow ${port}   # or open it in your own or your provider's firewall`),
+    `Port ${port} on ${into.name} is blocked for traffic from ${from}.`,
+    onNode(
+      into,
+      `ufw allow ${port}   # or open the port in the firewall you use, such as your cloud provider's`,
+    ),
   );
 }
 

@@ -118,7 +118,7 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
     if (node.silence === 'clock') {
       const text =
         `The certificate of ${node.name} is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
-        "Either this manager's clock is behind, or the manager that issued the certificate had its clock set ahead. The node renews the certificate once the clocks are correct.";
+        "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.";
       return [
         problem(
           text,

@@ -23,7 +23,7 @@ function finding({ service, port, protocol, address, isKept }: PortConflict, hol
   const where = address === undefined ? '' : ` at ${address}`;
   const outcome = isKept
     ? `On the affected nodes, connections to that port${where} do not reach the service`
-    : 'The service opened the port first, and receives all IPv4 connections';
+    : 'The service opened the port first, so IPv4 connections reach the service and not the other program';
   const found = problem(
     `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,
     `docker service update --publish-rm TARGET/${protocol} --publish-add OTHER:TARGET/${protocol} ${service}   # or stop the other program, or change its port`,

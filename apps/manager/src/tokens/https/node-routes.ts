@@ -154,7 +154,7 @@ export class NodeRoutes {
     requirePermission(access, permission, `${method} ${path}`);
     // The agent takes its socket's clients for root: only routes that end in a container get a raw connection to it.
     if (exchange.upgrade && handling !== 'enterContainer' && handling !== 'useExec')
-      throw new EnxameError('invalid-argument', `${method} ${path} cannot upgrade the connection`);
+      throw new EnxameError('invalid-argument', `${method} ${path} does not support the HTTP Upgrade header`);
     await this.#handlers[handling]({ exchange, access, reference: Object.values(found.params)[0] ?? '' });
     return true;
   }

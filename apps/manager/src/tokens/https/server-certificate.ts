@@ -34,7 +34,7 @@ async function keyAndChain(
   if (ca.keyPem === '') {
     throw new EnxameError(
       'failed-precondition',
-      "an external CA holds the cluster's key, so this manager cannot issue its HTTPS certificate: set api-tlscert and api-tlskey",
+      "the cluster's CA key is held by an external CA, so this manager cannot issue its HTTPS certificate: set api-tlscert and api-tlskey",
     );
   }
   const { keyPem, certificatePem } = await issueApiCertificate({ ca, names: namesOf(config), nowMs });

@@ -36,7 +36,7 @@ export function confinedBuildQuery(
     else if (!unset.includes(value))
       throw forbidden(
         access,
-        `may not build with this value of the option ${name}: the value needs the role admin`,
+        `may not set the build option ${name} to this value: that needs the role admin`,
       );
   }
   const tags = query.getAll('t').filter((tag) => tag !== '');

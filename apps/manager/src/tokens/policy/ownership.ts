@@ -64,7 +64,7 @@ export class Ownership {
       const allowed = '.Service.Name, .Service.ID, .Task.Slot, .Task.ID, .Node.ID and .Node.Hostname';
       throw forbidden(
         this.#access,
-        `may not name a volume ${source}: the allowed placeholders are ${allowed}`,
+        `may not use the volume name ${source}: the only allowed placeholders are ${allowed}`,
       );
     }
     this.requireOwnName('volume', pattern);
