@@ -13,7 +13,7 @@ function repositoryRoot(): string {
 const titles: Record<Setting['state'], string> = {
   works: 'work as in Docker',
   own: "are Enxame's own",
-  always: 'are accepted, but Enxame always behaves this way',
+  always: 'are accepted but change nothing. Enxame always behaves as described',
 };
 
 function tableOf(state: Setting['state']): string {

@@ -39,7 +39,13 @@ const listOf = (words: string, holds: (text: string) => boolean): Rule =>
     (value) => Array.isArray(value) && value.every((one) => isText(one) && holds(one)),
   );
 const oneOf = (...words: string[]): Rule =>
-  rule(words.map((word) => `"${word}"`).join(', '), (value) => isText(value) && words.includes(value));
+  rule(
+    words
+      .map((word) => `"${word}"`)
+      .join(', ')
+      .replace(/, ([^,]+)$/, ' or $1'),
+    (value) => isText(value) && words.includes(value),
+  );
 const isCidr = (text: string): boolean =>
   /^[\d.]+\/([0-9]|[12]\d|3[0-2])$/.test(text) && isIPv4(text.split('/')[0] ?? '');
 
@@ -72,7 +78,7 @@ const address = rule('an IP address', (value) => isText(value) && isIP(value) !=
 const urls = listOf('http or https URLs', (value) => /^https?:\/\/[^\s/]+/.test(value));
 const labels = listOf('labels such as "disk=ssd"', (value) => /^[^=\s]+(=.*)?$/s.test(value));
 const genericResources = rule(
-  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"], with either names or one count per kind',
+  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"]; give each kind of resource either named units or a single count',
   (value) => texts.holds(value) && parseGenericResources(value as string[]) !== undefined,
 );
 const hosts = listOf('unix:///PATH, tcp://ADDRESS:PORT or fd://', (value) =>
@@ -87,7 +93,7 @@ const proxies = rule(
     ),
 );
 const runtimes = rule(
-  'an object of runtimes, each with a "path" (absolute, or a program\'s name) and no "runtimeArgs"',
+  'an object that gives each runtime a "path" (an absolute path or a program name); "runtimeArgs" is not supported',
   (value) =>
     isRecord(value) &&
     Object.values(value).every(
@@ -175,18 +181,15 @@ export const settings = {
     'Addresses that the Docker API listens on. Default: `unix:///run/docker.sock`',
     exclusive,
   ),
-  group: works(
-    text,
-    'Group whose members may use the unix sockets in `hosts`. Root always has access. Default: `docker`',
-  ),
+  group: works(text, 'Group whose members may use the unix sockets in `hosts`. Default: `docker`'),
   tls: works(
     flag,
-    'Applies if `tlsverify` is not set. `true` requires TLS and a client certificate on the `tcp://` addresses in `hosts`. `false` allows plain HTTP, even on addresses other than loopback',
+    'Turns TLS on or off for the `tcp://` addresses in `hosts`, unless `tlsverify` is set. See [The API](#the-api)',
     exclusive,
   ),
   tlsverify: works(
     flag,
-    'Either value turns TLS on. `true` requires a client certificate signed by `tlscacert`; `false` admits any client',
+    'Whether clients need a certificate signed by `tlscacert`. Setting this field turns TLS on, even if the value is `false`',
     exclusive,
   ),
   tlscacert: works(path, 'CA that signs client certificates. Default: `/etc/docker/ca.pem`', exclusive),
@@ -296,7 +299,7 @@ export const settings = {
     rule: oneOf(...trafficEncryptions),
     state: 'own',
     meaning:
-      'Which [traffic between nodes](networking.md#encryption) is encrypted. Applies when this node creates a cluster. `on`: all traffic. `off`: only networks with `--opt encrypted`. `auto`: those networks, and traffic between two nodes if either has a public address or they are behind different routers. Default: `auto`',
+      'Which [traffic between nodes](networking.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` encrypts those networks, and also all traffic between two nodes if one of them has a public address or they are behind different routers. Default: `auto`',
   },
   'api-addr': {
     rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
@@ -325,7 +328,7 @@ export const settings = {
   ip6tables: always(flag, 'IPv6 firewall rules are written with nftables'),
   'storage-driver': always(oneOf('overlay2', 'overlay', 'overlayfs'), 'The storage driver is overlay2'),
   'exec-opts': always(
-    listOf('native.cgroupdriver=cgroupfs or =systemd', (value) =>
+    listOf('"native.cgroupdriver=cgroupfs" or "native.cgroupdriver=systemd"', (value) =>
       /^native\.cgroupdriver=(cgroupfs|systemd)?$/.test(value),
     ),
     'Enxame creates cgroups under `/enxame/node` without using systemd. On cgroup v2, resource limits that you set on `enxame.service` do not apply to containers',
@@ -339,7 +342,7 @@ export const settings = {
   'userland-proxy-path': always(path, 'There is no userland proxy'),
   features: always(
     flagsByName,
-    'Each client chooses between BuildKit and the classic builder. Enxame has only one image store',
+    'The client, not the `buildkit` feature, chooses the builder. `containerd-snapshotter` has no effect, because Enxame has only one image store',
     (value) =>
       (value as Record<string, boolean>)['cdi'] ? 'requests CDI devices, which are not supported' : undefined,
   ),
@@ -349,7 +352,7 @@ export const settings = {
       '`gc` sets size limits for the build cache, which is pruned to those limits after each build. Default: no limit',
     ),
     objection: (value) =>
-      'entitlements' in (value as object) ? 'has entitlements, which have no effect' : undefined,
+      'entitlements' in (value as object) ? 'sets "entitlements", which has no effect in Enxame' : undefined,
   },
   runtimes: works(
     runtimes,
@@ -362,8 +365,11 @@ export const settings = {
   ),
   mtu: works(count, "MTU of containers on the `bridge` network. Default: the outgoing interface's MTU"),
   bip: works(
-    rule('an address with its prefix, such as 172.17.0.1/16', (value) => isText(value) && isCidr(value)),
-    'Address and subnet of the `bridge` network. Default: the first free subnet of `default-address-pools`',
+    rule(
+      'an IPv4 address with a prefix length, such as 172.17.0.1/16',
+      (value) => isText(value) && isCidr(value),
+    ),
+    'Gateway address and subnet of the `bridge` network. Default: the first free subnet of `default-address-pools`',
   ),
   ipv6: works(flag, 'Enable IPv6 on the `bridge` network'),
   'fixed-cidr-v6': works(
@@ -384,7 +390,10 @@ export const settings = {
     ),
     'Default options of local networks, by driver. `docker network create -o` overrides them',
   ),
-  icc: works(flag, 'Allow containers on the `bridge` network to reach each other. Default: true'),
+  icc: works(
+    flag,
+    'Whether containers on the default `bridge` network can connect to each other. Default: true',
+  ),
   'shutdown-timeout': works(
     count,
     'Maximum number of seconds to wait for each container to stop when you run `enxame sweep` or uninstall Enxame. A container with a shorter stop timeout keeps that timeout. Default: 10',
