@@ -62,7 +62,7 @@ describe('a clock that was ahead', function () {
     const { certificatePem, keyPem, identity } = await workerFrom(100);
     const failure = async (pem: string, key?: string): Promise<unknown> =>
       cluster.managers[0]!.renewEarly(pem, (await createCertificateRequest(key)).requestPem).catch(String);
-    expect(await failure(certificatePem)).to.contain('for another key');
+    expect(await failure(certificatePem)).to.contain('does not match the key in the');
     expect(await failure('nonsense')).to.contain('cannot be read');
     const foreign = await createRootCa({ nowMs: Date.now() });
     expect(await failure(foreign.certificatePem, foreign.keyPem)).to.contain('not signed by');

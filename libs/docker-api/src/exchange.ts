@@ -132,7 +132,7 @@ export async function readUpgradeBody(
   if (!Number.isSafeInteger(length) || length < 0 || length > upgradeBodyBytesMax) {
     throw new EnxameError(
       'invalid-argument',
-      `the body of an upgrade request may have at most ${upgradeBodyBytesMax} bytes`,
+      `the body of a request with an Upgrade header must not exceed ${upgradeBodyBytesMax} bytes`,
     );
   }
   if (head.length > 0) socket.unshift(head);

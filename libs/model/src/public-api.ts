@@ -47,7 +47,7 @@ export function imageBaseName(image: string): string {
 /** Why a token with this scope may not run the image or build on it. Any image is allowed except another stack's. */
 export function imageRefusal(image: string, scope: StackScope): string | undefined {
   if (/^(sha256:)?[0-9a-f]+$/.test(image))
-    return `${image} is an image ID, which belongs to no stack: refer to the image by name and tag`;
+    return `${image} is an image ID, so Enxame cannot check which stack owns the image: refer to the image by name and tag`;
   const owner = stackOfName(imageBaseName(image), scope);
   return owner === undefined || scope.own.includes(owner)
     ? undefined

@@ -60,7 +60,7 @@ export function readNodeIdentity(stateDir: string): NodeIdentity | undefined {
   if (stored?.kind !== 'sealed') return stored?.identity;
   throw new EnxameError(
     'failed-precondition',
-    `${join(stateDir, identityFile)}: the key is locked (autolock)`,
+    `${join(stateDir, identityFile)}: cannot read the node's private key: autolock is on, so the key is encrypted with the unlock key`,
   );
 }
 
@@ -91,7 +91,7 @@ function factsOf(pems: Omit<Pems, 'keyPem'>, where: string): CertificateFacts {
   } catch (error) {
     throw new EnxameError(
       'data-damaged',
-      `${where}: not a node identity: a certificate or the key is invalid`,
+      `${where}: invalid node identity: a certificate or the private key is not valid`,
       { cause: error },
     );
   }
@@ -107,13 +107,13 @@ function identityFrom(pems: Pems, where: string): NodeIdentity {
   } catch (error) {
     throw new EnxameError(
       'data-damaged',
-      `${where}: not a node identity: a certificate or the key is invalid`,
+      `${where}: invalid node identity: a certificate or the private key is not valid`,
       { cause: error },
     );
   }
   throw new EnxameError(
     'data-damaged',
-    `${where}: not a node identity: the key does not match the certificate`,
+    `${where}: invalid node identity: the private key does not match the certificate`,
   );
 }
 

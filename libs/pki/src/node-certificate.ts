@@ -118,7 +118,10 @@ export function holderOfEarlyCertificate(options: {
   const nowMs = Math.max(options.nowMs, Date.parse(certificate.validFrom));
   const { identity } = verifyNodeCertificate({ ...options, nowMs });
   if (!certificate.publicKey.export({ type: 'spki', format: 'der' }).equals(options.request.publicKey))
-    throw new EnxameError('unauthorized', 'node certificate: the certificate request is for another key');
+    throw new EnxameError(
+      'unauthorized',
+      'node certificate: its key does not match the key in the certificate request',
+    );
   return identity;
 }
 

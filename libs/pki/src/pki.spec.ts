@@ -235,7 +235,7 @@ describe('pki', () => {
             rootCertificatePem: ca.certificatePem,
           }),
         ),
-      ).to.contain('not a node identity');
+      ).to.contain('invalid node identity');
       writeFileSync(file, readFileSync(file, 'utf8').slice(0, 300));
       expect(messageOf(() => readNodeIdentity(stateDir))).to.contain(file);
     } finally {

@@ -85,7 +85,7 @@ export async function checkRootCa(given: {
   if (constraints?.pathLength === 0)
     refuse(
       'SigningCACert',
-      'the certificate allows no intermediate CA (pathlen 0), which rotating the root CA requires',
+      'the certificate must allow intermediate CAs so that the root CA can be rotated later, but it has pathlen 0',
     );
   if (usages !== undefined && (usages & x509.KeyUsageFlags.keyCertSign) === 0)
     refuse('SigningCACert', 'it is not allowed to sign certificates (keyUsage)');

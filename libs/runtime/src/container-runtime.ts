@@ -184,7 +184,9 @@ class ShimRuntime implements ContainerRuntime {
         .remove(config.id)
         .catch((inner: unknown) => this.#log(inner, `cannot clean up container ${config.id}`));
       if (!isDiskFull(error)) throw error;
-      throw new EnxameError('resource-exhausted', 'no space left for another container', { cause: error });
+      throw new EnxameError('resource-exhausted', 'cannot create the container: no space left on disk', {
+        cause: error,
+      });
     }
     const container = this.#add(record);
     this.#emit({ type: 'create', id: config.id, atMs: this.#options.clock.nowMs() });

@@ -146,7 +146,8 @@ describe('store: determinism', () => {
       {
         ok: false,
         code: 'not-manager',
-        message: 'the change came from a manager that is no longer the leader (it led in Raft term 7)',
+        message:
+          'the change was rejected because it came from a manager that is no longer the leader (it led in Raft term 7)',
       },
       { ok: true },
     ]);

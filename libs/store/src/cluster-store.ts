@@ -87,7 +87,7 @@ class LogBackedStore implements ReplicatedStore {
       return Promise.reject(
         new EnxameError(
           'invalid-argument',
-          `a transaction of ${bytes} bytes is over the limit of ${this.#limits.transactionBytesMax} bytes`,
+          `the change to the cluster is too large: ${bytes} bytes (the limit is ${this.#limits.transactionBytesMax})`,
         ),
       );
     }
@@ -149,7 +149,12 @@ class LogBackedStore implements ReplicatedStore {
       for (const [position, waiting] of batch.entries()) {
         const outcome = outcomes[position];
         if (outcome === undefined)
-          waiting.reject(new EnxameError('internal', 'a transaction has no outcome'));
+          waiting.reject(
+            new EnxameError(
+              'internal',
+              'internal error: Raft returned no result for a change to the cluster',
+            ),
+          );
         else if (outcome.ok) waiting.resolve({ index });
         else waiting.reject(outcomeError(outcome));
       }

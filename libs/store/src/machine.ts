@@ -17,7 +17,7 @@ export class StoreMachine {
     for (const transaction of decodeEntry(entry.data)) {
       const { ifTerm } = transaction;
       if (ifTerm !== undefined && ifTerm !== entry.term) {
-        const message = `the change came from a manager that is no longer the leader (it led in Raft term ${ifTerm})`;
+        const message = `the change was rejected because it came from a manager that is no longer the leader (it led in Raft term ${ifTerm})`;
         outcomes.push({ ok: false, code: 'not-manager', message });
         continue;
       }

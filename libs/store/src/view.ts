@@ -76,7 +76,8 @@ export function previewChanges(
   changes: Change[],
   at: { index: number; atMs: number },
 ): { state: StoreState; applied: AppliedChange[] } {
-  if (!(view instanceof StoreState)) throw new TypeError('a view of another library cannot be changed');
+  if (!(view instanceof StoreState))
+    throw new TypeError('internal error: this view was not created by the store');
   const { outcome, state, applied } = applyTransaction(view, { atMs: at.atMs, changes }, at.index);
   if (!outcome.ok) throw outcomeError(outcome);
   return { state, applied };
@@ -88,7 +89,8 @@ export function applyChanges(
   changes: readonly Change[],
   at: { index: number; atMs: number },
 ): { state: StoreState; applied: AppliedChange[] } {
-  if (!(view instanceof StoreState)) throw new TypeError('a view of another library cannot be changed');
+  if (!(view instanceof StoreState))
+    throw new TypeError('internal error: this view was not created by the store');
   const result = { state: view, applied: [] as AppliedChange[] };
   for (const transaction of decodeEntry(encodeEntry([encodeChanges(changes)], at.atMs))) {
     const { outcome, state, applied } = applyTransaction(result.state, transaction, at.index);

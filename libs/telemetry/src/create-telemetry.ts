@@ -20,7 +20,7 @@ export function createTelemetry(options: TelemetryOptions = {}): Telemetry {
   if (!/^(rediss?:\/\/|\/)/.test(url)) {
     throw new EnxameError(
       'invalid-argument',
-      'the address of Redis must be a redis:// or rediss:// URL or a socket path',
+      'the Redis address for telemetry must be a redis:// or rediss:// URL or a socket path',
     );
   }
   return new RedisTelemetry(url, keyPrefix, limits);

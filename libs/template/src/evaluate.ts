@@ -60,7 +60,8 @@ class Evaluation {
 
   #count(steps: number): void {
     this.#steps += steps;
-    if (this.#steps > stepsMax) throw this.#error(0, `the template takes more than ${stepsMax} steps`);
+    if (this.#steps > stepsMax)
+      throw this.#error(0, `the template is too complex: evaluating it takes more than ${stepsMax} steps`);
   }
 
   /** Says how a loop around it is to go on. */

@@ -60,7 +60,7 @@ export class ArchiveFiles {
     }
     const stored = await this.#store(sizeBytes, source);
     if (expected !== undefined && stored.digest !== expected) {
-      throw invalid(`${name} does not match its digest: its content has the digest ${stored.digest}`);
+      throw invalid(`${name} does not match its digest: the actual digest of the file is ${stored.digest}`);
     }
     return stored;
   }
@@ -107,7 +107,7 @@ export class ArchiveFiles {
 
   async read(name: string, bytesMax: number): Promise<Buffer> {
     const { digest, size, bytes } = this.#find(name);
-    if (size > bytesMax) throw invalid(`${name} has ${size} bytes, but at most ${bytesMax} are allowed`);
+    if (size > bytesMax) throw invalid(`${name} is too large: ${size} bytes (the limit is ${bytesMax})`);
     return bytes ?? this.#content.read(digest, bytesMax);
   }
 

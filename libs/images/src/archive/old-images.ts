@@ -64,7 +64,8 @@ async function readNames(files: ArchiveFiles): Promise<Map<string, Reference[]>>
 async function readOldImage(files: ArchiveFiles, top: string, references: Reference[]): Promise<OldImage> {
   const chain: { folder: string; fields: Fields }[] = [];
   for (let folder: string | undefined = top; folder !== undefined; ) {
-    if (chain.length === layersMax) throw invalid(`${top} has more than ${layersMax} layers`);
+    if (chain.length === layersMax)
+      throw invalid(`the image with top layer ${top} has more than ${layersMax} layers`);
     const fields = await readLayer(files, folder);
     chain.unshift({ folder, fields });
     folder = parentOf(fields);
@@ -104,6 +105,6 @@ function parentOf({ parent }: Fields): string | undefined {
 function fieldsOf(bytes: Buffer, name: string): Fields {
   const value = parseJson(bytes, name);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw invalid(`${name} is not an object`);
+    throw invalid(`${name} is not a JSON object`);
   return value as Fields;
 }

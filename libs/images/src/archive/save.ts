@@ -151,7 +151,8 @@ class Archive {
   async *#blob(digest: Digest): AsyncGenerator<Buffer> {
     const { content } = this.#storage;
     const sizeBytes = content.sizeOf(digest);
-    if (sizeBytes === undefined) throw new EnxameError('not-found', `the blob ${digest} is not stored`);
+    if (sizeBytes === undefined)
+      throw new EnxameError('not-found', `cannot save the image: blob ${digest} is missing on this node`);
     yield tarHeader({ name: blobName(digest), sizeBytes, mtimeSeconds: this.#blobs.get(digest) ?? 0 });
     let length = 0;
     for await (const chunk of content.stream(digest) as AsyncIterable<Buffer>) {

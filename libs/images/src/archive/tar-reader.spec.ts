@@ -62,9 +62,9 @@ describe('image archives', () => {
     ['a cut file', tar(entries).subarray(0, 514), 'ends in the middle'],
     ['cut within their end', tar(entries).subarray(0, -1), 'ends in the middle'],
     ['a wrong checksum', Buffer.from(tar(entries)).fill('z', 0, 1), 'checksum'],
-    ['a huge extended header', tarMember({ name: 'p', type: 'x', size: 2 ** 32 }), 'at most 1048576'],
+    ['a huge extended header', tarMember({ name: 'p', type: 'x', size: 2 ** 32 }), 'limit is 1048576'],
     ['a malformed extended header', tarMember({ name: 'p', type: 'x', content: '9 a=b\n' }), 'malformed'],
-    ['a size that is none', tar([{ name: 'p', pax: { size: 'many' } }]), 'not a number'],
+    ['a size that is none', tar([{ name: 'p', pax: { size: 'many' } }]), 'invalid file size'],
   ];
   for (const [what, bytes, words] of refused) {
     it(`are refused when they are ${what}`, async () => {

@@ -160,7 +160,7 @@ function parsePax(data: Buffer): Extension {
     if (key === 'size') {
       extension.size = Number(value);
       if (!Number.isSafeInteger(extension.size) || extension.size < 0)
-        throw new DamagedArchive('a size is not a number');
+        throw new DamagedArchive('an extended header has an invalid file size');
     }
     if (key === 'uid' || key === 'gid') extension[key] = wholeNumber(value, `a ${key}`);
     if (key === 'mtime') extension.mtime = Math.floor(Number(value)) || 0;
@@ -225,7 +225,7 @@ export async function* readArchive(
   const special = async (size: number): Promise<Buffer> => {
     if (size > specialBytesMax)
       throw new DamagedArchive(
-        `an extended header has ${size} bytes, but at most ${specialBytesMax} are allowed`,
+        `an extended header is too large: ${size} bytes (the limit is ${specialBytesMax})`,
       );
     const data = await reader.whole(size);
     await reader.whole(-size & (blockBytes - 1));
@@ -243,7 +243,7 @@ export async function* readArchive(
         break;
       }
       checkHeader(block);
-      if (++members > membersMax) throw new DamagedArchive(`it has more than ${membersMax} members`);
+      if (++members > membersMax) throw new DamagedArchive(`it has more than ${membersMax} entries`);
       const type = String.fromCharCode(block[156] ?? 0);
       const size = parseNumber(block, 124, 12, 'a size');
       if (type === 'x') extension = { ...extension, ...parsePax(await special(size)) };

@@ -67,7 +67,8 @@ export function itemOf(
   entry: SourceEntry | undefined,
   { keepsOwner }: ItemOptions = { keepsOwner: false },
 ): CopyItem {
-  if (entry === undefined) throw new Error(`${path} is not in its tree`);
+  if (entry === undefined)
+    throw new Error(`internal error: ${path} is missing from the list of source files`);
   const isFolder = entry.type === 'folder';
   const skip = entry.path === '' ? 0 : entry.path.length + 1;
   return {

@@ -39,7 +39,7 @@ export function readFileMode(text: string): FileMode {
     if (clause === null) {
       throw new EnxameError(
         'invalid-argument',
-        `invalid chmod parameter: '${text}'. it should be octal string and between 0 and 07777, or letters such as u=rwX,go=rX`,
+        `invalid chmod parameter: '${text}'. it should be octal string and between 0 and 07777, or a symbolic mode such as u=rwX,go=rX`,
       );
     }
     const [, who = '', operations = ''] = clause;

@@ -45,7 +45,9 @@ export class ClusterPulls {
 
   close(): void {
     this.#tags.close();
-    this.#pulls.abortAll(new EnxameError('unavailable', 'the image store is closing'));
+    this.#pulls.abortAll(
+      new EnxameError('unavailable', 'the pull was cancelled because the image store is shutting down'),
+    );
   }
 
   async pull(reference: Reference, options: PullOptions): Promise<ImageId> {

@@ -54,7 +54,7 @@ export class RegistryProbe {
     if (this.#silent.has(domain)) return;
     this.#silent.add(domain);
     this.#context.log(
-      `registry ${domain} does not answer; using image copies from the cluster until the registry is back`,
+      `registry ${domain} is not responding; until it is back, this node uses the images that the cluster already has`,
       new EnxameError('unavailable', `no response to the request for ${familiarString(reference)}`),
     );
     const untilMs = performance.now() + silenceMsMax;

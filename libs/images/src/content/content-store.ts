@@ -236,7 +236,7 @@ export class ContentStore {
     if (size > bytesMax) {
       throw new EnxameError(
         'invalid-argument',
-        `the blob ${digest} has ${size} bytes, but at most ${bytesMax} are allowed`,
+        `the blob ${digest} is too large: ${size} bytes (the limit is ${bytesMax})`,
       );
     }
     const bytes = await readFile(this.path(digest));

@@ -128,7 +128,7 @@ export class RegistryClient {
       if (said !== undefined && isDigest(said) && said !== digest) {
         throw new EnxameError(
           'data-damaged',
-          `manifest verification failed for digest ${said}: its content has the digest ${digest}`,
+          `manifest verification failed for digest ${said}: the registry sent a different manifest (${digest})`,
         );
       }
       const isPrivate = headerOf(answer, privateHeader);

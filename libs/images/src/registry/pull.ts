@@ -221,7 +221,7 @@ class Pull {
     if (size > configBytesMax) {
       throw new EnxameError(
         'invalid-argument',
-        `the image config has ${size} bytes, but at most ${configBytesMax} are allowed`,
+        `the image config is too large: ${size} bytes (the limit is ${configBytesMax})`,
       );
     }
     const bytes = await this.client.smallBlob(digest, configBytesMax);

@@ -77,7 +77,10 @@ export async function tagsOfRepository(
     for await (const page of pagesOf(client, url, 'tags')) {
       tags.push(...page);
       if (tags.length > namesMax) {
-        throw new EnxameError('resource-exhausted', `${url} has more than ${namesMax} tags`);
+        throw new EnxameError(
+          'resource-exhausted',
+          `cannot list tags: ${url} returned more than the limit of ${namesMax} tags`,
+        );
       }
     }
     if (tags.length > 0) return tags;
@@ -91,7 +94,10 @@ async function* pagesOf(client: RegistryClient, first: string, field: string): A
   const seen = new Set<string>();
   for (let url: string | undefined = first; url !== undefined && !seen.has(url); ) {
     if (seen.size >= pagesMax) {
-      throw new EnxameError('resource-exhausted', `${first} has more than ${pagesMax} pages`);
+      throw new EnxameError(
+        'resource-exhausted',
+        `cannot list ${field}: ${first} returned more than the limit of ${pagesMax} pages`,
+      );
     }
     seen.add(url);
     const page = await readJson(client, url);

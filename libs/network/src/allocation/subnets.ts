@@ -164,7 +164,12 @@ export function planSubnets(view: ClusterView, known?: TakenAddresses): NetworkP
       (isChosen(network) ? checkAllRequested(network.spec, taken) : freeSubnet(view, taken));
     while (taken.vnis.has(vniNext)) vniNext++;
     if (typeof result === 'string' || vniNext > vniLast) {
-      plan.failures.set(network.id, typeof result === 'string' ? result : 'no VXLAN identifier is left');
+      plan.failures.set(
+        network.id,
+        typeof result === 'string'
+          ? result
+          : 'the cluster has too many overlay networks: all VXLAN IDs are in use',
+      );
       continue;
     }
     plan.subnets.set(network.id, { subnet: formatPrefix(result), vni: vniNext });

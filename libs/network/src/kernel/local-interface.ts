@@ -25,13 +25,13 @@ export function localInterfaceOf(
   if (first === undefined) {
     throw new EnxameError(
       'resource-exhausted',
-      "no free subnet for this node's bridge network (set bip or default-address-pools in its configuration)",
+      'no free subnet for this node\'s bridge network (set "bip" or "default-address-pools" in the node\'s configuration)',
     );
   }
   if (network?.isIpv6Only && request.wanted !== undefined)
     throw new EnxameError(
       'invalid-argument',
-      `no configured subnet contains IP address ${request.wanted}: the network has no IPv4`,
+      `no configured subnet contains IP address ${request.wanted}: the network is IPv6-only`,
     );
   const { plan, address } = chooseFrom([first, ...furtherOf(network, 'ipv4')], (each) =>
     chooseAddress(each, request),

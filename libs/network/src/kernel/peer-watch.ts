@@ -178,9 +178,11 @@ export class PeerWatch {
     this.#options.changed(unreachable);
     for (const { id, hostname } of peers) {
       if (unreachable.has(id) && !before.has(id))
-        this.#options.warn(`tasks on ${hostname} do not answer; new connections go to tasks on other nodes`);
+        this.#options.warn(
+          `cannot reach tasks on ${hostname}; sending new connections to tasks on other nodes`,
+        );
       else if (before.has(id) && !unreachable.has(id) && this.#peers.has(id))
-        this.#options.warn(`tasks on ${hostname} receive new connections again`);
+        this.#options.warn(`sending new connections to tasks on ${hostname} again`);
     }
   }
 }

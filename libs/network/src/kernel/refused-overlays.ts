@@ -81,10 +81,10 @@ export class RefusedOverlays {
     if (this.#clashes(network))
       throw new EnxameError(
         'unavailable',
-        `network ${network.name} is not available on this node: a local network overlaps ${network.subnet}`,
+        `network ${network.name} is not available on this node: its subnet ${network.subnet} overlaps a local network`,
       );
     if (network.encrypted && !this.#hasEncryption())
-      throw new EnxameError('unavailable', `network ${network.name} is encrypted, and ${noWireGuard}`);
+      throw new EnxameError('unavailable', `network ${network.name} is encrypted, but ${noWireGuard}`);
     if (!this.#isRefused(network)) return;
     throw new EnxameError(
       'unavailable',

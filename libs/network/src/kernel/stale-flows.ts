@@ -126,7 +126,7 @@ export class StaleFlows {
       .then(() => this.#deleteStale())
       .catch((error: unknown) =>
         this.#warn(
-          `cannot delete stale connection tracking entries, so existing UDP clients may be unable to reach their service until the entries expire (which needs a pause in traffic): ${describeError(error)}`,
+          `cannot delete stale connection tracking entries: ${describeError(error)}. Existing UDP clients may be unable to reach their service until they stop sending long enough for the entries to expire`,
         ),
       );
   }

@@ -32,7 +32,7 @@ export function onAppendRequest(state: CoreState, from: MemberId, request: Of<'a
   const firstNew = state.rules.firstNew(state.log, entries);
   const at = entries[firstNew]?.index;
   if (at !== undefined && at <= state.commit) {
-    throw new Error(`raft: leader ${from} replaces committed entry ${at}`);
+    throw new Error(`raft: leader ${from} tried to overwrite entry ${at}, which is already committed`);
   }
   // Before the write, so that the disk never holds entries without what their leader knew to be committed: a change
   // of membership that follows another must not outlive the knowledge that the first one holds.

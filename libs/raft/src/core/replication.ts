@@ -63,7 +63,9 @@ function sendWaitingEntries(state: CoreState, peer: MemberId, progress: Progress
 
 function sendSnapshot(state: CoreState, peer: MemberId, progress: Progress): void {
   if (state.snapshot === undefined) {
-    throw new Error(`raft: entries before ${state.log.firstIndex} are gone but there is no snapshot`);
+    throw new Error(
+      `raft: cannot bring member ${peer} up to date: the log starts at entry ${state.log.firstIndex}, and there is no snapshot of the earlier entries`,
+    );
   }
   progress.becomeSnapshot(state.snapshot.index);
   state.sendNow(peer, { kind: 'snapshot', term: state.term, snapshot: state.snapshot });

@@ -52,7 +52,9 @@ export class Calls {
 
   changeMembership(changes: readonly MembershipChange[]): Promise<void> {
     if (changes.length === 0) {
-      return Promise.reject(new EnxameError('invalid-argument', 'raft: at least one change is required'));
+      return Promise.reject(
+        new EnxameError('invalid-argument', 'raft: at least one membership change is required'),
+      );
     }
     return this.#untilDone({ kind: 'change-membership', changes });
   }
@@ -87,7 +89,10 @@ export class Calls {
       if (outcome === 'unknown') mayBeDone = true;
       else if (outcome !== 'again') throw mayBeDone ? overtaken(call, outcome) : outcome;
       if (this.#tickCount >= deadline) {
-        throw new EnxameError('unavailable', `raft: no leader confirmed ${inWords(call)} in time`);
+        throw new EnxameError(
+          'unavailable',
+          `raft: timed out waiting for a leader to confirm ${inWords(call)}`,
+        );
       }
       await this.#nextTick();
     }
@@ -283,7 +288,7 @@ function errorOf(outcome: 'again' | 'unknown' | EnxameError): { code: ErrorCode;
 /** The refusal is about a later state: the change may have been made, and undone, in between. */
 function overtaken(call: PeerCall, refusal: EnxameError): EnxameError {
   if (refusal.code !== 'failed-precondition') return refusal;
-  const words = `raft: the outcome of ${inWords(call)} is unknown, and the retry was refused`;
+  const words = `raft: ${inWords(call)} may or may not have happened: the first attempt was not confirmed, and the retry was refused`;
   return new EnxameError('unavailable', words, { cause: refusal });
 }
 

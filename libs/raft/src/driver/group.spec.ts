@@ -125,7 +125,7 @@ describe('raft: nodes of a group', function () {
       const follower = await group.follower();
       const large = await refusalOf(follower.node.propose(Buffer.alloc(101)));
       expect(large).to.include({ code: 'invalid-argument' });
-      expect(large.message).to.equal('raft: a proposal of 101 bytes is over the limit of 100 bytes');
+      expect(large.message).to.equal('raft: the change is too large: 101 bytes (the limit is 100)');
       const [first, second, third] = ['1', '2', '3'].map((line) => propose(follower, line));
       expect((await refusalOf(third as Promise<unknown>)).code).to.equal('resource-exhausted');
       await Promise.all([first, second]);
@@ -412,7 +412,7 @@ describe('raft: nodes of a group', function () {
       for (let i = 0; i < 60; i++) await propose(leader, `line ${i}`);
       group.network.heal();
       expect((await pending).message).to.equal(
-        'raft: the proposal was applied, but its result was lost when a snapshot was installed',
+        'raft: the change was processed, but this manager cannot tell whether it succeeded, because the manager caught up from a snapshot in the meantime',
       );
       expect((await pending).code).to.equal('conflict');
     });

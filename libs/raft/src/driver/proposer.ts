@@ -83,7 +83,7 @@ export class Proposer {
     if (data.length > proposalBytesMax) {
       return new EnxameError(
         'invalid-argument',
-        `raft: a proposal of ${data.length} bytes is over the limit of ${proposalBytesMax} bytes`,
+        `raft: the change is too large: ${data.length} bytes (the limit is ${proposalBytesMax})`,
       );
     }
     const isFull =
@@ -93,7 +93,7 @@ export class Proposer {
     if (!isFull) return undefined;
     return new EnxameError(
       'resource-exhausted',
-      `raft: ${this.#pending.size} proposals (${this.#bytes} bytes in total) are already waiting to be committed, try again`,
+      `raft: too many changes are waiting to be committed (${this.#pending.size} changes, ${this.#bytes} bytes), try again`,
     );
   }
 
@@ -175,7 +175,7 @@ export class Proposer {
             'unavailable',
             this.#leader === undefined
               ? 'raft: the cluster currently has no leader'
-              : 'raft: the proposal timed out and may or may not have been applied',
+              : 'raft: the change timed out and may or may not have been applied',
           ),
         );
       } else if (pending.retryAtTick <= this.#tickCount) late.push(sequence);
@@ -212,11 +212,11 @@ export class Proposer {
         outcome === 'applied'
           ? new EnxameError(
               'conflict',
-              'raft: the proposal was applied, but its result was lost when a snapshot was installed',
+              'raft: the change was processed, but this manager cannot tell whether it succeeded, because the manager caught up from a snapshot in the meantime',
             )
           : new EnxameError(
               'unavailable',
-              'raft: the outcome of the proposal is unknown because a snapshot was installed',
+              'raft: this manager cannot tell whether the change was applied, because the manager caught up from a snapshot in the meantime',
             ),
       );
     }
@@ -234,7 +234,7 @@ export class Proposer {
       this.#take(ref)?.reject(
         new EnxameError(
           'resource-exhausted',
-          'raft: too many proposals are waiting to be committed, try again',
+          'raft: too many changes are waiting to be committed, try again',
         ),
       );
       return;

@@ -138,7 +138,10 @@ export class Reader {
 
   #unexpired(waiters: Waiter[]): Waiter[] {
     if (waiters.every((waiter) => waiter.expiresAtTick > this.#tickCount)) return waiters;
-    const error = new EnxameError('unavailable', 'raft: no leader confirmed the read in time');
+    const error = new EnxameError(
+      'unavailable',
+      'raft: cannot read the latest cluster state: timed out waiting for a leader to respond',
+    );
     return waiters.filter((waiter) => {
       if (waiter.expiresAtTick > this.#tickCount) return true;
       this.#waiting--;

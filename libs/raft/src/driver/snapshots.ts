@@ -74,7 +74,7 @@ export class Snapshots implements SnapshotIntake {
       })
       .catch((cause: unknown) => {
         // Without it the log only grows longer: that is no reason to stop, and room may come.
-        const what = `raft: the snapshot at index ${meta.index} failed: ${describeError(cause)}`;
+        const what = `raft: cannot write the snapshot at index ${meta.index}: ${describeError(cause)}`;
         this.error = new EnxameError('internal', what, { cause });
         this.#notBefore = meta.index + Math.ceil(limits.snapshotEntries / 10);
       })
@@ -139,7 +139,7 @@ export class Snapshots implements SnapshotIntake {
       this.#dependencies.step({ kind: 'message', from, message });
       throw new EnxameError(
         'conflict',
-        `raft: this member already has the changes in the snapshot at index ${index}`,
+        `raft: snapshot refused: this member already has all entries up to index ${index}`,
       );
     }
     const held = this.#incoming;

@@ -186,7 +186,7 @@ describe('raft transport over gRPC', function () {
       const host = await peer('a', { credentials: await cluster.credentials('node-a'), holders });
       const foreign = await cluster.credentials('node-c');
       const dialing = await peer('b', { credentials: foreign });
-      const words = 'node node-c claims to be member b, which belongs to node node-b';
+      const words = 'node node-c claims member ID b, but that ID belongs to node node-b';
       expect(await wordsFor(dialing, host)).to.contain(words);
       // The other way round: whoever is dialed shows who it is, too.
       const answering = await peer('b', { credentials: foreign });
@@ -243,7 +243,7 @@ describe('raft transport over gRPC', function () {
         credentials: { ...(await cluster.credentials('a')), clusterId: 'another' },
       });
       const words = await wordsFor(await peer('b'), host);
-      expect(words).to.contain('the certificate is for another cluster, cluster');
+      expect(words).to.contain('the certificate is for another cluster (cluster');
     });
 
     it('a caller without a certificate', async () => {
@@ -292,7 +292,7 @@ describe('raft transport over gRPC', function () {
         'raft: the peer speaks protocol version 9, this member speaks 1',
         'raft: the peer tried to reach member c, but this is member a',
         'raft: the peer uses the same ID as this member (a)',
-        'raft: the peer belongs to another cluster, other',
+        'raft: the peer belongs to another cluster (other)',
         'raft: the peer sent another message before its hello message',
       ]);
     });

@@ -274,7 +274,10 @@ class Transport implements GrpcTransport {
     if (!this.#connections.has(from)) {
       const unknown = [...this.#connections.values()].filter((connection) => !connection.isKnown).length;
       if (unknown >= this.#limits.unknownPeersMax) {
-        throw new EnxameError('resource-exhausted', `raft: ${unknown} unknown members are already connected`);
+        throw new EnxameError(
+          'resource-exhausted',
+          `raft: connection refused: too many connections (${unknown}) from managers that are not yet in this manager's member list`,
+        );
       }
     }
     const validFrom = call.getAuthContext().sslPeerCertificate?.valid_from ?? '';

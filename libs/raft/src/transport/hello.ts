@@ -28,7 +28,10 @@ export function checkCertificate(
     throw new EnxameError('forbidden', 'raft: the certificate does not identify a cluster node');
   }
   if (identity.clusterId !== clusterId) {
-    throw new EnxameError('forbidden', `raft: the certificate is for another cluster, ${identity.clusterId}`);
+    throw new EnxameError(
+      'forbidden',
+      `raft: the certificate is for another cluster (${identity.clusterId})`,
+    );
   }
   if (identity.role !== 'manager') {
     throw new EnxameError(
@@ -51,7 +54,7 @@ export function checkHolder(
   if (holder === undefined || holder === nodeId) return;
   throw new EnxameError(
     'forbidden',
-    `raft: node ${nodeId} claims to be member ${member}, which belongs to node ${holder}`,
+    `raft: node ${nodeId} claims member ID ${member}, but that ID belongs to node ${holder}`,
   );
 }
 
@@ -67,7 +70,7 @@ export function checkHello(
     );
   }
   if (hello.clusterId !== expected.clusterId) {
-    throw protocolError(`the peer belongs to another cluster, ${hello.clusterId}`);
+    throw protocolError(`the peer belongs to another cluster (${hello.clusterId})`);
   }
   if (hello.from === '') throw protocolError('the peer sent no member ID');
   if (hello.from === expected.self)

@@ -80,7 +80,7 @@ export function openPayload(cipher: FileCipher, stored: Buffer, path: string, of
     throw damaged(
       path,
       offset,
-      'cannot decrypt the frame: the key is wrong, or the frame is not where it was written',
+      'cannot decrypt the frame: the key is wrong, or the frame was moved from its original position',
       cause,
     );
   }

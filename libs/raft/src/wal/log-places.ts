@@ -82,7 +82,8 @@ function* stretchFrom(
     let { offset, chain } = place;
     while (next < end) {
       const read = readFrame(file, offset, chain);
-      if (read.kind !== 'frame') throw damaged(path, offset, 'the frame differs from what was written');
+      if (read.kind !== 'frame')
+        throw damaged(path, offset, 'the data on disk was damaged after it was written');
       const entries = new EntryList();
       entries.add(decodeBatch(openPayload(cipher, read.stored, path, offset)));
       for (const entry of entries.take()) {

@@ -197,6 +197,7 @@ export function serveMailbox(
 
 function received(port: MessagePort): StorageRequest {
   const next = receiveMessageOnPort(port);
-  if (next === undefined) throw new Error('the mailbox counted a request but is empty');
+  if (next === undefined)
+    throw new Error('internal error: the raft storage thread expected a request, but its queue is empty');
   return next.message as StorageRequest;
 }

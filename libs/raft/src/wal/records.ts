@@ -88,7 +88,7 @@ export function decodeBatch(payload: Buffer): ReadBatch {
       if (entryKind === undefined) throw new RangeError(`unknown kind of entry at offset ${at}`);
       const dataBytes = payload.readUInt32LE(at + 14);
       const end = at + entryHeaderBytes + dataBytes;
-      if (end > payload.length) throw new RangeError(`the entry at offset ${at} is longer than its frame`);
+      if (end > payload.length) throw new RangeError(`the entry at offset ${at} is truncated`);
       batch.entries.push({
         kind: entryKind,
         index: payload.readUIntLE(at + 2, 6),

@@ -67,7 +67,10 @@ export class SnapshotFileWriter {
   finish(expectedId: string | undefined): void {
     const id = this.#sum.idFor(this.#meta);
     if (expectedId !== undefined && id !== expectedId) {
-      throw new EnxameError('data-damaged', `expected snapshot ${expectedId}, received ${id}`);
+      throw new EnxameError(
+        'data-damaged',
+        `the received snapshot is damaged: expected snapshot ${expectedId}, received ${id}`,
+      );
     }
     this.#addFrame(this.#sum.encode());
     this.#flush();

@@ -303,7 +303,7 @@ function checkResources(resources: ContainerResources): void {
 function missing(controller: string, limit: string): EnxameError {
   return new EnxameError(
     'failed-precondition',
-    `cannot enforce ${limit}: this node has no cgroup controller ${controller}`,
+    `cannot enforce ${limit}: the ${controller} cgroup controller is not available on this node`,
   );
 }
 

@@ -156,7 +156,7 @@ describe('cgroup plans', () => {
   });
   it('says which controller is missing for a limit', () => {
     const bare: CgroupLayout = { version: 1, mounts: { memory: '/cg/memory' } };
-    expect(() => writes(bare, { pids: 5 })).to.throw('no cgroup controller pids');
+    expect(() => writes(bare, { pids: 5 })).to.throw('pids cgroup controller is not available');
   });
   it('reads what block devices have done', () => {
     const counts = (list: BlockCount[]): string[] =>

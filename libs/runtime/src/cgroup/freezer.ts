@@ -50,7 +50,7 @@ export function freezerOf(
     }
     throw new EnxameError(
       'deadline-exceeded',
-      `the container could not be ${frozen ? 'paused' : 'unpaused'} in time`,
+      `timed out waiting for the container to ${frozen ? 'pause' : 'unpause'}`,
     );
   };
   return { freeze: () => change(true), thaw: () => change(false), isFrozen };

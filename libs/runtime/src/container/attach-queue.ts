@@ -22,7 +22,7 @@ export class AttachQueue {
     if (this.#waiting.length >= waitingMax) {
       throw new EnxameError(
         'resource-exhausted',
-        `at most ${waitingMax} clients may wait for a container to start`,
+        `cannot attach: too many clients are already waiting for this container to start (the limit is ${waitingMax})`,
       );
     }
     return new Promise((resolve, reject) => {

@@ -30,7 +30,7 @@ export function withUsers(config: ContainerConfig, node: UsersOfNode): Container
   if (users !== undefined) return { ...config, userNamespace: users };
   if (asked === undefined) return config;
   throw refusal(
-    'a container with a user namespace cannot share the network, PID or IPC namespace of a container that has no user namespace',
+    "cannot share the other container's network, PID or IPC namespace: this container uses a user namespace, and the other one does not",
   );
 }
 

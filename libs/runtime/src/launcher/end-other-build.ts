@@ -40,7 +40,7 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
     if (await Promise.race([closed, delay(killMsMax, false, { ref: false })])) return;
     throw new EnxameError(
       'unavailable',
-      `the container launcher of another Enxame version (process ${running.pid}) did not exit`,
+      `cannot stop the container launcher that another Enxame version started: process ${running.pid} is still running after SIGKILL`,
     );
   } finally {
     connection.close();

@@ -166,8 +166,8 @@ function planMount(mount: Field, context: MountContext): LaunchOperation[] {
       },
     ];
   }
-  if (owners.owners !== undefined) throw mount.at('type').invalid('must be bind for an ID-mapped mount');
-  if (type === 'none') throw mount.at('type').invalid('is required unless the options include bind');
+  if (owners.owners !== undefined) throw mount.at('type').invalid('must be "bind" for an ID-mapped mount');
+  if (type === 'none') throw mount.at('type').invalid('is required unless the options include "bind"');
   if (type === 'cgroup') return planCgroupMount(target, options, context);
   return [
     {

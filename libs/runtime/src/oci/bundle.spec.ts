@@ -158,7 +158,7 @@ describe('bundle', () => {
     [
       'a sysctl of the node',
       { linux: { sysctl: { 'vm.swappiness': '1' } } },
-      'linux.sysctl.vm.swappiness: cannot be set, because this sysctl is not in a namespace of this container',
+      'linux.sysctl.vm.swappiness: cannot be set, because this sysctl would also apply outside the container',
     ],
     [
       'a host name without a uts namespace',

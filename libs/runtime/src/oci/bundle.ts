@@ -272,7 +272,7 @@ function planSysctls(sysctls: Field, namespaces: NamespaceSet): LaunchOperation[
       (dotted.startsWith('net.') && namespaces.has('network')) ||
       (/^kernel\.(host|domain)name$/.test(dotted) && namespaces.has('uts'));
     if (!isOwn || dotted.includes('..'))
-      throw value.invalid('cannot be set, because this sysctl is not in a namespace of this container');
+      throw value.invalid('cannot be set, because this sysctl would also apply outside the container');
     return { kind: 'sysctl', name, value: value.text(), optional: false };
   });
 }

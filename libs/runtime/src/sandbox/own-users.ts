@@ -72,7 +72,7 @@ function freeRange(pool: readonly IdRange[], taken: readonly IdRange[], count: n
   }
   throw new EnxameError(
     'resource-exhausted',
-    `user namespace: no free range of ${count} IDs is left for another container`,
+    `cannot create a user namespace for the container: this node has no free range of ${count} IDs left`,
   );
 }
 

@@ -83,7 +83,7 @@ function ruleAt(value: unknown, where: string): SeccompRule {
   const rule = objectAt(value, where);
   const names = stringsAt(rule['names'], `${where}.names`);
   if (typeof rule['name'] === 'string' && rule['name'] !== '') names.push(rule['name']);
-  if (names.length === 0) throw invalid(`${where}.names must name a system call`);
+  if (names.length === 0) throw invalid(`${where}.names must list at least one system call`);
   return {
     names,
     action: actionAt(rule['action'], `${where}.action`),

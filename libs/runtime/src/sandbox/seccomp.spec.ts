@@ -193,7 +193,10 @@ describe('seccomp filters', () => {
   for (const [why, text] of [
     ['is not JSON', '{'],
     ['defaultAction must be one of', '{"defaultAction":"SCMP_ACT_MAYBE"}'],
-    ['must name a system call', '{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"action":"SCMP_ACT_KILL"}]}'],
+    [
+      'at least one system call',
+      '{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"action":"SCMP_ACT_KILL"}]}',
+    ],
     [
       'index must be',
       '{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_KILL","args":[{"index":6,"op":"SCMP_CMP_EQ"}]}]}',

@@ -68,7 +68,7 @@ describe('ids of a user namespace', () => {
     expect(chosen({ namespaces: own }, plain)).to.deep.equal({ uids: [first], gids: [first] });
     expect(chosen({ namespaces: { ...own, pid: { container: 'mapped' } } }, plain)).to.equal(users);
     expect(() => chosen({ namespaces: { ...own, pid: { container: 'plain' } } }, plain)).to.throw(
-      'namespace of a container that has no user namespace',
+      'this container uses a user namespace, and the other one does not',
     );
     expect(() => chosen({}, { ...node, usual: 'own' })).to.throw('no free range of 65536 IDs');
   });

@@ -256,7 +256,7 @@ describe('what a token may write', function () {
       ['allowed placeholders', volume('shop_{{index .Service.Labels "x"}}')],
       ['belongs to stack shop_eu', spec({ Image: 'registry.test:5000/shop_eu_db:1' })],
       ['belongs to stack shop_eu', spec({ Mounts: [{ Type: 'image', Source: 'shop_eu_db', Target: '/i' }] })],
-      ['belongs to no stack', spec({ Image: '0123abcd' })],
+      ['cannot check which stack owns the image', spec({ Image: '0123abcd' })],
       ['does not start with', spec({}, {}, { Name: 'db', Labels: { [stackLabel]: 'shop' } })],
       ['is outside that scope', spec({}, {}, { Labels })],
     ] as const)

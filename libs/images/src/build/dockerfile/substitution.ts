@@ -83,7 +83,7 @@ class Lexer {
     const add = (text: string, isQuoted: boolean): void => {
       result += text;
       if (result.length > resultLengthMax)
-        throw invalidArgument('a variable expands to more than ${resultLengthMax} characters');
+        throw invalidArgument(`a variable expands to more than ${resultLengthMax} characters`);
       if (splits) this.#addToWords(text, isQuoted);
     };
     while (this.#at < this.#text.length) {
@@ -165,7 +165,7 @@ class Lexer {
     const rest = this.#text.slice(this.#at + 1);
     if (rest.startsWith('{')) {
       this.#at += 2;
-      if (++this.#depth > depthMax) throw invalidArgument('variables are nested too deep');
+      if (++this.#depth > depthMax) throw invalidArgument('variables are nested too deeply');
       const value = this.#braced();
       this.#depth--;
       return value;
