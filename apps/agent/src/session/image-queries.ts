@@ -3,7 +3,7 @@ import { isDigest, tagSources, type ImageStore, type LocatedImage, type TagClaim
 import { joinHostPort, type ImageId } from '#libs/model';
 import type { NodeIdentity } from '#libs/pki';
 import type { session } from '#libs/rpc';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { ImageAccess } from '../node/cluster-access.js';
 import type { AgentBody } from './messages.js';
 import type { Questions } from './questions.js';
@@ -30,6 +30,8 @@ export class ImageQueries {
   readonly #options: ImageQueriesOptions;
   /** Oldest first. */
   readonly #accesses = new Map<string, { access: ImageAccess; atMs: number }>();
+  /** Location queries that go out in the next turn of the event loop, by reference. */
+  readonly #unsent = new Map<string, Promise<session.ImageLocations | undefined>>();
   /** False under a leader before 0.3.0, which cannot be asked who may fetch an image. */
   leaderChecksAccess = true;
 
@@ -42,10 +44,7 @@ export class ImageQueries {
     const { sessionAgeMs, isStopped } = this.#options;
     const untilMs = performance.now() + nextLeaderWaitMs;
     for (;;) {
-      const answer = await this.#ask<session.ImageLocations>((queryId) => ({
-        $case: 'imageQuery',
-        imageQuery: { queryId, reference },
-      }));
+      const answer = await this.#askLocations(reference);
       const isEnough =
         answer !== undefined && !answer.awaitsManagers && (isHeld || answer.locations.length > 0);
       const isSettled = answer !== undefined && (sessionAgeMs() ?? 0) > imagesToldWaitMs;
@@ -80,6 +79,24 @@ export class ImageQueries {
       imageCleanupQuery: { queryId, images },
     }));
     return answer?.removableIds ?? [];
+  }
+
+  /**
+   * Tasks that arrive together share one query. A query that has been sent is never shared: the tag may have changed since,
+   * and a later task must run the new image.
+   */
+  #askLocations(reference: string): Promise<session.ImageLocations | undefined> {
+    const answer =
+      this.#unsent.get(reference) ??
+      nextTurn().then(() => {
+        this.#unsent.delete(reference);
+        return this.#ask<session.ImageLocations>((queryId) => ({
+          $case: 'imageQuery',
+          imageQuery: { queryId, reference },
+        }));
+      });
+    this.#unsent.set(reference, answer);
+    return answer;
   }
 
   async #ask<T extends session.ImageLocations | session.ImageCleanup | session.ImageAccess>(
