@@ -5,6 +5,11 @@ import { json, type AgentBody } from './messages.js';
 const reportsPerMessageMax = 500;
 /** How long a step on a task's way may wait for the next one, told in its place: longer than most starts take. */
 const stepWaitMs = 100;
+/**
+ * Events of tasks wait this long for others, because each message costs work on the node and on the leader. Other events do not wait:
+ * a script may read them right after the command that caused them.
+ */
+const taskEventWaitMs = 100;
 const eventsKeptMax = 256;
 
 export interface OutboxOptions {
@@ -17,11 +22,10 @@ export class Outbox {
   readonly #options: OutboxOptions;
   /** Newest report of each task that has not been sent in this session. */
   readonly #reports = new Map<TaskId, TaskStatusReport>();
-  /** Events that happened while no leader listened: the newest few. */
-  #events: ClusterEvent[] = [];
+  /** Events that have not been sent. Without a leader, only the newest are kept. */
+  readonly #events: ClusterEvent[] = [];
   #flushScheduled = false;
-  /** Set when one of the reports must not wait. */
-  #hasNews = false;
+  #eventTimer: NodeJS.Timeout | undefined;
   #stepTimer: NodeJS.Timeout | undefined;
 
   constructor(options: OutboxOptions) {
@@ -38,21 +42,23 @@ export class Outbox {
       this.#stepTimer ??= setTimeout(() => this.#flushReports(), stepWaitMs);
       return;
     }
-    this.#hasNews = true;
     this.#scheduleFlush();
   }
 
   event(event: ClusterEvent): void {
     this.#events.push(event);
-    if (this.#events.length > eventsKeptMax) this.#events = this.#events.slice(-eventsKeptMax);
-    this.#scheduleFlush();
+    const isOfTask = event.Actor.Attributes['com.docker.swarm.task.id'] !== undefined;
+    if (this.#events.length >= eventsKeptMax) this.flushEvents();
+    else if (isOfTask) this.#eventTimer ??= setTimeout(() => this.flushEvents(), taskEventWaitMs);
+    else setImmediate(() => this.flushEvents());
+    if (this.#events.length > eventsKeptMax) this.#events.shift();
   }
 
   /** A session has begun: it is told the statuses of all tasks, and what happened meanwhile. */
   begin(statuses: readonly TaskStatusReport[]): void {
     for (const report of statuses) this.#reports.set(report.taskId, report);
     this.#flushReports();
-    this.#flushEvents();
+    this.flushEvents();
   }
 
   #scheduleFlush(): void {
@@ -60,9 +66,7 @@ export class Outbox {
     this.#flushScheduled = true;
     setImmediate(() => {
       this.#flushScheduled = false;
-      // Sending events is no reason to send reports of steps that may still wait.
-      if (this.#hasNews) this.#flushReports();
-      this.#flushEvents();
+      this.#flushReports();
     });
   }
 
@@ -70,7 +74,6 @@ export class Outbox {
     clearTimeout(this.#stepTimer);
     this.#stepTimer = undefined;
     if (!this.#options.isOpen()) return;
-    this.#hasNews = false;
     const reports = [...this.#reports.values()].map(json);
     this.#reports.clear();
     for (let at = 0; at < reports.length; at += reportsPerMessageMax) {
@@ -79,7 +82,10 @@ export class Outbox {
     }
   }
 
-  #flushEvents(): void {
+  /** Sends the waiting events now, if a leader listens. */
+  flushEvents(): void {
+    clearTimeout(this.#eventTimer);
+    this.#eventTimer = undefined;
     if (!this.#options.isOpen()) return;
     const events = this.#events.splice(0);
     if (events.length > 0) this.#options.send({ $case: 'events', events: { events: events.map(json) } });

@@ -31,7 +31,7 @@ import { registerMessage, takeDirectives, type SessionClientOptions } from './se
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
-  'the manager belongs to another copy of the cluster (from before or after a restore), and the copy that this node belongs to is still running';
+  'the manager and this node are in different copies of the cluster, because the cluster was restored from a backup. This node stays in its own copy, which is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
@@ -102,6 +102,7 @@ export class SessionClient implements LeaderSession {
   stop(): void {
     this.#started = false;
     clearTimeout(this.#reconnect);
+    this.#outbox.flushEvents();
     this.#stream?.end();
     this.#leave();
   }
@@ -135,6 +136,7 @@ export class SessionClient implements LeaderSession {
     const stream = this.#stream;
     if (!this.#registered || stream === undefined) return;
     this.#started = false;
+    this.#outbox.flushEvents();
     this.#send(lastWord);
     stream.end();
     await new Promise<void>((resolve) => {
