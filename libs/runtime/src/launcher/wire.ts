@@ -85,32 +85,46 @@ export class FrameReader {
   }
 }
 
+// A launch plan has hundreds of fields. They come from Node's buffer pool, and each encoder writes every byte.
+
 export function u16(value: number): Buffer {
-  const buffer = Buffer.alloc(2);
+  const buffer = Buffer.allocUnsafe(2);
   buffer.writeUInt16LE(value);
   return buffer;
 }
 
 export function u32(value: number): Buffer {
-  const buffer = Buffer.alloc(4);
+  const buffer = Buffer.allocUnsafe(4);
   buffer.writeUInt32LE(value >>> 0);
   return buffer;
 }
 
 /** Two's complement: -1n is all ones. */
 export function u64(value: bigint): Buffer {
-  const buffer = Buffer.alloc(8);
+  const buffer = Buffer.allocUnsafe(8);
   buffer.writeBigUInt64LE(BigInt.asUintN(64, value));
   return buffer;
 }
 
 /** Length, bytes, and a NUL that is not counted. */
 export function bytes(value: Buffer): Buffer {
-  return Buffer.concat([u32(value.length), value, Buffer.from([0])]);
+  const buffer = stringFrame(value.length);
+  value.copy(buffer, 4);
+  return buffer;
 }
 
 export function text(value: string): Buffer {
-  return bytes(Buffer.from(value));
+  const buffer = stringFrame(Buffer.byteLength(value));
+  buffer.write(value, 4);
+  return buffer;
+}
+
+/** The caller fills in the `length` bytes from offset 4. */
+function stringFrame(length: number): Buffer {
+  const buffer = Buffer.allocUnsafe(4 + length + 1);
+  buffer.writeUInt32LE(length);
+  buffer[4 + length] = 0;
+  return buffer;
 }
 
 /** Reads a payload in order; throws a RangeError when it is too short. */
