@@ -68,7 +68,7 @@ describe('listening at a socket path that other programs use too', () => {
 
   it('does not replace a socket that is in use', async () => {
     await otherProgram(path);
-    expect(await refusal()).to.equal(`${path} belongs to another program`);
+    expect(await refusal()).to.equal(`cannot listen at ${path}: the path belongs to another program`);
     expect(await isServed(path)).to.equal(true);
   });
 

@@ -61,7 +61,8 @@ export async function listenUnix(server: Server, path: string, { mode, group }: 
  */
 export async function listenSharedUnix(server: Server, path: string, access: SocketAccess): Promise<void> {
   await removeDeadSocket(path);
-  if (inodeAt(path) !== undefined) throw new EnxameError('conflict', `${path} belongs to another program`);
+  if (inodeAt(path) !== undefined)
+    throw new EnxameError('conflict', `cannot listen at ${path}: the path belongs to another program`);
   const bound = `${path}.enxame`;
   await listenUnix(server, bound, access);
   const inode = inodeAt(bound);

@@ -153,7 +153,7 @@ export interface NodeNetworkOptions {
   tag: string;
   /** Where files live (rendered nft scripts, state). */
   stateDir: string;
-  /** On-link gateway of containers, and where the node's DNS answers: 169.254.1.1 unless several nodes share a namespace. */
+  /** On-link gateway of containers, and where the node's DNS answers: 169.254.1.254 on an installed node. */
   linkLocalGateway: string;
   /** First of the firewall marks and routing tables this node may use, e.g. 0x0e000000; see `markMask`. */
   markBase: number;

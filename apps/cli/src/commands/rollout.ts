@@ -23,15 +23,22 @@ export function addRolloutCommands(program: CliCommand): void {
 
   command(
     'promote',
-    'Accept a canary and skip its remaining steps, or switch a blue-green rollout to the new version',
+    'Send all traffic to the new version now, without waiting for the rest of a canary or blue-green rollout',
   ).action(promote);
 
   command('abort', 'Stop an unfinished update and roll it back').action(abort);
 
-  command('history', "List the service's last ten specs with their outcomes and changes").action(showHistory);
+  command(
+    'history',
+    "List the service's last ten revisions, with what each one changed and whether it succeeded",
+  ).action(showHistory);
 
-  command('undo', 'Roll back to the last spec that succeeded')
-    .option('--to <number>', 'Number of the spec to roll back to, from "enxame rollout history"', wholeNumber)
+  command('undo', 'Roll back to the last revision that succeeded')
+    .option(
+      '--to <number>',
+      'Number of the revision to roll back to, from "enxame rollout history"',
+      wholeNumber,
+    )
     .example('enxame rollout undo shop --to 7')
     .action(undo);
 }

@@ -14,9 +14,7 @@ export function addStatusCommands(program: CliCommand): void {
 
   program
     .command('why')
-    .description(
-      'Explain why a service is not running as declared, and suggest fixes. Exits 1 if there is a problem',
-    )
+    .description('Explain what is wrong with a service, and suggest fixes. Exits 1 if there is a problem')
     .argument('<service>', 'Service name or ID')
     .option('--json', 'Print JSON', false)
     .example('enxame why shop_web')

@@ -58,7 +58,7 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
       ...containers.filter((one) => usesSocket.test(JSON.stringify(one.body))).map(({ name }) => name),
     ],
     (names) =>
-      `${names}: uses /run/docker.sock, so it will talk to dockerd instead of Enxame until you uninstall dockerd.`,
+      `${names}: uses /run/docker.sock, so it will talk to dockerd instead of Enxame until you disable dockerd and restart Enxame.`,
   );
   if (containers.length > 0)
     said.push('Files that containers wrote outside volumes are not migrated: `docker diff NAME` lists them.');

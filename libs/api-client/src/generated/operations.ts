@@ -188,7 +188,7 @@ export interface Disk {
 
 export interface Explanation {
   service: string;
-  /** Whether the service is running as declared. True if `causes` is empty */
+  /** Whether the service is running as its spec describes. True if `causes` is empty */
   asDeclared: boolean;
   summary: string;
   causes: Array<Cause>;
@@ -198,7 +198,7 @@ export interface Feature {
   name: string;
   /** The first version of Enxame that has the feature */
   since: string;
-  /** Whether the feature has stored data. If true, managers cannot be downgraded below the version in `since` */
+  /** Whether the cluster state contains data from this feature. If true, managers cannot be downgraded below the version in `since` */
   used: boolean;
   /** The managers that must be upgraded before the feature can store data */
   managersBehind: Array<string>;
@@ -459,7 +459,7 @@ export interface Route {
   service: string;
   serviceId: string;
   stack?: string;
-  /** The route's state. With `no-tasks`, the gateway returns 503 or holds requests. With `closed`, it returns 404. With `refused`, it does not serve the route */
+  /** The route's state. `no-tasks`: the gateway returns 503 or makes requests wait. `closed`: the gateway returns 404. `refused`: the gateway does not serve the route */
   state: 'active' | 'no-tasks' | 'closed' | 'refused';
   /** The number of tasks that can handle the route's requests */
   tasks: number;
@@ -522,7 +522,7 @@ export interface ServiceFit {
   reason?: string;
   /** Why each node cannot take the remaining tasks */
   details: Array<string>;
-  /** Why the manager would refuse the labels of this spec */
+  /** The error that the spec's labels would cause if you deployed the spec */
   labelError?: string;
 }
 
@@ -559,7 +559,7 @@ export interface SetAcme {
   ca?: string;
   /** The DNS server used to check host names, as IP[:PORT]. Defaults to the leader's DNS server */
   resolver?: string;
-  /** The lego code for the DNS provider to use in DNS-01 challenges */
+  /** The DNS provider for DNS-01 challenges, as a code from `lego dnshelp`, such as `cloudflare` */
   dnsProvider?: string;
   /** The DNS provider's environment variables. They cannot be read back */
   dnsCredentials?: Record<string, string>;
@@ -852,7 +852,7 @@ export interface Operations {
     };
     response: CronTimes;
   };
-  /** Start or stop reading swarm-cronjob's labels */
+  /** Turn support for swarm-cronjob's labels on or off */
   setSwarmCronjob: {
     request: {
       body: SwarmCronjob;
@@ -864,7 +864,7 @@ export interface Operations {
     request: object;
     response: CronJobList;
   };
-  /** List the features that depend on the version of the managers */
+  /** List the features that need a minimum Enxame version on every manager */
   listFeatures: {
     request: object;
     response: FeatureList;
@@ -879,7 +879,7 @@ export interface Operations {
     request: object;
     response: Acme;
   };
-  /** Turn on ACME or replace its settings. This accepts the CA's terms of service and retries failed orders */
+  /** Turn on ACME or replace its settings. By calling this, you accept the CA's terms of service. Failed certificate orders are retried */
   setAcme: {
     request: {
       body: SetAcme;
@@ -953,7 +953,7 @@ export interface Operations {
     request: object;
     response: RebalancePlan;
   };
-  /** Get the automatic rebalancing setting and the latest task moves */
+  /** Show whether automatic rebalancing is on, and list the latest task moves */
   getRebalance: {
     request: object;
     response: RebalanceStatus;
@@ -975,7 +975,7 @@ export interface Operations {
     };
     response: RouteList;
   };
-  /** Check whether data differs from a secret's content. Changes nothing */
+  /** Check whether the given data differs from a secret's content. Changes nothing */
   compareSecret: {
     request: {
       params: {
@@ -985,7 +985,7 @@ export interface Operations {
     };
     response: SecretComparison;
   };
-  /** Explain why a service is not running as declared */
+  /** Explain why a service is not running as its spec describes */
   explainService: {
     request: {
       params: {
@@ -994,7 +994,7 @@ export interface Operations {
     };
     response: Explanation;
   };
-  /** List a service's last ten specs */
+  /** List the last ten versions of a service's spec */
   listServiceHistory: {
     request: {
       params: {
@@ -1012,7 +1012,7 @@ export interface Operations {
     };
     response: Rollout;
   };
-  /** Accept a canary, or switch a blue-green rollout to the new version */
+  /** Promote the new version in a canary or blue-green rollout */
   promoteRollout: {
     request: {
       params: {
@@ -1021,7 +1021,7 @@ export interface Operations {
     };
     response: Rollout;
   };
-  /** Roll back to a spec in the history */
+  /** Roll back a service to an earlier spec from its history */
   undoRollout: {
     request: {
       params: {
@@ -1140,7 +1140,7 @@ export interface Operations {
     };
     response: void;
   };
-  /** List the node that holds the local volumes of each service slot */
+  /** List which node holds the local volumes of each service replica */
   listVolumeLocations: {
     request: object;
     response: VolumeLocationList;
