@@ -78,7 +78,7 @@ const address = rule('an IP address', (value) => isText(value) && isIP(value) !=
 const urls = listOf('http or https URLs', (value) => /^https?:\/\/[^\s/]+/.test(value));
 const labels = listOf('labels such as "disk=ssd"', (value) => /^[^=\s]+(=.*)?$/s.test(value));
 const genericResources = rule(
-  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"]; give each kind of resource either named units or a single count',
+  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"]; for each kind of resource, give either a name per device or one count',
   (value) => texts.holds(value) && parseGenericResources(value as string[]) !== undefined,
 );
 const hosts = listOf('unix:///PATH, tcp://ADDRESS:PORT or fd://', (value) =>
@@ -211,7 +211,7 @@ export const settings = {
   ),
   labels: works(
     labels,
-    'Labels of this node that `engine.labels` placement constraints can match. `docker info` shows them',
+    'Labels of this node. Placement constraints refer to them as `engine.labels.KEY`, and `docker info` shows them',
     reloads,
   ),
   'node-generic-resources': works(
@@ -299,7 +299,7 @@ export const settings = {
     rule: oneOf(...trafficEncryptions),
     state: 'own',
     meaning:
-      'Which [traffic between nodes](networking.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` encrypts those networks, and also all traffic between two nodes if one of them has a public address or they are behind different routers. Default: `auto`',
+      'Which [traffic between nodes](networking.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` encrypts those networks too. It also encrypts all traffic between two nodes if either has a public address or they are behind different routers. Default: `auto`',
   },
   'api-addr': {
     rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
@@ -342,7 +342,7 @@ export const settings = {
   'userland-proxy-path': always(path, 'There is no userland proxy'),
   features: always(
     flagsByName,
-    'The client, not the `buildkit` feature, chooses the builder. `containerd-snapshotter` has no effect, because Enxame has only one image store',
+    '`buildkit` has no effect, because the client chooses the builder. `containerd-snapshotter` has no effect, because Enxame has only one image store',
     (value) =>
       (value as Record<string, boolean>)['cdi'] ? 'requests CDI devices, which are not supported' : undefined,
   ),
