@@ -74,7 +74,9 @@ export function readSiteCertificate(text: string): SiteCertificate {
   const certificate = siteCertificateOf([leaf, ...all.filter((other) => other !== leaf)], key);
   const { pem } = certificate;
   if (pem.length > pemBytesMax)
-    throw invalidArgument(`its chain and key total ${pem.length} bytes, and the limit is ${pemBytesMax}`);
+    throw invalidArgument(
+      `its certificate chain and key together are too large: ${pem.length} bytes (the limit is ${pemBytesMax})`,
+    );
   // Level 2 is the default of Debian's and Ubuntu's OpenSSL.
   orRefuse(
     'it is too weak for TLS: use RSA of at least 2048 bits or ECDSA, signed with SHA-256 or better',

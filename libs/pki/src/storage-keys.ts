@@ -112,7 +112,7 @@ function unseal<Value>(sealed: Sealed, unlockKey: string): Value {
     Buffer.from(text, 'base64'),
   );
   if (salt === undefined || nonce === undefined || bytes === undefined)
-    throw new Error('three texts, three buffers');
+    throw new Error('internal error: the salt, nonce or keys were not decoded');
   const key = wrappingKey(unlockKey, salt);
   try {
     const decipher = createDecipheriv(algorithm, key, nonce, { authTagLength: tagBytes });

@@ -59,7 +59,7 @@ function checkNames(label: string, value: string | undefined): void {
   if (value === undefined) return;
   const names = namesIn(value);
   if (names.length === 0 || names.length > namesMax || !names.every((name) => serviceNamePattern.test(name)))
-    throw invalidLabel(label, value, `it must be up to ${namesMax} service names, separated by commas`);
+    throw invalidLabel(label, value, `it must list 1 to ${namesMax} service names, separated by commas`);
 }
 
 export const placementLabels: LabelGroup = {

@@ -74,7 +74,8 @@ export function rankNodes(input: RankingInput): Ranking {
     },
     placed(stays) {
       const leaf = path[0];
-      if (chosen === undefined || leaf === undefined) throw new Error('placed() before best() gave a node');
+      if (chosen === undefined || leaf === undefined)
+        throw new Error('internal error: placed() was called before best() chose a node');
       for (const branch of path) branch.tasks++;
       chosen.ofService++;
       chosen.fullness = fullness(chosen.load);

@@ -202,7 +202,10 @@ function placeGroup(run: Run, group: Group): void {
   refusals ??= new Refusals(demand, run.loads.all());
   if (known !== undefined || run.loads.refusals.size < refusalsKeptMax) run.loads.refusals.set(key, refusals);
   const explanation = refusals.explanation();
-  if (explanation === undefined) throw new Error('a node accepts a task that the ranking found none for');
+  if (explanation === undefined)
+    throw new Error(
+      'internal error: the scheduler chose no node for a task, although a suitable node exists',
+    );
   for (const task of left) run.result.unplaced.push({ task, explanation });
 }
 

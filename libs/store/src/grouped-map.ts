@@ -59,7 +59,7 @@ export class GroupedMap<V> {
   }
 
   #writable(group: string): OrderedMap<V> {
-    if (this.#owner === undefined) throw new Error('a map without an owner cannot be written');
+    if (this.#owner === undefined) throw new Error('internal error: cannot write to a read-only map');
     const members = this.#groups.get(group);
     const writable = (members ?? OrderedMap.empty<V>()).writableBy(this.#owner);
     if (writable !== members) this.#groups.set(group, writable);

@@ -140,7 +140,7 @@ export class OrderedMap<V> {
   }
 
   #writable(page: unknown): AnyPage {
-    if (this.#owner === undefined) throw new Error('a map without an owner cannot be written');
+    if (this.#owner === undefined) throw new Error('internal error: cannot write to a read-only map');
     return (page as AnyPage).writableBy(this.#owner);
   }
 

@@ -315,7 +315,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       [
         '! /run/docker.sock belongs to another container engine, not to Enxame.',
         'enxame daemon   # or install the package, which includes a systemd service',
-        'DOCKER_HOST=unix:///run/enxame/dev/node-1.sock enxame status   # or check this local cluster instead',
+        'DOCKER_HOST=unix:///run/enxame/dev/node-1.sock enxame status   # or check the local cluster at this socket',
       ],
     ],
   ],

@@ -72,6 +72,6 @@ function testOf(matcher: Matcher): string {
         return `query -m reg ${word(`(?:^|&)${literalPattern(matcher.name)}=?(?:&|$)`)}`;
       return `url_param(${word(matcher.name)}),url_dec(1) ${compared()}`;
     default:
-      throw new Error(`the route map must settle a ${matcher.kind} matcher`);
+      throw new Error(`internal error: the route map did not handle a ${matcher.kind} matcher`);
   }
 }

@@ -144,7 +144,7 @@ function parseUser(text: string): BasicAuth['users'][number] {
   const [, name, hash = ''] = /^([^:\p{Cc}]+):(.*)$/u.exec(text) ?? [];
   if (name !== undefined && passwordHash.test(hash)) return { name, hash };
   throw invalidArgument(
-    'a user must be NAME:HASH, as printed by "htpasswd -nB NAME". The hash must be bcrypt (cost 15 or less), MD5 or SHA1. Write each $ as $$ in a Compose file, but not anywhere else',
+    'a user must be NAME:HASH, as printed by "htpasswd -nB NAME". The hash must be bcrypt (cost 15 or less), MD5 or SHA1. Write each $ as $$ in a Compose file; elsewhere, keep the single $',
   );
 }
 

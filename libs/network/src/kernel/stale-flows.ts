@@ -126,7 +126,7 @@ export class StaleFlows {
       .then(() => this.#deleteStale())
       .catch((error: unknown) =>
         this.#warn(
-          `cannot delete stale connection tracking entries: ${describeError(error)}. Existing UDP clients may be unable to reach their service until they stop sending long enough for the entries to expire`,
+          `cannot delete stale connection tracking entries: ${describeError(error)}. Existing UDP clients may be unable to reach their service until the entries expire. An entry expires only after its client stops sending`,
         ),
       );
   }

@@ -115,7 +115,7 @@ function startDueRun(
   else
     history.skip(
       at(due[0]!),
-      `${missed}. Also missed: all later runs scheduled before ${formatInstant(latestMs)}`,
+      `${missed}. All later runs scheduled before ${formatInstant(latestMs)} were also missed`,
     );
   for (const run of history.running) {
     const reason = whyStalled(boards.of(run));
@@ -148,8 +148,7 @@ function whyStalled(board: ServiceBoard): string | undefined {
 }
 
 function errorOf({ status }: Readonly<Task>): string {
-  const otherwise =
-    status.state === 'failed' ? 'a task failed' : 'a node with a task of this run became unavailable';
+  const otherwise = status.state === 'failed' ? 'a task failed' : "a task's node became unavailable";
   return status.error?.slice(0, reasonLengthMax) ?? otherwise;
 }
 

@@ -122,7 +122,7 @@ export const rolloutLabels: LabelGroup = {
     {
       name: `${strategyLabel}.step-time`,
       summary:
-        'How long each canary step lasts. In a blue-green rollout, how long to wait before switching traffic, and then before stopping the old tasks.',
+        'How long each canary step lasts. A blue-green rollout waits this long before it switches traffic, and again before it stops the old tasks.',
       example: '5m',
       default: defaults['step-time'],
     },

@@ -140,7 +140,7 @@ export const scaleLabels: LabelGroup = {
     {
       name: label.cpu,
       summary:
-        "Target CPU use per task, as a percentage of the task's CPU reservation. Without a reservation, it is a percentage of the CPU limit. Without either, it is a percentage of one CPU. The default applies only if the service has no other scaling target.",
+        "Target CPU use per task, as a percentage of the task's CPU reservation. If the task has no reservation, the percentage refers to its CPU limit, or to one CPU if it has no limit either. The default target applies only if the service has no other scaling target.",
       example: '50',
       default: String(defaults.cpu),
     },

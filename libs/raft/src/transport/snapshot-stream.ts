@@ -50,7 +50,7 @@ export async function writeSnapshotStream(
     await write({ $case: 'header', header: { hello, message, id: snapshot.id } });
     const begin = await answer();
     if (begin.$case !== 'wanted')
-      throw protocolError(`expected the number of the first snapshot chunk to send, got ${begin.$case}`);
+      throw protocolError(`expected the receiver to request a snapshot chunk, got ${begin.$case}`);
     for (let number = begin.wanted; ; number++) {
       const chunk = await snapshot.read(number);
       if (chunk === undefined) break;

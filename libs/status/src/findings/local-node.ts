@@ -21,7 +21,7 @@ export function noNode({ socket, reason, hasService, localClusters }: NoNodeFact
     ? 'systemctl start enxame'
     : 'enxame daemon   # or install the package, which includes a systemd service';
   const local = localClusters.map(
-    (path) => `DOCKER_HOST=unix://${path} enxame status   # or check this local cluster instead`,
+    (path) => `DOCKER_HOST=unix://${path} enxame status   # or check the local cluster at this socket`,
   );
   return [problem(what, sudo + start, ...local)];
 }
