@@ -350,7 +350,7 @@ describe('the dashboard', function () {
     await viewer.goto(await loginLink(cluster, 'viewer'));
     await viewer.getByRole('link', { name: 'Services', exact: true }).click();
     await button('Scale: shop_web', viewer).and(viewer.locator('[aria-disabled=true]')).press('Enter');
-    await shows('This needs the role operator, and you are logged in as viewer.', viewer);
+    await shows('This needs the operator role, and you are logged in as viewer.', viewer);
     const { items } = await inspect<{ items: { name: string; role: string }[] }>('/enxame/v1/tokens');
     await cluster.ask(1, 'DELETE', `/enxame/v1/tokens/${items.find(({ role }) => role === 'viewer')?.name}`);
     await shows('Your session has ended', viewer);

@@ -112,11 +112,13 @@ describe('rollouts', function () {
     await update('-d', '--image', 'enxame/demo:1', ...labels('--label-add', 'rollout=blue-green'), 'tcp');
     await reaches('tcp', 'waiting');
     expect(await shareAt(port), 'the green tasks get nothing before the switch').to.equal(1);
-    expect((await enxame('rollout', 'abort', 'tcp')).stdout).to.include('Rolling back service tcp to spec 2');
+    expect((await enxame('rollout', 'abort', 'tcp')).stdout).to.include(
+      'Rolling back service tcp to revision 2',
+    );
     expect((await enxame('rollout', 'status', '--watch', 'tcp')).code).to.equal(1);
     expect((await enxame('rollout', 'history', 'tcp')).stdout)
       .to.match(/3 .* root +rolled back +Image: enxame\/demo:2 -> enxame\/demo:1/)
-      .and.include('Spec 3: aborted by root');
+      .and.include('Revision 3: aborted by root');
   });
 
   it("roll a stack's service once when its config and secret change, and undo gets the old content", async () => {

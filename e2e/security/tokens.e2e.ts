@@ -133,7 +133,7 @@ describe('API tokens', function () {
     expect(succeeded(await login(fingerprint))).to.include('as reader (viewer)');
     expect(await reader.docker('node', 'ls', '-q')).to.have.length(3 * 26 - 1);
     expect((await reader.try(['swarm', 'join-token', '-q', 'manager'])).stdout).to.not.include('SWMTKN');
-    expect((await reader.enxame(['token', 'ls'])).stderr).to.include('needs the role admin');
+    expect((await reader.enxame(['token', 'ls'])).stderr).to.include('needs the admin role');
   });
 
   it('let a CI job deploy and update its stack, and exec into it on another node', async () => {
@@ -168,9 +168,9 @@ describe('API tokens', function () {
     ] as const)
       await ci.refused(`permission denied: token ci (deployer) ${reason}`, deploy, file);
     await ci.refused('privileged exec', ['exec', '--privileged', await containerOf('shop_web'), 'true']);
-    await ci.refused('needs the role admin', ['run', '--rm', busyboxImage, 'true']);
-    await ci.refused('needs the role admin', ['volume', 'create', 'shop_x']);
-    await ci.refused('needs the role admin', ['plugin', 'ls']);
+    await ci.refused('needs the admin role', ['run', '--rm', busyboxImage, 'true']);
+    await ci.refused('needs the admin role', ['volume', 'create', 'shop_x']);
+    await ci.refused('needs the admin role', ['plugin', 'ls']);
     await ci.refused('limited to stack shop', [...deploy.slice(0, -1), 'blog'], stack());
   });
 
@@ -202,12 +202,12 @@ describe('API tokens', function () {
     const build = ['build', '-t', 'shop_web:2', '-'];
     succeeded(await ci.try(build, `FROM ${busyboxImage}\nRUN echo built > /built\n`));
     await ci.refused(
-      '--network=host needs the role admin',
+      '--network=host needs the admin role',
       build,
       `FROM ${busyboxImage}\nRUN --network=host true\n`,
     );
     await ci.refused(
-      'ADD from a URL needs the role admin',
+      'ADD from a URL needs the admin role',
       build,
       `FROM ${busyboxImage}\nADD ${urlOf(other)}/_ping /x\n`,
     );
@@ -229,7 +229,7 @@ describe('API tokens', function () {
     await operator.docker('service', 'rollback', '-d', 'shop_web');
     await operator.docker('service', 'update', '-d', '--force', 'shop_web');
     await operator.refused('may only scale', ['service', 'update', '-d', '--env-add', 'A=1', 'shop_web']);
-    await operator.refused('needs the role deployer', ['exec', container, 'true']);
+    await operator.refused('needs the deployer role', ['exec', container, 'true']);
     expect(await cluster.docker(environment)).to.equal('[PASSWORD=hunter2 RELEASE=second]');
     await eventually('the restart', 90_000, async () => (await containerOf('shop_web')) !== container);
   });

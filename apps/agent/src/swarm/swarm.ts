@@ -222,7 +222,7 @@ export class Swarm {
         throw new EnxameError(
           'failed-precondition',
           'encryption of all traffic between nodes needs WireGuard, which this node does not have. ' +
-            'Install the wireguard-tools package and the kernel module, then restart enxame',
+            'Install wireguard-tools and the WireGuard kernel module, then restart enxame',
         );
       const { address, port, dataPath } = this.#clusterAddress(request);
       await this.#joinCluster({ membership, address, clusterPort: port, managers: [], ...dataPath }, {});

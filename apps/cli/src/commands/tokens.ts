@@ -67,7 +67,7 @@ export function addTokenCommands(program: CliCommand): void {
         'fingerprint',
       ),
     )
-    .option('--no-use', 'Do not switch to the context')
+    .option('--no-use', 'Create the Docker context without switching to it')
     .example('enxame login https://manager.example.com:7443')
     .example('enxame login https://10.0.1.11:7443 --name production < token.txt')
     .action(login);

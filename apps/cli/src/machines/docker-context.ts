@@ -100,7 +100,7 @@ async function findUsableHost(urls: readonly string[]): Promise<{ host: string }
       failure ??= error instanceof UserError ? error.message : describeError(error);
     }
   }
-  return { failure: failure ?? 'the docker command does not reach Enxame on any manager' };
+  return { failure: failure ?? 'the docker command cannot reach Enxame on any of the managers' };
 }
 
 const isNoisy = (url: string): boolean => hasNoisyLogin(sshArgumentsOf(url));

@@ -79,7 +79,7 @@ export function downtimeNotice({ graceSeconds, volumes, services, containers }: 
     : '';
   return (
     "dockerd's containers keep running while the data is copied. Then expect a few seconds of downtime" +
-    `${copies}. A program that ignores its stop signal adds up to ${Math.ceil(graceSeconds)} more seconds.`
+    `${copies}. If a program ignores its stop signal, the downtime can be up to ${Math.ceil(graceSeconds)} seconds longer.`
   );
 }
 

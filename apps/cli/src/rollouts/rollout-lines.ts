@@ -26,7 +26,7 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
     ...aligned([
       [
         'Service:',
-        `${service}, spec ${number}${restores === undefined ? '' : ` (same as spec ${restores})`}`,
+        `${service}, revision ${number}${restores === undefined ? '' : ` (same as revision ${restores})`}`,
       ],
       ['State:', state.replace('-', ' ')],
       ['Message:', printable(message)],
@@ -66,16 +66,16 @@ export function historyLines(entries: readonly Entry[]): string[] {
     ];
   });
   const reasons = entries.flatMap(({ number, reason }) =>
-    reason ? printable(`Spec ${number}: ${reason}`) : [],
+    reason ? printable(`Revision ${number}: ${reason}`) : [],
   );
   return [
-    ...aligned([['SPEC', 'TIME (UTC)', 'AUTHOR', 'OUTCOME', 'CHANGES'], ...rows]),
+    ...aligned([['REVISION', 'TIME (UTC)', 'AUTHOR', 'OUTCOME', 'CHANGES'], ...rows]),
     ...(reasons.length === 0 ? [] : ['', ...reasons]),
   ];
 }
 
 function changesOf({ differences, restores, image }: Entry): string[] {
-  if (restores !== undefined) return [`back to spec ${restores}`];
+  if (restores !== undefined) return [`back to revision ${restores}`];
   if (differences.length === 0) return image === undefined ? [] : [`Image: ${shortened(image)}`];
   const changes = differences.slice(0, changesShownMax).map(({ field, before, after }) => {
     if (before === undefined) return `+ ${field}: ${shortened(after ?? '')}`;

@@ -54,7 +54,7 @@ export async function undo(service: string, { to, json }: Output & { to?: number
 function report(action: string, rollout: Rollout, { json }: Output): void {
   if (json) return printJson(rollout);
   const { service, restores } = rollout;
-  const target = restores === undefined ? '' : ` to spec ${restores}`;
+  const target = restores === undefined ? '' : ` to revision ${restores}`;
   console.log(
     `${action} service ${service}${target}. To follow the progress: enxame rollout status --watch ${service}`,
   );

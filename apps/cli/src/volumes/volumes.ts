@@ -62,7 +62,7 @@ export async function cancelMove(name: string): Promise<void> {
 export async function forgetVolume(name: string): Promise<void> {
   await apiClient().call('forgetVolumeLocation', { params: { name } });
   console.log(
-    `Forgot the location of volume ${name}. Its new location will be the node where a task is using it now or, if there is none, the node where a task next uses it.`,
+    `Forgot the location of volume ${name}. If a task is using the volume now, that task's node becomes the new location. Otherwise, the next task to use the volume sets the location.`,
   );
 }
 

@@ -75,5 +75,5 @@ export function refusalFor(needed: Role): string | undefined {
   const role = identity.value?.role ?? 'viewer';
   return roles.indexOf(role) >= roles.indexOf(needed)
     ? undefined
-    : `This needs the role ${needed}, and you are logged in as ${role}.`;
+    : `This needs the ${needed} role, and you are logged in as ${role}.`;
 }

@@ -21,7 +21,7 @@ export const autoscalingLabels: LabelGroup = {
       throw invalidLabel(
         scaleLabel,
         range,
-        `only a request through the gateway can start a service that has scaled to zero, but this service has no gateway route. ${advice}, or use a minimum of 1`,
+        `scaling to zero needs a gateway route, so that a request can start the service again. This service has no gateway route. ${advice}, or use a minimum of 1`,
       );
     if (requests !== undefined)
       throw invalidLabel(

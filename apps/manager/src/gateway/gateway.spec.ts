@@ -196,7 +196,7 @@ describe('the gateway on a manager', function () {
       [router(ownHost, { 'routers.r.service': 'bank' }), 'not defined in the same labels'],
       [router(ownHost, { 'middlewares.guard.compress': 'true' }), 'define the Traefik middleware guard'],
       [auth('http://bank_web/private'), "give the full name of a service in the token's stacks"],
-      [auth('http://localhost:9323/'), 'a host that is not a service needs the role admin'],
+      [auth('http://localhost:9323/'), 'a host that is not a service needs the admin role'],
     ];
 
     beforeEach(async () => {

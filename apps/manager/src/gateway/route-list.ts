@@ -88,7 +88,8 @@ function reachOf(
   return isUnreachable
     ? {
         tasks,
-        error: "the tasks are only on their nodes' local networks. Attach the service to an overlay network",
+        error:
+          "the gateway cannot reach the tasks, because they are only on their nodes' local networks. Attach the service to an overlay network",
       }
     : { tasks };
 }

@@ -37,7 +37,7 @@ export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: Route
     const name = serviceNameIn(address);
     // The node sends this request, so any other host could be the node itself or its cloud's metadata service.
     if (name === undefined)
-      return `use forward auth at ${new URL(address).host}: forward auth to a host that is not a service needs the role admin`;
+      return `use forward auth at ${new URL(address).host}: forward auth to a host that is not a service needs the admin role`;
     if (scope?.hasServiceName(name) === false)
       return `use forward auth at ${name}: give the full name of a service in the token's stacks, such as STACK_${name}`;
   }

@@ -117,7 +117,7 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
     if (!hasRoomFor({ ...pair, ipv6Subnet: IPRange ?? Subnet ?? '' }, length))
       throw new EnxameError(
         'invalid-argument',
-        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} has fewer addresses than the IPv4 subnet${number === 0 ? '' : 's'}, but needs at least as many: use a prefix length of /${96 + length} or shorter`,
+        `invalid IPAM.Config: subnet ${IPRange ?? Subnet} is too small: it needs at least as many addresses as the IPv4 subnet${number === 0 ? '' : 's'}. Use a prefix length of /${96 + length} or shorter`,
       );
   }
   // The allocator looks once more: another network may be made at the same moment.

@@ -27,7 +27,7 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
     state === undefined ? history.at(-1)!.outcome === 'in-progress' : ['updating', 'paused'].includes(state);
   if (!isUnfinished) {
     throw refusal(
-      `service ${spec.Name} has no update to abort. To go back to an earlier spec, run "enxame rollout undo ${spec.Name}"`,
+      `service ${spec.Name} has no update to abort. To go back to an earlier revision, run "enxame rollout undo ${spec.Name}"`,
     );
   }
   // Scaling during an ordinary update has overwritten the previous spec.
@@ -43,14 +43,14 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
     const numbers = history.map(({ number }) => number).join(', ');
     throw new EnxameError(
       'not-found',
-      `service ${name} has no spec ${to} in its history. Available specs: ${numbers}`,
+      `service ${name} has no revision ${to} in its history. Available revisions: ${numbers}`,
     );
   }
   if (entry === history.at(-1))
-    throw refusal(`nothing to undo: spec ${to} is the current spec of service ${name}`);
+    throw refusal(`nothing to undo: revision ${to} is the current revision of service ${name}`);
   for (const { Target = '' } of entry.spec.TaskTemplate.Networks ?? []) {
     if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
-      throw refusal(`spec ${entry.number} of service ${name} uses network ${Target}, which was removed`);
+      throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
   }
   return { spec: withScaleOf(service.spec, entry.spec), action: 'undone' };
 }
@@ -58,7 +58,9 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
 function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {
   const entry = lastGoodEntry(history);
   if (entry !== undefined) return entry;
-  throw refusal(`service ${name} has no earlier spec that succeeded. See "enxame rollout history ${name}"`);
+  throw refusal(
+    `service ${name} has no earlier revision that succeeded. See "enxame rollout history ${name}"`,
+  );
 }
 
 function refusal(message: string): EnxameError {

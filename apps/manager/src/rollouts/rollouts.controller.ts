@@ -32,7 +32,7 @@ export class RolloutsController {
 
   @Get('history')
   @Permission('viewer', { scoped: true })
-  @Operation({ summary: "List the last ten versions of a service's spec", response: HistoryDto })
+  @Operation({ summary: "List a service's last ten revisions", response: HistoryDto })
   listServiceHistory(@Caller() access: Access, @Param('service') reference: string): HistoryDto {
     return presentHistory(access, this.store.view(), this.#find(access, reference));
   }
@@ -61,7 +61,7 @@ export class RolloutsController {
   @Post('rollout/undo')
   @HttpCode(200)
   @Permission('operator', { scoped: true })
-  @Operation({ summary: 'Roll back a service to an earlier spec from its history', response: RolloutDto })
+  @Operation({ summary: 'Roll back a service to an earlier revision from its history', response: RolloutDto })
   async undoRollout(
     @Caller() access: Access,
     @Param('service') reference: string,

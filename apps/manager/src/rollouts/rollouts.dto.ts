@@ -25,8 +25,8 @@ export class RolloutStepDto {
 
 export class RolloutDto {
   @Field('string') service!: string;
-  @Field('integer', { description: "The current spec's number in the history" }) number!: number;
-  @Field('integer', { optional: true, description: 'The number of the spec that a rollback restored' })
+  @Field('integer', { description: 'The number of the current revision' }) number!: number;
+  @Field('integer', { optional: true, description: 'The number of the revision that a rollback restored' })
   restores?: number;
   @Field('string', {
     values: states,
@@ -37,9 +37,10 @@ export class RolloutDto {
   @Field('string', { optional: true, values: ['canary', 'blue-green'] }) strategy?: string;
   @Field('integer', { optional: true, description: "The new version's share while the traffic is split" })
   percent?: number;
-  @Field('integer', { description: 'The number of running tasks that use the current spec' })
+  @Field('integer', { description: 'The number of running tasks that use the current revision' })
   updatedTasks!: number;
-  @Field('integer', { description: 'The number of running tasks that use other specs' }) oldTasks!: number;
+  @Field('integer', { description: 'The number of running tasks that use other revisions' })
+  oldTasks!: number;
   @Field('string', { optional: true, description: 'When the rollout started, in RFC 3339 format' })
   startedAt?: string;
   @Field('string', { optional: true, description: 'When the current step ends, in RFC 3339 format' })
@@ -65,17 +66,17 @@ export class SpecDifferenceDto {
 
 export class HistoryEntryDto {
   @Field('integer') number!: number;
-  @Field('string', { description: 'When the entry was created, in RFC 3339 format' }) time!: string;
+  @Field('string', { description: 'When the revision was created, in RFC 3339 format' }) time!: string;
   @Field('string', { optional: true, description: 'Who made the change: `root`, `token NAME` or `enxame`' })
   author?: string;
   @Field('string', { values: outcomes }) outcome!: (typeof outcomes)[number];
   @Field('string', { optional: true, description: 'Why the update failed or was rolled back' })
   reason?: string;
-  @Field('integer', { optional: true, description: 'The number of the entry that this rollback restored' })
+  @Field('integer', { optional: true, description: 'The number of the revision that this rollback restored' })
   restores?: number;
   @Field('string', { optional: true }) image?: string;
   @Field([SpecDifferenceDto], {
-    description: 'The differences from the previous entry. Empty for the oldest entry',
+    description: 'The differences from the previous revision. Empty for the oldest revision',
   })
   differences!: SpecDifferenceDto[];
   @Field([RolloutStepDto]) steps!: RolloutStepDto[];
@@ -83,7 +84,7 @@ export class HistoryEntryDto {
 
 export class HistoryDto {
   @Field([HistoryEntryDto], {
-    description: 'The history entries, oldest first. The last entry is the current spec',
+    description: 'The revisions, oldest first. The last one is the current revision',
   })
   entries!: HistoryEntryDto[];
 }
@@ -92,7 +93,7 @@ export class UndoRequestDto {
   @Field('integer', {
     optional: true,
     min: 1,
-    description: 'The number of the history entry to roll back to. Defaults to the last good spec',
+    description: 'The number of the revision to roll back to. Defaults to the last revision that succeeded',
   })
   to?: number;
 }

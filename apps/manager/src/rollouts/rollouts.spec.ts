@@ -93,7 +93,7 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     ]);
     await command('undo');
     expect(image()).to.equal('web:1');
-    expect(JSON.stringify((await command('undo')).body)).to.include('no earlier spec that succeeded');
+    expect(JSON.stringify((await command('undo')).body)).to.include('no earlier revision that succeeded');
     await command('undo', { to: 4 });
     expect(image()).to.equal('web:4');
     expect((await command('undo', { to: 99 })).status).to.equal(404);

@@ -49,7 +49,7 @@ export class TokensController {
     if (stacks?.length === 0)
       throw invalidArgument('invalid stacks: list at least one stack, or omit the field');
     if (stacks !== undefined && role === 'admin')
-      throw invalidArgument('an admin token cannot be limited to stacks: use the role deployer');
+      throw invalidArgument('an admin token cannot be limited to stacks: use the deployer role');
     const root = requireCluster(this.store.view()).rootCa.certificatePem;
     const secret = createApiToken(root, this.randomBytes(apiTokenSecretBytes));
     const createdAtMs = this.clock.nowMs();

@@ -138,7 +138,7 @@ async function itemsOf(
   if (step.request.confinement !== undefined && kind === 'ADD' && (place !== undefined || isUrl(path)))
     throw new EnxameError(
       'forbidden',
-      'ADD from a URL needs the role admin: download the file in a RUN step instead',
+      'ADD from a URL needs the admin role: download the file in a RUN step instead',
     );
   if (place !== undefined) {
     const { keepGitDir } = instruction;

@@ -28,7 +28,7 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
   const { instruction, state, request } = step;
   const { command, heredocs, mounts: asked, network, isInsecure = false } = instruction;
   if (request.confinement !== undefined && network === 'host')
-    throw new EnxameError('forbidden', 'RUN --network=host needs the role admin');
+    throw new EnxameError('forbidden', 'RUN --network=host needs the admin role');
   const [document] = heredocs;
   const isScript =
     document !== undefined && command.kind === 'shell' && heredocOpenedBy(command.line.trim()) !== undefined;

@@ -27,7 +27,7 @@ export function requirePermission(access: Access, { role, scoped }: RoutePermiss
   if (role === 'local')
     throw forbidden(access, `may not call ${route}: this route is only for the node's internal use`);
   if (!hasRole(access, role))
-    throw forbidden(access, `may not call ${route}: this request needs the role ${role}`);
+    throw forbidden(access, `may not call ${route}: this request needs the ${role} role`);
   if (access.stacks !== undefined && !scoped)
     throw forbidden(access, `is limited to ${describeStacks(access)}, and ${route} covers the whole cluster`);
 }

@@ -66,7 +66,7 @@ export class TokenGate {
     const hint = needsBuildkit(exchange) ? '. Build with DOCKER_BUILDKIT=0' : '';
     throw forbidden(
       access,
-      `may not call ${exchange.request.method} ${exchange.path}: this request needs the role admin${hint}`,
+      `may not call ${exchange.request.method} ${exchange.path}: this request needs the admin role${hint}`,
     );
   }
 }

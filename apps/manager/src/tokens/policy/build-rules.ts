@@ -31,12 +31,12 @@ export function confinedBuildQuery(
     else if (name === 'version' && value === '2')
       throw forbidden(
         access,
-        'may not use BuildKit, which needs the role admin. Build with DOCKER_BUILDKIT=0',
+        'may not use BuildKit, which needs the admin role. Build with DOCKER_BUILDKIT=0',
       );
     else if (!unset.includes(value))
       throw forbidden(
         access,
-        `may not set the build option ${name} to this value: that needs the role admin`,
+        `may not set the build option ${name} to this value: that needs the admin role`,
       );
   }
   const tags = query.getAll('t').filter((tag) => tag !== '');

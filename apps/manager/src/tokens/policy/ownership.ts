@@ -102,7 +102,7 @@ export class Ownership {
       if (refusal !== undefined)
         throw forbidden(
           this.#access,
-          `may not ${action}: service ${service.spec.Name} uses it and has a setting that needs the role admin: ${refusal}`,
+          `may not ${action}: service ${service.spec.Name} uses it and has a setting that needs the admin role: ${refusal}`,
         );
     }
   }

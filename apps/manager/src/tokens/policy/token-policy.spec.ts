@@ -275,7 +275,7 @@ describe('what a token may write', function () {
     await addTask('proxy');
     expectRefusal(
       await create(deployer, volume('scripts')),
-      'service proxy uses it and has a setting that needs the role admin: a bind mount',
+      'service proxy uses it and has a setting that needs the admin role: a bind mount',
     );
     for (const line of ['POST /build?t=docker.io/library/proxy:4', 'POST /images/proxy/push'])
       expectRefusal(await api.call(deployer, line), 'service proxy uses it');

@@ -59,7 +59,7 @@ class TokenPolicy implements WritePolicy {
       if (onlyScales) return scaled;
       throw forbidden(
         this.#access,
-        'may only scale, restart and roll back: other updates need the role deployer',
+        'may only scale, restart and roll back: other updates need the deployer role',
       );
     }
     if (isDeepStrictEqual(wanted, permitted)) return scaled;
@@ -125,7 +125,7 @@ class TokenPolicy implements WritePolicy {
 
   #refuse(refusal: string | undefined): void {
     if (refusal !== undefined)
-      throw forbidden(this.#access, `may not use ${refusal}: this setting needs the role admin`);
+      throw forbidden(this.#access, `may not use ${refusal}: this setting needs the admin role`);
   }
 }
 
