@@ -273,23 +273,23 @@ export interface GatewayProblem {
 }
 
 export interface History {
-  /** The history entries, oldest first. The last entry is the current spec */
+  /** The revisions, oldest first. The last one is the current revision */
   entries: Array<HistoryEntry>;
 }
 
 export interface HistoryEntry {
   number: number;
-  /** When the entry was created, in RFC 3339 format */
+  /** When the revision was created, in RFC 3339 format */
   time: string;
   /** Who made the change: `root`, `token NAME` or `enxame` */
   author?: string;
   outcome: 'in-progress' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded';
   /** Why the update failed or was rolled back */
   reason?: string;
-  /** The number of the entry that this rollback restored */
+  /** The number of the revision that this rollback restored */
   restores?: number;
   image?: string;
-  /** The differences from the previous entry. Empty for the oldest entry */
+  /** The differences from the previous revision. Empty for the oldest revision */
   differences: Array<SpecDifference>;
   steps: Array<RolloutStep>;
 }
@@ -415,9 +415,9 @@ export interface RebalanceStatus {
 
 export interface Rollout {
   service: string;
-  /** The current spec's number in the history */
+  /** The number of the current revision */
   number: number;
-  /** The number of the spec that a rollback restored */
+  /** The number of the revision that a rollback restored */
   restores?: number;
   /** The rollout's state. `waiting` means that the rollout is waiting for a manual promotion */
   state: 'in-progress' | 'waiting' | 'completed' | 'rolling-back' | 'rolled-back' | 'paused';
@@ -425,9 +425,9 @@ export interface Rollout {
   strategy?: 'canary' | 'blue-green';
   /** The new version's share while the traffic is split */
   percent?: number;
-  /** The number of running tasks that use the current spec */
+  /** The number of running tasks that use the current revision */
   updatedTasks: number;
-  /** The number of running tasks that use other specs */
+  /** The number of running tasks that use other revisions */
   oldTasks: number;
   /** When the rollout started, in RFC 3339 format */
   startedAt?: string;
@@ -692,7 +692,7 @@ export interface Traffic {
 }
 
 export interface UndoRequest {
-  /** The number of the history entry to roll back to. Defaults to the last good spec */
+  /** The number of the revision to roll back to. Defaults to the last revision that succeeded */
   to?: number;
 }
 
@@ -994,7 +994,7 @@ export interface Operations {
     };
     response: Explanation;
   };
-  /** List the last ten versions of a service's spec */
+  /** List a service's last ten revisions */
   listServiceHistory: {
     request: {
       params: {
@@ -1021,7 +1021,7 @@ export interface Operations {
     };
     response: Rollout;
   };
-  /** Roll back a service to an earlier spec from its history */
+  /** Roll back a service to an earlier revision from its history */
   undoRollout: {
     request: {
       params: {
