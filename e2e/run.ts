@@ -1,5 +1,5 @@
 /**
- * Runs a suite of `suites.ts`, or single parts: `node dist/e2e/run.js quick`, `node dist/e2e/run.js unit`. The last line is
+ * Runs a suite of `suites.ts`, or single parts: `node dist/e2e/run.js quick`, `node dist/e2e/run.js unit-libs`. The last line is
  * `N passed, N failed`.
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -69,9 +69,11 @@ const parts: Record<string, (output: Output) => Promise<Totals>> = {
     check('dashboard-types', [node, typesCommand[0]!, '-p', 'apps/dashboard'], output),
   lint: (output) => check('lint', [node, 'node_modules/oxlint/bin/oxlint', '--deny-warnings'], output),
   format: (output) => check('format', [node, 'node_modules/@biomejs/biome/bin/biome', 'format', '.'], output),
-  unit: (output) =>
+  'unit-apps': (output) =>
+    mocha({ files: ['dist/apps/**/*.spec.js', 'dist/e2e/**/*.spec.js'], timeoutMs: 20_000, output }),
+  'unit-libs': (output) =>
     mocha({
-      files: ['dist/apps/**/*.spec.js', 'dist/libs/**/*.spec.js', 'dist/e2e/**/*.spec.js'],
+      files: ['dist/libs/**/*.spec.js'],
       except: [simulation, networkSpecs],
       timeoutMs: 20_000,
       output,

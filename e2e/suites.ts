@@ -23,7 +23,7 @@ export type Suite = readonly (readonly (readonly string[])[])[];
 export const suites: Record<'quick' | 'slow', Suite> = {
   quick: [
     [['types'], ['lint', 'script-types', 'dashboard-types', 'format']],
-    [['unit'], ['simulation', 'unit-network']],
+    [['unit-libs'], ['unit-apps'], ['simulation', 'unit-network']],
     [['e2e-main']],
   ],
   slow: [[['stock-server'], ['v2', 'v2-network']], [['e2e-rest']]],
