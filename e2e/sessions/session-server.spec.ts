@@ -488,7 +488,7 @@ describe('sessions', () => {
     await until('connected', () => worker.client.connected);
     const call = (takesOver: boolean) => (): void =>
       worker.client.leaderIs(`localhost:${port}`, { atMs: 5, takesOver });
-    expect(call(false)).to.throw('this node belongs to is still running');
+    expect(call(false)).to.throw('its own copy, which is still running');
     expect(worker.client.connected).to.equal(true);
 
     // The same server plays the restored manager, at an address that the node knows.

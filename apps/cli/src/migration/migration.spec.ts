@@ -150,7 +150,7 @@ describe('migration', () => {
     const said = differences(made, old, '/run/enxame/docker.sock').join('\n');
     expect(said).to.contain('trial: stays on dockerd').and.to.contain('unused: this secret is skipped');
     expect(said).to.contain('2387/tcp');
-    expect(downtimeNotice(made)).to.contain('up to 30 more');
+    expect(downtimeNotice(made)).to.contain('up to 30 seconds longer');
   });
 
   const many = { ...old, swarm: { ...old.swarm!, nodes: 3 } };

@@ -149,7 +149,7 @@ describe('certificates in the manager', function () {
       [{ resolver: '127.0.0.1:0' }, 'invalid resolver'],
       [{ dnsProvider: '--help' }, 'code of a provider'],
       [{ dnsCredentials: { A: 'b' } }, 'need a DNS provider'],
-      [{ dnsProvider: 'exec', dnsCredentials: { 'A B': 'c' } }, 'environment variables'],
+      [{ dnsProvider: 'exec', dnsCredentials: { 'A B': 'c' } }, 'valid environment variable name'],
     ];
     for (const [wrong, reason] of cases) {
       const { status, body } = await api.local.call('PUT', acmePath, { ...account, ...wrong });

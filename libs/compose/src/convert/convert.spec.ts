@@ -207,7 +207,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ['network_mode: service:vpn', "cannot share another container's namespace"],
       ['depends_on: [web]', 'dependencies form a cycle: web -> web'],
       ['depends_on: {db: {condition: service_healthy}}', 'service "db" is not defined'],
-      ['build: {ssh: [default]}', 'services.web.build.ssh: not supported'],
+      ['build: {ssh: [default]}', 'services.web.build.ssh: "enxame deploy" cannot build with this option'],
     ];
     const built = stackOf({ 'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]'), ...large });
     expect(warningsOf(built)[0]).to.include('./site is too large to send to the nodes');

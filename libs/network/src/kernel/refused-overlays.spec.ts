@@ -93,7 +93,7 @@ describe('overlay devices that the kernel refuses', function () {
     await node.send({ verb: 'apply', program });
     expect(await place('net-taken', '10.77.0.5')).to.equal('10.77.0.5');
     expect(await place('net-free', '10.78.0.5')).to.match(
-      /^network free is not available on this node: a local network/,
+      /^network free is not available on this node: its subnet \S+ overlaps a local network/,
     );
     await node.send({ verb: 'applyLocal', program: { networks: [], endpoints: [] } });
     expect(await place('net-free', '10.78.0.5')).to.equal('10.78.0.5');
