@@ -39,6 +39,12 @@ def run_and_output():
 
 
 @case
+def network_disabled_leaves_only_loopback():
+    for mode in ("bridge", "host"):
+        assert run("ls /sys/class/net", network_disabled=True, network_mode=mode, remove=True).split() == [b"lo"]
+
+
+@case
 def container_error_has_exit_status():
     try:
         run("false", remove=True)

@@ -82,6 +82,12 @@ export function checkedRequest(places: EnginePlaces, raw: unknown): ContainerCre
   return body;
 }
 
+/** As in Docker, `NetworkDisabled` leaves a container with only loopback, whatever networks the request names. */
+function applyNetworkDisabled(body: ContainerCreateDto): ContainerCreateDto {
+  if (body.NetworkDisabled !== true) return body;
+  return { ...body, NetworkingConfig: {}, HostConfig: { ...body.HostConfig, NetworkMode: 'none' } };
+}
+
 /** Makes a container as the body of Docker's create asks. */
 export async function createContainer(
   deps: ContainerRouteDependencies,
@@ -90,7 +96,7 @@ export async function createContainer(
 ): Promise<{ id: ContainerId; warnings: string[] }> {
   const { images, volumes, runtime } = deps;
   const node = options.isBuildStep ? forBuildSteps(deps.node ?? {}) : (deps.node ?? {});
-  const body = checkedRequest(deps, withNodeDefaults(raw, node));
+  const body = applyNetworkDisabled(checkedRequest(deps, withNodeDefaults(raw, node)));
   await othersAreAnswered();
   const host = body.HostConfig ?? {};
   const reference = body.Image ?? '';
