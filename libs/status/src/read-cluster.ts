@@ -76,7 +76,7 @@ export async function readCluster(
       nodes?.map((node) => nodeFacts(node, byId.get(node.ID))) ?? gathered.nodes.map(withoutLeader)
     ).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
-    ...(nodes === undefined ? { leaderFault: leaderFault || 'the leader is not responding' } : {}),
+    ...(nodes === undefined ? { leaderFault: leaderFault || 'the last known leader is not responding' } : {}),
     ...(volumes && { volumeLocations: volumes.locations }),
     ...(routes && { routes }),
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,

@@ -187,7 +187,7 @@ export class CertificateRenewer {
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
         throw new EnxameError(
           'conflict',
-          `manager ${target} and this node are in different copies of the cluster, because the cluster was restored from a backup`,
+          `restoring a backup created a second copy of the cluster, and manager ${target} is not in the same copy as this node`,
         );
       }
       const fault = notYetValid(`the certificate from ${target}`, pems.certificatePem, nowMs());

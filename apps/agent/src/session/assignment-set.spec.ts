@@ -45,7 +45,7 @@ describe('assignment set', () => {
     set.apply({ generation: 5, complete: true, put: [peer('a')], changes: [], remove: [] });
     for (const generation of [4, 5]) {
       expect(() => set.apply({ generation, complete: true, put: [], changes: [], remove: [] })).to.throw(
-        'after generation 5',
+        'after update 5',
       );
     }
     expect(set.tables.peer.size).to.equal(1);

@@ -57,7 +57,7 @@ export class AssignmentSet {
     if (delta.generation <= this.#generation) {
       throw new EnxameError(
         'failed-precondition',
-        `the leader's updates arrived out of order: received assignment generation ${delta.generation} after generation ${this.#generation}`,
+        `the leader's updates arrived out of order: this node received update ${delta.generation} after update ${this.#generation}`,
       );
     }
     this.#generation = delta.generation;

@@ -31,7 +31,7 @@ import { registerMessage, takeDirectives, type SessionClientOptions } from './se
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
-  'the manager and this node are in different copies of the cluster, because the cluster was restored from a backup. This node stays in its own copy, which is still running';
+  'restoring a backup created a second copy of the cluster, and the manager is not in the same copy as this node. This node stays in its own copy, which is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;

@@ -85,7 +85,10 @@ export function parseRemoteAddress(text: string): string {
   const { host, port } = splitPort(text, words);
   const address = ipOf(host);
   if (address === undefined && !/^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,252})$/.test(host)) {
-    throw new EnxameError('invalid-argument', `${words}: must be an IP address or host name with a port`);
+    throw new EnxameError(
+      'invalid-argument',
+      `${words}: must be an IP address or host name, with an optional port`,
+    );
   }
   return joinHostPort(address ?? host, port ?? clusterPortDefault);
 }

@@ -73,7 +73,7 @@ function checkExternalCas(spec: SwarmInitDto['Spec']): void {
   if (position < 0) return;
   throw new EnxameError(
     'invalid-argument',
-    `invalid CAConfig.ExternalCAs[${position}]: CACert is missing, so the cluster would generate a root key that the external CA ` +
+    `invalid CAConfig.ExternalCAs[${position}]: CACert is missing. Without it, the cluster would generate its own root key, which the external CA ` +
       'does not have. Create the cluster without an external CA, then run: docker swarm ca ' +
       '--rotate --ca-cert ROOT.pem --external-ca protocol=cfssl,url=URL',
   );

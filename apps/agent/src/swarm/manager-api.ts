@@ -121,7 +121,7 @@ function checked({ status, body }: ManagerAnswer): unknown {
   if (status < 300) return body;
   const { message } = (body ?? {}) as { message?: string };
   const code = status === 400 ? 'invalid-argument' : status === 501 ? 'not-implemented' : 'unavailable';
-  throw new EnxameError(code, message ?? `the manager returned status ${status}`);
+  throw new EnxameError(code, message ?? `the manager returned HTTP status ${status}`);
 }
 
 /** Docker's CLI sends every field; what is zero was not asked for. Undefined when nothing is left. */

@@ -315,7 +315,7 @@ export class Swarm {
     if (chosen.port === config.enginePort) {
       throw new EnxameError(
         'invalid-argument',
-        `port ${chosen.port} is reserved for requests from other nodes (the engine port). Choose another port`,
+        `port ${chosen.port} is reserved for API requests between nodes. Choose another port`,
       );
     }
     const dataPathAddress = resolveDataPathAddress(request.DataPathAddr ?? '', {

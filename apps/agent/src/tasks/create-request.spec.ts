@@ -180,7 +180,7 @@ describe('a task as a create request', () => {
     [
       'what the service decides',
       () => hostConfigOf(label({ AutoRemove: true })),
-      'AutoRemove must be set in the service spec',
+      'AutoRemove is not allowed',
     ],
     [
       'a typo in the label',

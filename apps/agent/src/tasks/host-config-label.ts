@@ -17,7 +17,8 @@ export function withLabel(own: HostConfigDto, label: string | undefined): HostCo
   if (label === undefined || label.trim() === '') return own;
   const whole: Record<string, unknown> = { ...own };
   for (const [name, value] of Object.entries(fieldsOf(label))) {
-    if (ofService.includes(name)) throw invalid(`${name} must be set in the service spec instead`);
+    if (ofService.includes(name))
+      throw invalid(`${name} is not allowed, because the service controls this setting`);
     if (!hostConfigNames.includes(name)) throw invalid(`${name} is not a HostConfig field`);
     const had = whole[name];
     whole[name] = Array.isArray(had) && Array.isArray(value) ? [...had, ...(value as unknown[])] : value;

@@ -135,7 +135,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     withNodes(manager(1), silent(node(2, { state: 'unknown', silence: 'clock' }))),
     [
       [
-        `! The certificate of m2 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
+        `! The certificate of m2 is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
           "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.12 timedatectl set-ntp true',
@@ -148,7 +148,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       ['! The cluster has no leader at the moment: wrong clock'],
       [
-        `! The certificate of m1 is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
+        `! The certificate of m1 is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
           "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.",
         'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.11 timedatectl set-ntp true',

@@ -117,7 +117,7 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {
       const text =
-        `The certificate of ${node.name} is not valid yet: this manager's clock says ${new Date(nowMs).toISOString()}. ` +
+        `The certificate of ${node.name} is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
         "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.";
       return [
         problem(

@@ -26,7 +26,7 @@ function finding({ service, port, protocol, address, isKept }: PortConflict, hol
     : 'The service opened the port first, so IPv4 connections reach the service and not the other program';
   const found = problem(
     `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,
-    `docker service update --publish-rm TARGET/${protocol} --publish-add OTHER:TARGET/${protocol} ${service}   # or stop the other program, or change its port`,
+    `docker service update --publish-rm TARGET/${protocol} --publish-add NEW_PORT:TARGET/${protocol} ${service}   # TARGET is the container port. Or stop the other program, or change its port`,
   );
   // Clients outside never use a loopback address, so both get what is meant for them.
   return isKept && address?.startsWith('127.') ? { ...found, kind: 'advice' } : found;
