@@ -19,8 +19,8 @@ export function nodeOfState({ stateDir, config: file }: NodeChoice): NodeConfig 
   const { config } = machineNode({ file });
   if (stateDir === undefined || resolve(stateDir) === resolve(config.stateDir)) return config;
   throw new UserError(
-    `${stateDir} is not a node's state directory: it has no config.json. The state of ${file === undefined ? "this machine's node" : `the node configured in ${file}`} ` +
-      `is in ${config.stateDir}`,
+    `${stateDir} is not a node's state directory: it has no config.json. ${file === undefined ? "This machine's node" : `The node configured in ${file}`} ` +
+      `stores its state in ${config.stateDir}`,
   );
 }
 

@@ -6,7 +6,7 @@ export function addAutoscaleCommand(program: CliCommand): void {
   program
     .command('autoscale')
     .description(
-      'Show autoscaled services and their load. With a service name, also show its recent scaling changes',
+      'Show autoscaled services and their load. If you name a service, show its load and its recent scaling changes',
     )
     .argument('[service]', 'Service name or ID')
     .option('--json', 'Print JSON', false)

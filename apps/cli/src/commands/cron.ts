@@ -34,10 +34,12 @@ export function addCronCommands(program: CliCommand): void {
 
   cron
     .command('next')
-    .description('Print the next times that match a cron expression, in UTC. Works without a cluster')
+    .description(
+      'Print the next run times of a cron expression. Times are shown in UTC. Works without a cluster',
+    )
     .argument('<expression>', 'Cron expression, in quotes')
-    .option('--from <instant>', 'Start after this ISO 8601 time (default: now)')
-    .option('--count <number>', 'Number of matching times to list', wholeNumber, 5)
+    .option('--from <instant>', 'List run times after this date and time, in ISO 8601 format (default: now)')
+    .option('--count <number>', 'Number of run times to list', wholeNumber, 5)
     .option('--timezone <zone>', 'Time zone of the expression (default: UTC)')
     .option('--json', 'Print JSON', false)
     .example("enxame cron next '30 3 * * *' --timezone Europe/Lisbon --count 3")
@@ -46,10 +48,13 @@ export function addCronCommands(program: CliCommand): void {
   cron
     .command('swarm-cronjob')
     .description(
-      "Turn support for swarm-cronjob's labels (swarm.cronjob.*) on or off. Remove the swarm-cronjob service before you enable this support",
+      "Turn support for swarm-cronjob's labels (swarm.cronjob.*) on or off. Before you turn it on, remove the swarm-cronjob service so that jobs do not run twice",
     )
     .addArgument(new Argument('<setting>', 'on or off').choices(['on', 'off']))
-    .option('--timezone <zone>', 'Value of TZ in the swarm-cronjob service, if it was set')
+    .option(
+      '--timezone <zone>',
+      'Time zone for swarm.cronjob.* schedules. If you ran swarm-cronjob with the TZ variable, use the same value',
+    )
     .option('--json', 'Print JSON', false)
     .example('enxame cron swarm-cronjob on --timezone Europe/Paris')
     .action(setSwarmCronjob);

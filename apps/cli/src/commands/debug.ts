@@ -8,7 +8,9 @@ export function addDebugCommands(program: CliCommand): void {
     .command('debug')
     .description('Inspect the internals of a node')
     .command('loops')
-    .description("Show the last run, trigger and error of each of the leader's control loops")
+    .description(
+      "List the leader's control loops, such as autoscaling and rebalancing. Shows when each loop last ran, why it ran and whether it failed",
+    )
     .option('--json', 'Print JSON', false)
     .example('enxame debug loops')
     .action(showLoops);
@@ -21,9 +23,12 @@ export function addDebugCommands(program: CliCommand): void {
     .argument('<directory>', "The manager's Raft data directory")
     .option(
       '--key <file>',
-      'File with the storage keys (default: storage-keys.json next to the Raft data directory)',
+      'File with the keys that decrypt the Raft data (default: storage-keys.json next to the Raft data directory)',
     )
-    .option('--entries [from-to]', 'Also print the log entries, or a range of them')
+    .option(
+      '--entries [from-to]',
+      'Also print the Raft log entries. To print only some, give a range such as 100-120',
+    )
     .option('--json', 'Print JSON', false)
     .example('sudo enxame raft inspect /var/lib/enxame/raft --entries 100-120')
     .action(inspect);

@@ -29,10 +29,14 @@ export function addDeployCommand(program: CliCommand): void {
     .option('--profile <name>', 'Also deploy the services of this profile; repeatable', repeated)
     .option(
       '--dry-run',
-      'Show which fields would change and whether the tasks would fit on the nodes; change nothing',
+      'Show what would change and whether the tasks would fit on the nodes, without deploying',
       false,
     )
-    .option('--json', 'Print the plan and the resolved specs as JSON. Deploys only with --yes', false)
+    .option(
+      '--json',
+      'Print the planned changes and the resulting specs as JSON. With --json, nothing is deployed unless you also pass --yes',
+      false,
+    )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .option(
       '--prune',
@@ -43,18 +47,21 @@ export function addDeployCommand(program: CliCommand): void {
     .option('--no-build', 'Do not build; use existing images for services that have a build section')
     .option(
       '--binds-as-volumes',
-      "Replace bind mounts of the project's writable data directories with empty named volumes",
+      'Use empty named volumes instead of bind mounts for writable data directories in the project, such as ./data',
       false,
     )
     .addOption(
-      new Option('--resolve-image <when>', 'When to resolve image tags to digests')
+      new Option(
+        '--resolve-image <when>',
+        'When to resolve image tags to digests. With "changed", tags are resolved only for new services and services whose image changed',
+      )
         .choices(['always', 'changed', 'never'])
         .default('always'),
     )
     .option('--with-registry-auth', 'Send your "docker login" credentials to the cluster', false)
     .option(
       '--timeout <duration>',
-      'Stop waiting for the services after this time, such as 10m',
+      'Maximum time to wait for the services to be ready, such as 10m (default: no limit)',
       parseDuration,
     )
     .example('enxame deploy')

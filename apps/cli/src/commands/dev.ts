@@ -22,12 +22,12 @@ interface DevUpOptions {
 }
 
 const detachHelp = 'Run in the background and return once the cluster is ready';
-const telemetryHelp = 'Store events and stats in Redis, at redis://HOST:PORT';
+const telemetryHelp = 'Redis server in which to store events and stats, as redis://HOST:PORT';
 
 export function addDevCommands(program: CliCommand): void {
   program
     .command('start')
-    .description('Start the local cluster "dev" (1 manager, 2 workers) with a demo service')
+    .description('Start a cluster named "dev" on this machine, with 1 manager, 2 workers and a demo service')
     .option('-d, --detach', detachHelp, false)
     .option('--telemetry <url>', telemetryHelp)
     .example('enxame start --detach')
@@ -56,7 +56,7 @@ export function addDevCommands(program: CliCommand): void {
     .option('--telemetry <url>', telemetryHelp)
     .option(
       '--userns-remap <user>',
-      'Map container user IDs to a range of host IDs. Values: auto (one range per container), default, USER, USER:GROUP or FIRST-LAST',
+      'Map container user IDs to host IDs. Use "auto" to give each container its own range, or specify a range of host IDs as FIRST-LAST. The values "default", USER and USER:GROUP work as in dockerd',
     )
     .option(
       '--bare',

@@ -13,13 +13,16 @@ export function addCertificateCommands(gateway: CliCommand): void {
     .option('--ca <file>', 'Root certificate to trust when connecting to the ACME directory')
     .option(
       '--dns <provider>',
-      'Use the DNS-01 challenge with this lego DNS provider. Required for wildcard certificates',
+      'DNS provider for the DNS-01 challenge, which wildcard certificates require. Use a provider name from the lego ACME client, such as digitalocean',
     )
     .option(
       '--dns-credentials <file>',
       "File with the DNS provider's environment variables, as NAME=VALUE lines",
     )
-    .option('--resolver <address>', "DNS server used to check host names (default: the leader's DNS server)")
+    .option(
+      '--resolver <address>',
+      "DNS server for looking up host names when ordering certificates (default: the managers' usual DNS server)",
+    )
     .option('--off', 'Stop ordering and renewing certificates')
     .example('enxame gateway acme --email ops@example.com')
     .example('enxame gateway acme --email ops@example.com --dns digitalocean --dns-credentials dns.env')
@@ -27,7 +30,9 @@ export function addCertificateCommands(gateway: CliCommand): void {
 
   gateway
     .command('ca')
-    .description("Print the certificate of the cluster's gateway CA, for clients to trust")
+    .description(
+      "Print the gateway's CA certificate. Add it to clients so that they trust the certificates that the cluster issues",
+    )
     .example('enxame gateway ca > enxame-ca.crt')
     .action(printGatewayCa);
 }

@@ -13,7 +13,10 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Install Enxame on machines over SSH and join them into one cluster')
     .argument('<hosts...>', 'All machines of the cluster, as USER@HOST')
     .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
-    .option('--package <file>', 'Package to install (default: the package for this version of Enxame)')
+    .option(
+      '--package <file>',
+      'Enxame .deb package to install (default: a package with the same version as this CLI)',
+    )
     .addOption(
       new Option(
         '--encryption <mode>',
@@ -27,12 +30,15 @@ export function addMachineCommands(program: CliCommand): void {
   program
     .command('upgrade')
     .description("Upgrade the cluster to this CLI's version, one node at a time. Containers keep running")
-    .argument('[hosts...]', 'SSH logins of the machines, as USER@HOST (default: discovered from the cluster)')
+    .argument(
+      '[hosts...]',
+      'SSH logins to use, as USER@HOST. Machines that you do not list are found automatically and upgraded too',
+    )
     .option('--to <version>', "Version to install, which may be an older one (default: this CLI's version)")
-    .addOption(new Option('--package <file>', 'Package file to install').conflicts('to'))
+    .addOption(new Option('--package <file>', 'Enxame .deb package to install').conflicts('to'))
     .option(
       '--name <name>',
-      'Docker context of the cluster (default: the current context if it is remote, otherwise "enxame")',
+      'Docker context of the cluster. Defaults to the current context. If that context uses a local socket, the context "enxame" is used instead',
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
@@ -44,10 +50,13 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Manage the machines of a cluster')
     .command('rm')
     .description('Drain a machine, remove it from its cluster and uninstall Enxame')
-    .argument('<host>', 'The machine, as USER@HOST. For a dead machine, the node name or address is enough')
+    .argument(
+      '<host>',
+      'Machine to remove, as USER@HOST. If the machine is down, you can give its node name or address instead',
+    )
     .option(
       '--name <name>',
-      'Docker context of the cluster (default: the current context if it is remote, otherwise "enxame")',
+      'Docker context of the cluster. Defaults to the current context. If that context uses a local socket, the context "enxame" is used instead',
     )
     .option('--purge', "Also delete the machine's images, containers and volumes", false)
     .option('-y, --yes', 'Do not ask for confirmation', false)

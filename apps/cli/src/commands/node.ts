@@ -18,7 +18,7 @@ export function addNodeCommands(program: CliCommand): void {
   program
     .command('sweep')
     .description(
-      "Stop this machine's node and its containers, and remove the node's network interfaces, rules and mounts. Stored data is kept",
+      "Stop this machine's node and its containers, and remove the node's network interfaces, firewall rules and mounts. Stored data is kept",
     )
     .example('sudo enxame sweep')
     .action(sweepNode);

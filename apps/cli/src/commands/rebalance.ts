@@ -11,7 +11,7 @@ export function addRebalanceCommand(program: CliCommand): void {
     .addOption(
       new Option(
         '--auto <setting>',
-        'Turn automatic rebalancing on or off. When on, tasks move only to nodes that have not changed for five minutes',
+        'Turn automatic rebalancing on or off. After a node joins, reconnects or is reconfigured, automatic rebalancing waits five minutes before moving tasks to that node',
       )
         .choices(['on', 'off'])
         .conflicts('dryRun'),

@@ -36,7 +36,7 @@ export function addRolloutCommands(program: CliCommand): void {
   command('undo', 'Roll back to the last revision that succeeded')
     .option(
       '--to <number>',
-      'Number of the revision to roll back to, from "enxame rollout history"',
+      'Roll back to this revision instead. To list revision numbers, run "enxame rollout history"',
       wholeNumber,
     )
     .example('enxame rollout undo shop --to 7')

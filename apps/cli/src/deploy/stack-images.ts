@@ -87,7 +87,7 @@ export class StackImages implements Images {
         if (!(error instanceof ApiError)) throw error;
         this.warnings.push({
           ...at,
-          message: `cannot look up ${image}, so its digest is not updated: ${error.message}`,
+          message: `cannot resolve image ${image} to its latest digest: ${error.message}`,
         });
       }
     });

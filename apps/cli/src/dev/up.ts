@@ -110,7 +110,7 @@ function prepareRecord(options: UpOptions): ClusterRecord {
   const sameSize = before?.managers === options.managers && before.workers === options.workers;
   if (before && (!sameSize || (before.bare ?? false) !== (options.bare ?? false))) {
     throw new UserError(
-      `cluster "${options.name}" was created with ${before.managers} managers and ${before.workers} workers${before.bare ? ' (--bare)' : ''}; use the same options, or delete it first: npx enxame dev down --purge --name ${options.name}`,
+      `cluster "${options.name}" was created with ${before.managers} managers and ${before.workers} workers${before.bare ? ' (--bare)' : ''}; use the same options, or delete the cluster first: npx enxame dev down --purge --name ${options.name}`,
     );
   }
   const record: ClusterRecord = {

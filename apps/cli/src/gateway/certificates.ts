@@ -59,7 +59,7 @@ function readCredentials(file: string): Record<string, string> {
   const variables = parseEnv(new TextDecoder().decode(readFileOf(file))) as Record<string, string>;
   if (Object.keys(variables).length === 0)
     throw new UserError(
-      `${file} has no lines like NAME=VALUE. Run "lego dnshelp -c PROVIDER" to see the variable names`,
+      `${file} contains no NAME=VALUE lines. To list the variables that your DNS provider needs, run "lego dnshelp -c PROVIDER"`,
     );
   return variables;
 }

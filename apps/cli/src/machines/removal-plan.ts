@@ -48,7 +48,7 @@ export function planDeadRemoval(name: string, nodes: ClusterNode[]): RemovalPlan
     const listed = nodes.map((one) => `${one.name} (${one.address})`).join(', ');
     const problem =
       matches.length > 0
-        ? `the ssh login failed, but the cluster still sees ${name} as running. Fix the login, or shut the machine down and try again`
+        ? `cannot log in over ssh, and the cluster still sees ${name} as running. Either fix the ssh login or shut the machine down, then try again`
         : `the cluster has no node named ${name}. Its nodes are ${listed}`;
     return { problem, steps: [] };
   }

@@ -24,7 +24,7 @@ export function isClientOnly(): boolean {
 export function refuseNodeCommand(_program: Command, command: Command): void {
   if (nodeCommands.includes(command.name()) && isClientOnly()) {
     throw new UserError(
-      `"enxame ${command.name()}" runs on a node, but only the client is installed here. Run it on a machine of the cluster.`,
+      `"enxame ${command.name()}" must run on a node, but only the client is installed here. Run the command on one of the cluster's machines.`,
     );
   }
 }

@@ -26,7 +26,7 @@ export async function finishInstallation({ selfTest }: { selfTest: boolean }): P
   const report = await testNode({ host: `unix://${config.apiSocket}` }, config.nodeName);
   console.log(selfTestLines(report).join('\n'));
   if (report.findings.length > 0)
-    throw new UserError('after fixing the problems above, test again with: enxame check');
+    throw new UserError('the self-test failed. Fix the problems above, then test again with: enxame check');
 }
 
 async function waitForNode(socket: string): Promise<Info> {

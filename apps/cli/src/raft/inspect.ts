@@ -76,7 +76,8 @@ function rangeOf(entries: string | true | undefined): { from: number; to: number
   if (entries === undefined) return undefined;
   if (entries === true) return { from: 0, to: Number.MAX_SAFE_INTEGER };
   const match = /^([0-9]+)(-([0-9]*))?$/.exec(entries);
-  if (match === null) throw new UserError(`--entries ${entries}: must be FROM-TO, FROM- or one index`);
+  if (match === null)
+    throw new UserError(`--entries ${entries}: must be a log index or a range, such as 100, 100-120 or 100-`);
   const from = Number(match[1]);
   const to = match[2] === undefined ? from : match[3] ? Number(match[3]) : Number.MAX_SAFE_INTEGER;
   if (from > to) throw new UserError(`--entries ${entries}: FROM is after TO`);

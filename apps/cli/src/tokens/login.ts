@@ -73,7 +73,9 @@ export async function login(address: string, options: LoginOptions): Promise<voi
     (variable) => (process.env[variable] || name) !== name,
   );
   if (overriding !== undefined)
-    console.error(`Warning: ${overriding} is set and overrides the context. Unset the variable.`);
+    console.error(
+      `Warning: ${overriding} is set and overrides the new Docker context. To use the context, unset the variable.`,
+    );
 }
 
 function parseUrl(address: string): { hostname: string; port: string } {
