@@ -72,9 +72,7 @@ function refuseMissing(query: URLSearchParams): void {
   if ((query.get('session') ?? '') !== '' || query.get('remote') === 'client-session')
     throw invalidArgument('the "session" parameter needs BuildKit (version=2)');
   if (queryFlag(query, 'squash')) {
-    throw invalidArgument(
-      'squash is only supported with experimental mode, which this version of Enxame does not have',
-    );
+    throw invalidArgument('--squash is not available in this version');
   }
   if (!['', '[]', 'null'].includes(query.get('outputs') ?? '')) {
     throw new EnxameError('not-implemented', '--output needs BuildKit: use docker buildx build');

@@ -184,7 +184,7 @@ export class ClientBuild {
     if (files === undefined)
       throw new EnxameError(
         'not-found',
-        `cannot read files from result ${reference}: this build has no such result`,
+        `the client requested files from an unknown build result: ${reference}`,
       );
     return files;
   }

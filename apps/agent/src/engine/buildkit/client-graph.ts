@@ -57,7 +57,10 @@ export function filesOfGraph(
   const filesOf = (digest = ''): Promise<SourceTree> => {
     const operation = operations.get(digest);
     if (operation === undefined)
-      throw new EnxameError('invalid-argument', 'invalid build graph: it refers to a missing operation');
+      throw new EnxameError(
+        'invalid-argument',
+        'the build graph (LLB) sent by the client refers to an undefined step',
+      );
     const files = made.get(digest) ?? run(operation);
     made.set(digest, files);
     return files;

@@ -123,7 +123,10 @@ export async function* receiveFolder(
     const { type, id, data } = await next();
     const file = asked.get(id);
     if (type !== PacketType.DATA || file === undefined)
-      throw new EnxameError('invalid-argument', `received data for a file that was not requested: ${id}`);
+      throw new EnxameError(
+        'invalid-argument',
+        `the client sent data for a file that was not requested (file ID ${id})`,
+      );
     if (data.length === 0) file.ended = true;
     else file.waiting.push(data);
     onBytes(data.length);

@@ -41,7 +41,7 @@ export function provenanceWishOf(options: FrontendOptions): ProvenanceWish | und
     const [, name = ''] = other.split(':');
     throw new EnxameError(
       'not-implemented',
-      `the attestation ${name} is not available in this version: only provenance is supported`,
+      `the attestation type ${name} is not available in this version: only provenance is supported`,
     );
   }
   const text = options[provenanceOption];
@@ -53,7 +53,7 @@ export function provenanceWishOf(options: FrontendOptions): ProvenanceWish | und
   if (!['min', 'max', 'full'].includes(mode))
     throw new EnxameError('invalid-argument', `invalid provenance mode "${mode}": use min or max`);
   if (version === undefined)
-    throw new EnxameError('invalid-argument', `invalid provenance SLSA version: ${asked}`);
+    throw new EnxameError('invalid-argument', `invalid provenance SLSA version: ${asked} (use v0.2 or v1)`);
   return {
     mode: mode === 'min' ? 'min' : 'max',
     version,

@@ -43,7 +43,7 @@ function sysctlsOf(options: Readonly<Record<string, string>>, name: string): Rec
       if (kind === undefined || value === undefined)
         throw new EnxameError(
           'invalid-argument',
-          `invalid ${sysctlsOption}: "${entry}", expected a form like net.X.Y.IFNAME.Z=V`,
+          `invalid ${sysctlsOption}: "${entry}" must be a per-interface sysctl, such as net.ipv4.conf.IFNAME.log_martians=1 (write IFNAME literally)`,
         );
       return [`net/${kind.replace('.', '/')}/${name}/${file}`, value];
     }),

@@ -65,7 +65,7 @@ export function checkLocalRequest(body: LocalNetworkCreateDto): void {
   const { Driver: ipam, Config: configs = [] } = body.IPAM ?? {};
   if (ipam === 'null')
     throw invalidArgument(
-      'ipv4 pool is empty: the null IPAM driver provides no addresses (use --ipv4=false)',
+      'ipv4 pool is empty: the null IPAM driver provides no addresses. For a network without IPv4, use --ipv4=false instead of --ipam-driver null',
     );
   if (ipam && ipam !== 'default' && !isPluginDriver(driver))
     throw missing(`using the IPAM driver ${ipam} on a ${driver} network`);

@@ -111,7 +111,7 @@ function requireOwnRange(driver: string, { IPAM }: LocalNetworkCreateDto, isOfCl
   if (!hasPool && !IPAM?.Config?.some(({ IPRange }) => IPRange))
     throw new EnxameError(
       'failed-precondition',
-      `network plugin ${driver} has global scope, so two nodes could assign the same IP address. Give each node its own --ip-range (through --config-from), or create the network with --ipam-driver`,
+      `network plugin ${driver} has global scope, so containers on different nodes could get the same IP address. Give each node its own --ip-range (through --config-from), or use an IPAM plugin (--ipam-driver)`,
     );
 }
 

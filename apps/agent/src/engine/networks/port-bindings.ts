@@ -176,7 +176,7 @@ export function refuseUnreachable(
     if (protocol !== 'sctp' || !isIpv6(hostAddress) || (hasIpv6 && hostAddress !== '::1')) continue;
     throw new EnxameError(
       'not-implemented',
-      `cannot publish SCTP ports on ${hostAddress}: for SCTP over IPv6, the container must be on an IPv6 network, and the host address must be a specific address other than ::1`,
+      `cannot publish SCTP ports on ${hostAddress}: for SCTP over IPv6, the container must be on an IPv6 network, and the host address must not be ::1`,
     );
   }
 }

@@ -62,7 +62,7 @@ export class PluginRunner {
     if (found === folder || found.startsWith(`${folder}/`)) return found;
     throw new EnxameError(
       'failed-precondition',
-      `plugin ${record.name} has no root file system at ${JSON.stringify(path)}`,
+      `the path ${JSON.stringify(path)} in plugin ${record.name} leads outside the plugin's file system`,
     );
   }
 

@@ -43,6 +43,9 @@ function mappingOf(option: string, value: string): IdMapping {
 function numbersOf(option: string, value: string, length: number): number[] {
   const numbers = value.split(':').map((text) => (/^\d{1,10}$/.test(text) ? Number(text) : Infinity));
   const isGood = numbers.length === length && numbers.every((number) => number <= idsMax);
-  if (!isGood || numbers.at(-1) === 0) throw invalidArgument(`invalid user namespace option: ${option}`);
+  if (!isGood || numbers.at(-1) === 0)
+    throw invalidArgument(
+      `invalid user namespace option: ${option} (use size=COUNT, uidmapping=MAP or gidmapping=MAP, where MAP is CONTAINER_ID:HOST_ID:COUNT and COUNT is at least 1)`,
+    );
   return numbers;
 }
