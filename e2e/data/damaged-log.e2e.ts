@@ -85,11 +85,11 @@ describe('damage of the log', function () {
       return answer.status === 500 ? answer.body.message : undefined;
     });
     console.log(`      ${refused}`);
-    const words = /cannot start: .*raft log (\S+\.wal) at offset (\d+): the frame .*checksum/;
+    const words = /cannot start: .*raft log (\S+\.wal) at offset (\d+): the .*data block .*checksum/;
     const [, file, offset] = words.exec(refused) ?? [];
     expect(file).to.equal(segment);
     expect(Number(offset)).to.be.at.most(place);
-    expect(managerLog()).to.match(/raft log \S+\.wal at offset \d+: the frame .*checksum/);
+    expect(managerLog()).to.match(/raft log \S+\.wal at offset \d+: the .*data block .*checksum/);
 
     expect((await dev('down')).code).to.equal(0);
     const start = await upAgain();

@@ -61,6 +61,6 @@ describe('what changed of an item', () => {
 
   it('of an unknown item is refused', () => {
     const change = changeOf(balance([1, 2, 3]), balance([1, 2, 3, 4]))!;
-    expect(() => withChange(undefined, change)).to.throw('received a change for unknown balance s');
+    expect(() => withChange(undefined, change)).to.throw('received a change for unknown service s');
   });
 });

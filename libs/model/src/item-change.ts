@@ -30,7 +30,10 @@ export function withChange(item: AssignmentItem | undefined, change: ItemChange)
     for (const nodeId of change.remove) delete blocks[nodeId];
     return { ...item, blocks };
   }
-  throw new EnxameError('failed-precondition', `received a change for unknown ${change.kind} ${change.id}`);
+  throw new EnxameError(
+    'failed-precondition',
+    `received a change for unknown ${change.kind === 'balance' ? 'service' : change.kind} ${change.id}`,
+  );
 }
 
 function isMostOf(changed: number, all: number): boolean {

@@ -39,7 +39,10 @@ export function readStoredIdentity(stateDir: string): StoredIdentity | undefined
     text.match(/-----BEGIN [A-Z ]+-----[\s\S]+?-----END [A-Z ]+-----\n?/g) ?? [];
   const rootCertificatePem = certificates.pop();
   if (!keyPem || !rootCertificatePem || certificates.length === 0) {
-    throw new EnxameError('data-damaged', `${file}: expected a key and two certificates`);
+    throw new EnxameError(
+      'data-damaged',
+      `${file}: expected the node's private key, its certificate and the root certificate`,
+    );
   }
   const pems = { keyPem, certificatePem: certificates.join(''), rootCertificatePem };
   if (keyPem.startsWith(sealedKeyBegin)) {
@@ -128,9 +131,13 @@ function unsealed(keyPem: string, unlockKey: string, where: string): string {
     const key = createPrivateKey({ key: keyPem, passphrase: parseUnlockKey(unlockKey) });
     return key.export({ type: 'pkcs8', format: 'pem' }) as string;
   } catch (cause) {
-    throw new EnxameError('unauthorized', `${where}: the key is locked with a different unlock key`, {
-      cause,
-    });
+    throw new EnxameError(
+      'unauthorized',
+      `${where}: the node's private key is locked with a different unlock key`,
+      {
+        cause,
+      },
+    );
   }
 }
 

@@ -138,7 +138,10 @@ async function* messagesOf(stream: ClientHttp2Stream, outcome: Outcome): AsyncGe
         if (rest.length < frameHeadBytes) break;
         const length = rest.readUInt32BE(1);
         if (rest[0] !== 0 || length > messageBytesMax) {
-          throw new EnxameError('invalid-argument', `invalid gRPC message of ${length} bytes`);
+          throw new EnxameError(
+            'invalid-argument',
+            `invalid gRPC message of ${length} bytes: it must be uncompressed and at most ${messageBytesMax} bytes`,
+          );
         }
         if (rest.length < frameHeadBytes + length) break;
         const message = rest.subarray(frameHeadBytes, frameHeadBytes + length);

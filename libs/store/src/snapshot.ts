@@ -39,7 +39,8 @@ export function* decodeInSteps(chunks: Iterable<Uint8Array>): Generator<void, St
     index = loadChunk(loader, chunk, index);
     yield;
   }
-  if (index === undefined) throw new EnxameError('data-damaged', "the store's snapshot is empty");
+  if (index === undefined)
+    throw new EnxameError('data-damaged', 'the snapshot of the cluster state is empty');
   return yield* loader.finish(index);
 }
 
@@ -59,14 +60,14 @@ function loadChunk(loader: StateLoader, chunk: Uint8Array, known: number | undef
       if (record.format !== snapshotFormat || record.index === undefined) {
         throw new EnxameError(
           'data-damaged',
-          `the store's snapshot has an unsupported format (expected version ${snapshotFormat})`,
+          `the snapshot of the cluster state has an unsupported format (expected version ${snapshotFormat})`,
         );
       }
       index = record.index;
     } else if (typeof record.table === 'string') {
       loader.add(record.table, freezeDeep(record.object as Tables[TableName]));
     } else {
-      throw new EnxameError('data-damaged', "the store's snapshot has a row without a table");
+      throw new EnxameError('data-damaged', 'the snapshot of the cluster state has a row with no table name');
     }
   }
   return index;

@@ -185,7 +185,7 @@ class ActionLexer {
     }
     const plain = escapes[this.#text[this.at] ?? ''];
     if (found !== null || plain === undefined)
-      throw templateError(this.#text, from, 'invalid syntax in a string');
+      throw templateError(this.#text, from, 'invalid escape sequence in a string');
     this.at++;
     return plain;
   }

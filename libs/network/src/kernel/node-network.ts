@@ -74,7 +74,7 @@ class KernelNodeNetwork implements NodeNetwork {
       throw new EnxameError('invalid-argument', 'the network tag must be 1 to 8 characters of a-z and 0-9');
     }
     if ((options.markBase & 0xfff) !== 0) {
-      throw new EnxameError('invalid-argument', 'network markBase: the low 12 bits must be zero');
+      throw new EnxameError('invalid-argument', 'network.markBase must be a multiple of 4096');
     }
     this.#wanted = new WantedNetwork(options);
     this.#local = new LocalNetwork(options);

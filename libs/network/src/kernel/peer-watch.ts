@@ -182,7 +182,7 @@ export class PeerWatch {
           `cannot reach tasks on ${hostname}; sending new connections to tasks on other nodes`,
         );
       else if (before.has(id) && !unreachable.has(id) && this.#peers.has(id))
-        this.#options.warn(`sending new connections to tasks on ${hostname} again`);
+        this.#options.warn(`resumed sending new connections to tasks on ${hostname}`);
     }
   }
 }

@@ -8,7 +8,8 @@ type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
 /** A message of this term's leader: there is only one. */
 export function followLeader(state: CoreState, from: MemberId, term: number): void {
-  if (state.role === 'leader') throw new Error(`raft: two leaders in term ${term}: ${from} and this member`);
+  if (state.role === 'leader')
+    throw new Error(`raft: two leaders in term ${term}: member ${from} and this member`);
   if (state.role !== 'follower' || state.leader !== from) state.becomeFollower(term, from);
   state.ticksSinceContact = 0;
   state.ticksSinceLeader = 0;

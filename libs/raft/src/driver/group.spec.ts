@@ -412,7 +412,7 @@ describe('raft: nodes of a group', function () {
       for (let i = 0; i < 60; i++) await propose(leader, `line ${i}`);
       group.network.heal();
       expect((await pending).message).to.equal(
-        'raft: the change was processed, but this manager cannot tell whether it succeeded, because the manager caught up from a snapshot in the meantime',
+        'raft: the cluster processed the change, but the result is unknown: this manager fell behind, and the snapshot it caught up from does not include the result',
       );
       expect((await pending).code).to.equal('conflict');
     });

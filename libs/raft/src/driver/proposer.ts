@@ -212,11 +212,11 @@ export class Proposer {
         outcome === 'applied'
           ? new EnxameError(
               'conflict',
-              'raft: the change was processed, but this manager cannot tell whether it succeeded, because the manager caught up from a snapshot in the meantime',
+              'raft: the cluster processed the change, but the result is unknown: this manager fell behind, and the snapshot it caught up from does not include the result',
             )
           : new EnxameError(
               'unavailable',
-              'raft: this manager cannot tell whether the change was applied, because the manager caught up from a snapshot in the meantime',
+              'raft: the change may or may not have been applied: this manager fell behind, and the snapshot it caught up from does not include the result',
             ),
       );
     }

@@ -29,7 +29,7 @@ export function recover(dir: string, snapshot: SnapshotMeta | undefined, content
   if (hardState.commit > last) {
     throw new EnxameError(
       'data-damaged',
-      `raft data directory ${dir}: entries through ${hardState.commit} were committed, but the log ends at ${last}`,
+      `raft data directory ${dir}: entries up to ${hardState.commit} were committed, but the log ends at ${last}`,
     );
   }
   return {

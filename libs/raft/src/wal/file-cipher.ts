@@ -83,7 +83,7 @@ export function fileCipher(options: {
       return [nonce, sealed, cipher.getAuthTag()];
     },
     open(stored, offset) {
-      if (stored.length < cipherExtraBytes) throw new Error('the data is too short to be an encrypted frame');
+      if (stored.length < cipherExtraBytes) throw new Error('the data is too short to be an encrypted block');
       const decipher = createDecipheriv(algorithm, key, stored.subarray(0, nonceBytes), {
         authTagLength: tagBytes,
       });

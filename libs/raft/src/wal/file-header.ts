@@ -80,7 +80,7 @@ export function openPayload(cipher: FileCipher, stored: Buffer, path: string, of
     throw damaged(
       path,
       offset,
-      'cannot decrypt the frame: the key is wrong, or the frame was moved from its original position',
+      'cannot decrypt the data block: the key is wrong, or the block was originally written somewhere else',
       cause,
     );
   }
@@ -93,7 +93,7 @@ export function parseJson(path: string, offset: number, payload: Buffer): Record
   } catch {
     // Said below.
   }
-  throw damaged(path, offset, 'the frame contains no valid record');
+  throw damaged(path, offset, 'the data block contains no valid record');
 }
 
 export function damaged(path: string, offset: number, reason: string, cause?: unknown): EnxameError {

@@ -68,7 +68,7 @@ export function readFrame(file: FileWindow, offset: number, previousChain: numbe
   }
   const isCut = rest.at(-1) === 0 || hasZeroedSector(file.bytes(offset, end - offset), offset);
   if (isCut && isZeroFrom(file, end)) return { kind: 'torn' };
-  return { kind: 'damaged', reason: 'the frame does not match its checksum' };
+  return { kind: 'damaged', reason: 'the data block does not match its checksum' };
 }
 
 /** True for a file that begins as one of format 1. */
@@ -97,7 +97,7 @@ function readWithoutHeader(file: FileWindow, offset: number): FrameRead {
   // The header's beginning is missing. No frame can follow one that was never whole.
   const isMissing = isZero(header.subarray(0, 4)) || hasZeroedSector(header, offset);
   if (isMissing && !hasFrameAfter(file, offset)) return { kind: 'torn' };
-  return { kind: 'damaged', reason: 'the frame header does not match its checksum' };
+  return { kind: 'damaged', reason: 'the header of the data block does not match its checksum' };
 }
 
 function hasFrameAfter(file: FileWindow, offset: number): boolean {

@@ -108,7 +108,7 @@ function readSegment(
     if (read.kind === 'end') break;
     if (read.kind === 'damaged') throw damaged(path, offset, read.reason);
     if (read.kind === 'torn') {
-      if (!isLast) throw damaged(path, offset, 'the segment ends in the middle of a frame');
+      if (!isLast) throw damaged(path, offset, 'the segment ends in the middle of a data block');
       log.torn = { file: path, offset, bytes: file.size - offset };
       break;
     }
@@ -121,7 +121,7 @@ function readSegment(
       visit(batch, payload, { segment, offset, chain });
     } catch (cause) {
       if (!(cause instanceof RangeError || cause instanceof SyntaxError)) throw cause;
-      throw damaged(path, offset, `the frame contains no valid records (${cause.message})`, cause);
+      throw damaged(path, offset, `the data block contains no valid records (${cause.message})`, cause);
     }
     chain = read.chain;
     offset = read.end;

@@ -85,10 +85,10 @@ export function decodeBatch(payload: Buffer): ReadBatch {
     const kind = payload.readUInt8(at);
     if (kind === recordKind.entry) {
       const entryKind = entryKinds[payload.readUInt8(at + 1)];
-      if (entryKind === undefined) throw new RangeError(`unknown kind of entry at offset ${at}`);
+      if (entryKind === undefined) throw new RangeError(`unknown kind of entry at byte ${at} of the block`);
       const dataBytes = payload.readUInt32LE(at + 14);
       const end = at + entryHeaderBytes + dataBytes;
-      if (end > payload.length) throw new RangeError(`the entry at offset ${at} is truncated`);
+      if (end > payload.length) throw new RangeError(`the entry at byte ${at} of the block is truncated`);
       batch.entries.push({
         kind: entryKind,
         index: payload.readUIntLE(at + 2, 6),
@@ -104,7 +104,7 @@ export function decodeBatch(payload: Buffer): ReadBatch {
       else batch.snapshot = value as SnapshotMeta;
       at = end;
     } else {
-      throw new RangeError(`unknown record kind ${kind} at offset ${at}`);
+      throw new RangeError(`unknown record kind ${kind} at byte ${at} of the block`);
     }
   }
   return batch;

@@ -359,7 +359,7 @@ describe('raft: write-ahead log and its keys', () => {
     run({ keys: [key('a')] }, [entry(1)]);
     const wrong = { id: 'a', key: Buffer.alloc(32, 'other') };
     expect(refusalOf(() => run({ keys: [wrong] })).message).to.contain(
-      'the key is wrong, or the frame was moved from its original position',
+      'the key is wrong, or the block was originally written somewhere else',
     );
     const elsewhere = dir;
     dir = mkdtempSync(join(tmpdir(), 'enxame-wal-'));
