@@ -17,8 +17,8 @@ function addTo(parent: CliCommand): void {
     .description("Back up the cluster's state, including its keys. Run this command on a manager")
     .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
     .option('--keep <count>', 'Number of recent backups to keep at the destination', wholeNumber, 7)
-    .option('--daily', 'Repeat this backup every day, on whichever manager is the leader. Requires --to')
-    .option('--no-daily', 'Make this backup, then turn off daily backups. Requires --to')
+    .option('--daily', 'Repeat this backup every day. Requires --to')
+    .option('--no-daily', 'Back up now and end daily backups. Requires --to')
     .addOption(
       new Option(
         '--output <file>',
@@ -27,7 +27,7 @@ function addTo(parent: CliCommand): void {
     )
     .option(
       '--manager-socket <path>',
-      "Unix socket of the manager process to back up, not the Docker socket (default: this machine's manager.sock)",
+      "The manager's own socket, not the Docker socket (default: this machine's manager.sock)",
     )
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')
@@ -35,25 +35,18 @@ function addTo(parent: CliCommand): void {
 
   parent
     .command('restore')
-    .description("Restore a cluster from a backup. This machine becomes the cluster's only manager")
+    .description('Restore a cluster from a backup. This machine becomes its only manager')
     .argument(
       '<backup>',
       'Backup file, directory or ssh://USER@HOST/PATH. For a directory, the newest backup is used',
     )
     .option('--drill', 'Only test that the backup can be restored; change nothing', false)
-    .option(
-      '--state-dir <directory>',
-      "Directory to restore into (default: the directory where this machine's node stores its state)",
-    )
+    .option('--state-dir <directory>', "Directory to restore into (default: this node's state directory)")
     .option(
       '--config <file>',
-      "The node's configuration file (default: config.json in --state-dir if that file exists, otherwise /etc/enxame/config.json)",
+      'Node configuration file (default: config.json in --state-dir if present, otherwise /etc/enxame/config.json)',
     )
-    .option(
-      '--take-over',
-      "Replace the original cluster even if it is still running. The original cluster's nodes switch to the restored cluster",
-      false,
-    )
+    .option('--take-over', 'Restore even if the original cluster is running, and take over its nodes', false)
     .example('sudo enxame restore --drill /mnt/backups')
     .example('sudo enxame restore ssh://backup@10.0.1.20/srv/enxame')
     .action(async (source: string, options: RestoreOptions & { drill: boolean }) =>

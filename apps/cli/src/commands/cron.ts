@@ -34,11 +34,9 @@ export function addCronCommands(program: CliCommand): void {
 
   cron
     .command('next')
-    .description(
-      'Print the next run times of a cron expression. Times are shown in UTC. Works without a cluster',
-    )
+    .description("Print a cron expression's next run times in UTC. Works without a cluster")
     .argument('<expression>', 'Cron expression, in quotes')
-    .option('--from <instant>', 'List run times after this date and time, in ISO 8601 format (default: now)')
+    .option('--from <instant>', 'List runs after this ISO 8601 time (default: now)')
     .option('--count <number>', 'Number of run times to list', wholeNumber, 5)
     .option('--timezone <zone>', 'Time zone of the expression (default: UTC)')
     .option('--json', 'Print JSON', false)
@@ -48,13 +46,10 @@ export function addCronCommands(program: CliCommand): void {
   cron
     .command('swarm-cronjob')
     .description(
-      "Turn support for swarm-cronjob's labels (swarm.cronjob.*) on or off. Before you turn it on, remove the swarm-cronjob service so that jobs do not run twice",
+      "Turn support for swarm-cronjob's labels on or off. Remove the swarm-cronjob service first, or jobs will run twice",
     )
     .addArgument(new Argument('<setting>', 'on or off').choices(['on', 'off']))
-    .option(
-      '--timezone <zone>',
-      'Time zone for swarm.cronjob.* schedules. If you ran swarm-cronjob with the TZ variable, use the same value',
-    )
+    .option('--timezone <zone>', "Time zone of the schedules. Use swarm-cronjob's TZ value, if you set one")
     .option('--json', 'Print JSON', false)
     .example('enxame cron swarm-cronjob on --timezone Europe/Paris')
     .action(setSwarmCronjob);

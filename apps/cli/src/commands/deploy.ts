@@ -32,11 +32,7 @@ export function addDeployCommand(program: CliCommand): void {
       'Show what would change and whether the tasks would fit on the nodes, without deploying',
       false,
     )
-    .option(
-      '--json',
-      'Print the planned changes and the resulting specs as JSON. With --json, nothing is deployed unless you also pass --yes',
-      false,
-    )
+    .option('--json', 'Print the plan and the resolved specs as JSON. Add --yes to also deploy', false)
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .option(
       '--prune',
@@ -47,23 +43,19 @@ export function addDeployCommand(program: CliCommand): void {
     .option('--no-build', 'Do not build; use existing images for services that have a build section')
     .option(
       '--binds-as-volumes',
-      'Use empty named volumes instead of bind mounts for writable data directories in the project, such as ./data',
+      'Use empty named volumes instead of bind mounts for writable data directories, such as ./data',
       false,
     )
     .addOption(
       new Option(
         '--resolve-image <when>',
-        'When to resolve image tags to digests. With "changed", tags are resolved only for new services and services whose image changed',
+        'Resolve image tags to digests always, never, or only if the image changed',
       )
         .choices(['always', 'changed', 'never'])
         .default('always'),
     )
     .option('--with-registry-auth', 'Send your "docker login" credentials to the cluster', false)
-    .option(
-      '--timeout <duration>',
-      'Maximum time to wait for the services to be ready, such as 10m (default: no limit)',
-      parseDuration,
-    )
+    .option('--timeout <duration>', 'Maximum time to wait for the services, such as 10m', parseDuration)
     .example('enxame deploy')
     .example('enxame deploy -f compose.yaml -f production.yaml --dry-run')
     .example('enxame deploy --yes --prune')

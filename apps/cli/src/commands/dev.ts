@@ -22,12 +22,12 @@ interface DevUpOptions {
 }
 
 const detachHelp = 'Run in the background and return once the cluster is ready';
-const telemetryHelp = 'Redis server in which to store events and stats, as redis://HOST:PORT';
+const telemetryHelp = 'Redis server for events and stats, as redis://HOST:PORT';
 
 export function addDevCommands(program: CliCommand): void {
   program
     .command('start')
-    .description('Start a cluster named "dev" on this machine, with 1 manager, 2 workers and a demo service')
+    .description('Start a local cluster named "dev" with 1 manager, 2 workers and a demo service')
     .option('-d, --detach', detachHelp, false)
     .option('--telemetry <url>', telemetryHelp)
     .example('enxame start --detach')
@@ -56,7 +56,7 @@ export function addDevCommands(program: CliCommand): void {
     .option('--telemetry <url>', telemetryHelp)
     .option(
       '--userns-remap <user>',
-      'Map container user IDs to host IDs. Use "auto" to give each container its own range, or specify a range of host IDs as FIRST-LAST. The values "default", USER and USER:GROUP work as in dockerd',
+      'Map container user IDs to the host IDs FIRST-LAST. Use "auto" for one range per container. "default", USER and USER:GROUP work as in dockerd',
     )
     .option(
       '--bare',

@@ -13,7 +13,7 @@ export function addCertificateCommands(gateway: CliCommand): void {
     .option('--ca <file>', 'Root certificate to trust when connecting to the ACME directory')
     .option(
       '--dns <provider>',
-      'DNS provider for the DNS-01 challenge, which wildcard certificates require. Use a provider name from the lego ACME client, such as digitalocean',
+      'DNS provider for the DNS-01 challenge, as named by the lego ACME client. Required for wildcard certificates',
     )
     .option(
       '--dns-credentials <file>',
@@ -21,7 +21,7 @@ export function addCertificateCommands(gateway: CliCommand): void {
     )
     .option(
       '--resolver <address>',
-      "DNS server for looking up host names when ordering certificates (default: the managers' usual DNS server)",
+      "DNS server for lookups when ordering certificates (default: the managers' usual one)",
     )
     .option('--off', 'Stop ordering and renewing certificates')
     .example('enxame gateway acme --email ops@example.com')
@@ -30,9 +30,7 @@ export function addCertificateCommands(gateway: CliCommand): void {
 
   gateway
     .command('ca')
-    .description(
-      "Print the gateway's CA certificate. Add it to clients so that they trust the certificates that the cluster issues",
-    )
+    .description("Print the gateway's CA certificate, to install on clients")
     .example('enxame gateway ca > enxame-ca.crt')
     .action(printGatewayCa);
 }

@@ -27,10 +27,7 @@ export function addGatewayCommands(program: CliCommand): void {
         ...text.split(/[\s,]+/).filter((each) => each && each !== 'none'),
       ],
     )
-    .option(
-      '--proxy-protocol',
-      'Expect a PROXY protocol header on connections from the addresses in --trusted-peers',
-    )
+    .option('--proxy-protocol', 'Expect a PROXY protocol header from the --trusted-peers addresses')
     .option('--no-proxy-protocol', 'Do not expect a PROXY protocol header')
     .option('--access-log', 'Log a JSON line for each request')
     .option('--no-access-log', 'Do not log requests')

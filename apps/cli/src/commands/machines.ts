@@ -13,10 +13,7 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Install Enxame on machines over SSH and join them into one cluster')
     .argument('<hosts...>', 'All machines of the cluster, as USER@HOST')
     .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
-    .option(
-      '--package <file>',
-      'Enxame .deb package to install (default: a package with the same version as this CLI)',
-    )
+    .option('--package <file>', "The .deb package to install (default: this CLI's version)")
     .addOption(
       new Option(
         '--encryption <mode>',
@@ -30,15 +27,12 @@ export function addMachineCommands(program: CliCommand): void {
   program
     .command('upgrade')
     .description("Upgrade the cluster to this CLI's version, one node at a time. Containers keep running")
-    .argument(
-      '[hosts...]',
-      'SSH logins to use, as USER@HOST. Machines that you do not list are found automatically and upgraded too',
-    )
+    .argument('[hosts...]', 'SSH logins, as USER@HOST. Machines that you omit are upgraded too')
     .option('--to <version>', "Version to install, which may be an older one (default: this CLI's version)")
-    .addOption(new Option('--package <file>', 'Enxame .deb package to install').conflicts('to'))
+    .addOption(new Option('--package <file>', 'The .deb package to install').conflicts('to'))
     .option(
       '--name <name>',
-      'Docker context of the cluster. Defaults to the current context. If that context uses a local socket, the context "enxame" is used instead',
+      'Docker context of the cluster (default: the current one, or "enxame" if the current one is local)',
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
@@ -50,13 +44,10 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Manage the machines of a cluster')
     .command('rm')
     .description('Drain a machine, remove it from its cluster and uninstall Enxame')
-    .argument(
-      '<host>',
-      'Machine to remove, as USER@HOST. If the machine is down, you can give its node name or address instead',
-    )
+    .argument('<host>', 'Machine to remove, as USER@HOST. If it is down, its node name or address also works')
     .option(
       '--name <name>',
-      'Docker context of the cluster. Defaults to the current context. If that context uses a local socket, the context "enxame" is used instead',
+      'Docker context of the cluster (default: the current one, or "enxame" if the current one is local)',
     )
     .option('--purge', "Also delete the machine's images, containers and volumes", false)
     .option('-y, --yes', 'Do not ask for confirmation', false)

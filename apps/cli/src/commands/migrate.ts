@@ -10,7 +10,7 @@ export function addMigrateCommand(program: CliCommand): void {
     .option('--from <socket>', "Path to dockerd's socket", '/var/run/docker.sock')
     .option(
       '--secret <name=file...>',
-      'Read the value of a Swarm secret from a file. Required if the secret is not mounted in a running container',
+      "Read a Swarm secret's value from a file. Required if no running container mounts the secret",
     )
     .option('--except <names...>', 'Services and containers to leave on dockerd')
     .option('--back', 'Undo the migration: run everything on dockerd again', false)

@@ -11,7 +11,7 @@ export function addRebalanceCommand(program: CliCommand): void {
     .addOption(
       new Option(
         '--auto <setting>',
-        'Turn automatic rebalancing on or off. After a node joins, reconnects or is reconfigured, automatic rebalancing waits five minutes before moving tasks to that node',
+        'Turn automatic rebalancing on or off. It moves no tasks to a node for five minutes after the node joins, reconnects or is reconfigured',
       )
         .choices(['on', 'off'])
         .conflicts('dryRun'),

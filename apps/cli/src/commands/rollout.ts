@@ -34,11 +34,7 @@ export function addRolloutCommands(program: CliCommand): void {
   ).action(showHistory);
 
   command('undo', 'Roll back to the last revision that succeeded')
-    .option(
-      '--to <number>',
-      'Roll back to this revision instead. To list revision numbers, run "enxame rollout history"',
-      wholeNumber,
-    )
+    .option('--to <number>', 'Revision to roll back to, as listed by "enxame rollout history"', wholeNumber)
     .example('enxame rollout undo shop --to 7')
     .action(undo);
 }

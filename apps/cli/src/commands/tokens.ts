@@ -25,7 +25,7 @@ export function addTokenCommands(program: CliCommand): void {
     .command('create')
     .argument('<name>', 'Name of the new token')
     .description(
-      'Create an API token and print it. The token cannot be shown again. Creating the first token opens port 7443 on all managers',
+      'Create an API token, which is shown only once. The first token opens port 7443 on all managers',
     )
     .addOption(new Option('--role <role>', 'Role of the token').choices(roles).makeOptionMandatory())
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
@@ -47,7 +47,7 @@ export function addTokenCommands(program: CliCommand): void {
   token
     .command('rm')
     .argument('<names...>', 'Names of the tokens to remove')
-    .description('Remove API tokens and disconnect the clients that use them')
+    .description('Remove API tokens and disconnect their clients')
     .example('enxame token rm shop-ci')
     .action(removeTokens);
 
@@ -55,7 +55,7 @@ export function addTokenCommands(program: CliCommand): void {
     .command('login')
     .argument('<url>', 'Address of any manager, as https://HOST:7443')
     .description(
-      'Log in to a cluster: create a Docker context and switch to it. Reads an API token from ENXAME_TOKEN or stdin',
+      'Create a Docker context for a cluster and switch to it. Reads an API token from ENXAME_TOKEN or stdin',
     )
     .option('--name <name>', 'Docker context name (default: enxame-HOST)')
     .option(
@@ -63,10 +63,9 @@ export function addTokenCommands(program: CliCommand): void {
       "Fingerprint of the cluster's CA (default: the fingerprint in the token)",
     )
     .addOption(
-      new Option(
-        '--ca <file>',
-        'Verify the manager with this CA certificate instead of the CA fingerprint',
-      ).conflicts('fingerprint'),
+      new Option('--ca <file>', 'Verify the manager with this CA instead of a fingerprint').conflicts(
+        'fingerprint',
+      ),
     )
     .option('--no-use', 'Create the Docker context without switching to it')
     .example('enxame login https://manager.example.com:7443')
@@ -75,9 +74,7 @@ export function addTokenCommands(program: CliCommand): void {
 
   program
     .command('audit')
-    .description(
-      'Show the audit log, oldest entry first. The log records who made each change and which requests were refused',
-    )
+    .description('Show the audit log of changes and refused requests, oldest first')
     .option('--token <name>', 'Show only requests made with this token')
     .option('-n, --last <count>', 'Number of entries to show', wholeNumber, 50)
     .option('--json', 'Print JSON', false)

@@ -30,7 +30,7 @@ export function addVolumeCommands(program: CliCommand): void {
 
   volume
     .command('cancel')
-    .description("Cancel a volume move and restart the volume's tasks on the source node")
+    .description('Cancel a volume move and restart the tasks on the source node')
     .argument('<volume>', 'Volume that is being moved')
     .example('enxame volume cancel shop_db')
     .action(cancelMove);
@@ -38,7 +38,7 @@ export function addVolumeCommands(program: CliCommand): void {
   volume
     .command('forget')
     .description(
-      "Make the cluster forget which node has a volume's data, so that tasks can run on other nodes without that data. No data is deleted",
+      "Forget which node has a volume's data, so that tasks can run elsewhere without it. No data is deleted",
     )
     .argument('<volume>', 'Volume name')
     .example('enxame volume forget shop_db')
