@@ -166,7 +166,7 @@ describe('a database on a local volume', function () {
       ['shop_data', 'machine-2', true, []],
       ['shop_data', 'machine-3', true, ['shop_db.1']],
     ]);
-    await expectFailure(move(2), 'machine-2 already has a volume shop_data with data');
+    await expectFailure(move(2), 'machine-2 already has a non-empty volume named shop_data');
   });
 
   it('says where the data is when it starts elsewhere without the label, and can fetch it', async () => {

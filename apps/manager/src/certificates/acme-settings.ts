@@ -35,11 +35,11 @@ function checkDirectory(text: string): string {
 function checkCa(text: string): string {
   const pems = certificatesIn(text);
   if (pems.length === 0)
-    throw invalidArgument('invalid CA: it contains no PEM certificate (BEGIN CERTIFICATE)');
+    throw invalidArgument('invalid CA file (--ca): it contains no PEM certificate (BEGIN CERTIFICATE)');
   try {
     return pems.map((pem) => new X509Certificate(pem).toString()).join('');
   } catch {
-    throw invalidArgument('invalid CA: one of its certificates is damaged');
+    throw invalidArgument('invalid CA file (--ca): one of its certificates is damaged');
   }
 }
 

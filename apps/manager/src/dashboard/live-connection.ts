@@ -98,8 +98,12 @@ export class LiveConnection {
   #receive(message: LiveRequestDto): void {
     const { id, type } = message;
     if (type === 'close') return this.#channels.get(id)?.abort.abort();
-    if (this.#channels.has(id)) throw new Error(`channel ${id} is already open`);
-    if (this.#channels.size >= channelsMax) throw new Error(`at most ${channelsMax} channels may be open`);
+    if (this.#channels.has(id))
+      throw new Error(`request id ${id} is already in use on this dashboard connection`);
+    if (this.#channels.size >= channelsMax)
+      throw new Error(
+        `a dashboard connection may have at most ${channelsMax} watches, logs and shells open at once`,
+      );
     const channel: Channel = { abort: new AbortController() };
     this.#channels.set(id, channel);
     channel.abort.signal.addEventListener('abort', () => {

@@ -62,6 +62,6 @@ describe('folding the plans of the leader loops', () => {
         { op: 'delete', table: 'tasks', id },
         { op: 'patch', table: 'tasks', id, fields: { slot: 2 } },
       ]),
-    ).to.throw('a plan changes a row of tasks after deleting the row');
+    ).to.throw('change a row of the tasks table after deleting the row');
   });
 });

@@ -34,7 +34,9 @@ export function foldChanges(base: ClusterView, changes: readonly Change[]): Chan
 
 function foldTwo(before: Change, after: Change): Change | undefined {
   if (after.op === 'put' || before.op === 'delete') {
-    throw new Error(`a plan changes a row of ${after.table} after deleting the row or before creating it`);
+    throw new Error(
+      `internal error: the leader tried to change a row of the ${after.table} table after deleting the row or before creating it`,
+    );
   }
   if (after.op === 'delete') return before.op === 'put' ? undefined : after;
   if (before.op === 'put') {

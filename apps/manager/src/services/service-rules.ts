@@ -77,7 +77,9 @@ function checkMode(spec: ServiceSpec): void {
   if (modes.length > 1)
     throw invalidArgument(`invalid Mode: must specify only one service mode, not ${modes.join(' and ')}`);
   if (isJob(spec) && spec.UpdateConfig !== undefined) {
-    throw invalidArgument('invalid UpdateConfig: jobs have no rolling updates; an update runs the job again');
+    throw invalidArgument(
+      'invalid UpdateConfig: a job cannot have rolling update settings, because every update runs the job again',
+    );
   }
 }
 

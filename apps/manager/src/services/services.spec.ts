@@ -420,7 +420,7 @@ describe('/services', () => {
       'a job that is updated in steps',
       { ...web, Mode: { GlobalJob: {} }, UpdateConfig: {} },
       400,
-      'jobs have no rolling updates',
+      'a job cannot have rolling update settings',
     ],
     [
       'many replicas',

@@ -22,7 +22,9 @@ export class NodeReports {
     try {
       body = JSON.parse(report.body.toString('utf8'));
     } catch {
-      throw invalidArgument(`${report.kind} report: not valid JSON`);
+      throw invalidArgument(
+        `node ${nodeId} sent a report that is not valid JSON (report type: ${report.kind})`,
+      );
     }
     for (const listener of listeners) listener(nodeId, body);
   }

@@ -212,7 +212,8 @@ export class SessionServer {
     let caller: CertifiedIdentity;
     try {
       const certified = certifiedCaller(call);
-      if (!certified) throw new EnxameError('unauthorized', 'a session needs a node certificate');
+      if (!certified)
+        throw new EnxameError('unauthorized', 'a node certificate is required to connect to the leader');
       caller = certified;
       this.#options.membership.admit(caller);
     } catch (error) {
@@ -222,7 +223,7 @@ export class SessionServer {
     const stream = new SessionStream(call);
     let live: LiveSession | undefined;
     const waiting = setTimeout(
-      () => stream.end(protocolError('the node did not register in time')),
+      () => stream.end(protocolError('the node connected to the leader but did not register in time')),
       registerTimeoutMs,
     );
     stream.open({
@@ -232,7 +233,7 @@ export class SessionServer {
           return;
         }
         if (body.$case !== 'register')
-          throw protocolError(`expected a "register" message, got ${body.$case}`);
+          throw protocolError(`the node sent a "${body.$case}" message before it registered with the leader`);
         clearTimeout(waiting);
         live = this.#register(caller.nodeId, stream, body.register, hostOf(call));
       },
@@ -304,7 +305,7 @@ export class SessionServer {
     if (observation) observation.lastHeardMs = live.lastHeardMs;
     switch (body.$case) {
       case 'register':
-        throw protocolError('the node registered twice in one session');
+        throw protocolError('the node registered twice on one connection');
       case 'heartbeat':
         live.periodMs = this.heartbeatPeriodMs();
         live.stream.sendReady(this.#heartbeat(live.periodMs));

@@ -75,5 +75,5 @@ export class SessionStream {
 }
 
 export function protocolError(message: string): EnxameError {
-  return new EnxameError('failed-precondition', `session: ${message}`);
+  return new EnxameError('failed-precondition', `protocol error: ${message}`);
 }

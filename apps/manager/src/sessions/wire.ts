@@ -175,10 +175,16 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
   const status = value['status'] as Partial<TaskStatusReport['status']> | undefined;
   const state = status?.state;
   if (typeof value['taskId'] !== 'string' || !state || !(state in taskStateOrder)) {
-    throw new EnxameError('invalid-argument', 'task status: "taskId" and a valid "state" are required');
+    throw new EnxameError(
+      'invalid-argument',
+      'the node sent a task status that lacks "taskId" or a valid "state"',
+    );
   }
   if (taskStateOwner[state] !== 'agent') {
-    throw new EnxameError('invalid-argument', `task status: an agent may not report the state ${state}`);
+    throw new EnxameError(
+      'invalid-argument',
+      `the node sent a task status with the state ${state}, which only managers may set`,
+    );
   }
   const { container } = status;
   const taskId = value['taskId'] as TaskStatusReport['taskId'];
@@ -227,10 +233,13 @@ function decodeClaim(bytes: Buffer): AttachmentClaim {
   const value = parse(bytes, 'attachment');
   const { id, networkId, containerId } = value as Partial<AttachmentClaim>;
   if (typeof id !== 'string' || typeof networkId !== 'string' || typeof containerId !== 'string') {
-    throw new EnxameError('invalid-argument', 'attachment: "id", "networkId" and "containerId" are required');
+    throw new EnxameError(
+      'invalid-argument',
+      'the node sent a network attachment that lacks "id", "networkId" or "containerId"',
+    );
   }
   if (id === '' || Math.max(id.length, containerId.length) > idLengthMax)
-    throw protocolError(`attachment: ids must have 1 to ${idLengthMax} characters`);
+    throw protocolError(`the ids in a network attachment must have 1 to ${idLengthMax} characters`);
   const names: unknown[] = Array.isArray(value['names']) ? value['names'].slice(0, namesMax) : [];
   const wanted = value['wanted'] as Partial<NonNullable<AttachmentClaim['wanted']>> | undefined;
   return {
@@ -251,7 +260,7 @@ export function decodeEvent(bytes: Buffer): ClusterEvent | undefined {
   if (bytes.length > documentBytesMax) return undefined;
   const value = parse(bytes, 'event') as unknown as ClusterEvent;
   if (typeof value.Type !== 'string' || typeof value.Actor?.ID !== 'string') {
-    throw new EnxameError('invalid-argument', 'event: "Type" and "Actor.ID" are required');
+    throw new EnxameError('invalid-argument', 'the node sent an event that lacks "Type" or "Actor.ID"');
   }
   return value.scope === 'local' && !clusterEventTypes.has(value.Type) ? value : undefined;
 }

@@ -52,7 +52,7 @@ describe('the stats collector', () => {
       undefined,
     ]);
     expect(stats.current('task', 't1')).to.deep.equal([5, 5, 5, 5]);
-    expect(() => report('a', { node: 'much' })).to.throw("the node's usage is missing");
+    expect(() => report('a', { node: 'much' })).to.throw('without valid figures');
   });
 
   it('asks for single tasks only while someone watches', () => {

@@ -152,9 +152,12 @@ function decodeReport(bytes: Buffer, nodeId: NodeId, view: ClusterView): StatsRe
   try {
     value = JSON.parse(bytes.toString('utf8')) as typeof value;
   } catch {
-    throw invalidArgument('stats report: not valid JSON');
+    throw invalidArgument(`node ${nodeId} sent a stats report that is not valid JSON`);
   }
-  if (!isUsage(value?.node)) throw invalidArgument("stats report: the node's usage is missing");
+  if (!isUsage(value?.node))
+    throw invalidArgument(
+      `node ${nodeId} sent a stats report without valid figures for its own resource use`,
+    );
   const entries = (list: unknown, isAllowed: (id: string) => boolean): Record<string, Usage> =>
     Object.fromEntries(Object.entries(list ?? {}).filter(([id, usage]) => isUsage(usage) && isAllowed(id)));
   return {

@@ -94,7 +94,7 @@ describe('the volumes of a service on n1', () => {
     const cases: [source: TransferFacts, target: TransferFacts, refusal: string | undefined][] = [
       [facts({ users: [own, { name: 'old', isRunning: false }] }), facts({ isEmpty: true }), undefined],
       [facts({}), facts({ moveId: 'm1' }), undefined],
-      [facts(), facts(), 'node n1 has no volume a'],
+      [facts(), facts(), 'node n1 has no volume named a'],
       [facts({ isLocal: false }), facts(), 'uses a volume driver'],
       [facts({ users: [{ name: 'backup', isRunning: true }] }), facts(), 'in use by container backup'],
       [facts({}), facts({ moveId: 'earlier' }), 'Use --replace'],

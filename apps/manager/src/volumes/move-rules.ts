@@ -65,7 +65,7 @@ export function checkVolumes(
 ): NonNullable<TransferFacts['volume']> {
   const { id: name, from, to } = move;
   if (source.volume === undefined)
-    throw new EnxameError('not-found', `node ${from.hostname} has no volume ${name}`);
+    throw new EnxameError('not-found', `node ${from.hostname} has no volume named ${name}`);
   for (const [{ hostname }, { volume }] of [
     [from, source],
     [to, target],
@@ -85,7 +85,7 @@ export function checkVolumes(
   }
   if (target.volume?.isEmpty === false && !move.replace && target.volume.moveId !== move.moveId) {
     throw refuse(
-      `node ${to.hostname} already has a volume ${name} with data. Use --replace to rename the existing volume and continue`,
+      `node ${to.hostname} already has a non-empty volume named ${name}. Use --replace to rename the existing volume and continue`,
     );
   }
   if (source.volume.diskBytes > target.freeBytes) {

@@ -126,7 +126,10 @@ export class VolumesService {
       const locations = locationsOfVolume(view, checkName(volume));
       const move = volumeMoves.rows(view).get(volume);
       if (locations.length === 0)
-        throw new EnxameError('not-found', `no location is recorded for volume ${volume}`);
+        throw new EnxameError(
+          'not-found',
+          `nothing to forget: the cluster has no record of which node has volume ${volume}`,
+        );
       if (isActiveMove(move))
         throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
       const changes = locations.map(({ id, version }) => volumeLocations.delete(id, version));
@@ -146,7 +149,8 @@ export class VolumesService {
       candidates = found.map(({ node }) => referenceTo(findNode(view, node)));
     }
     const [first, ...others] = new Map(candidates.map((node) => [node.id, node])).values();
-    if (first === undefined) throw new EnxameError('not-found', `no reachable node has a volume ${volume}`);
+    if (first === undefined)
+      throw new EnxameError('not-found', `no reachable node has a volume named ${volume}`);
     if (others.length === 0) return first;
     const names = [first, ...others]
       .map(({ hostname }) => hostname)
@@ -154,7 +158,7 @@ export class VolumesService {
       .join(', ');
     throw new EnxameError(
       'conflict',
-      `several nodes have a volume ${volume} (${names}). Choose one with --from`,
+      `several nodes (${names}) have a volume named ${volume}. Choose one with --from`,
     );
   }
 }

@@ -111,6 +111,9 @@ export const Caller = createParamDecorator((_data: unknown, context: ExecutionCo
 export function stacksWithin(access: Access, asked: string[] | undefined): string[] | undefined {
   const foreign = asked?.find((stack) => access.stacks?.includes(stack) === false);
   if (foreign !== undefined)
-    throw forbidden(access, `is limited to ${describeStacks(access)}, and ${foreign} is outside that scope`);
+    throw forbidden(
+      access,
+      `is limited to ${describeStacks(access)}, and stack ${foreign} is outside that scope`,
+    );
   return asked ?? access.stacks?.slice();
 }

@@ -227,7 +227,11 @@ export class NodeRoutes {
       template === undefined
         ? 'a service spec that the cluster no longer stores'
         : templateRefusal(view, template);
-    if (refusal !== undefined) throw forbidden(call.access, `may not access a container that has ${refusal}`);
+    if (refusal !== undefined)
+      throw forbidden(
+        call.access,
+        `may not access a container that has ${refusal}: that needs the admin role`,
+      );
     return container;
   }
 

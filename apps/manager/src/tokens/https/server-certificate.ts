@@ -34,7 +34,7 @@ async function keyAndChain(
   if (ca.keyPem === '') {
     throw new EnxameError(
       'failed-precondition',
-      "the cluster's CA key is held by an external CA, so this manager cannot issue its HTTPS certificate: set api-tlscert and api-tlskey",
+      'this manager cannot issue its HTTPS certificate, because the cluster uses an external CA. Provide a certificate and key with the api-tlscert and api-tlskey settings',
     );
   }
   const { keyPem, certificatePem } = await issueApiCertificate({ ca, names: namesOf(config), nowMs });
