@@ -81,7 +81,7 @@ export const placementLabels: LabelGroup = {
     },
     {
       name: apartLabel,
-      summary: 'Never place tasks on a node that has a task from one of the listed services.',
+      summary: 'Never place tasks on a node that has a task from any of the listed services.',
       example: 'db,search',
     },
   ],

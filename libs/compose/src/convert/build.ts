@@ -12,7 +12,7 @@ export function buildOf(service: Field, resources: Resources): Build | undefined
       build
         .get(key)
         .fail(
-          '"enxame deploy" cannot build with this option. Point Docker at the cluster, run "docker compose build", then deploy with --no-build',
+          '"enxame deploy" cannot build with this option. Run "docker compose build" while Docker is connected to the cluster, then deploy with --no-build',
         );
   }
   const context = build.get('context');

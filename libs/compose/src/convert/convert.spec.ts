@@ -170,7 +170,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
         'uploads/a.png': 'x',
       };
       expect(() => stackOf(files)).to.throw(
-        /^compose.yaml:4: .* is a writable data directory.*Use a named volume/,
+        /^compose.yaml:4: .* looks like a data directory.*Use a named volume/,
       );
       const [source = '', Target] = mount.slice(2).split(':');
       expect(containerOf(files, { bindsAsVolumes: true }).Mounts).to.deep.equal([

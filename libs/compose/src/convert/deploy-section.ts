@@ -38,7 +38,7 @@ export function restartPolicyOf(service: Field, isAwaited: boolean): RestartPoli
       MaxAttempts: Number(onFailure[1]) || undefined,
     });
   if (text !== undefined && text !== 'no' && text !== 'false')
-    restart.fail('expected no, always, unless-stopped or on-failure[:ATTEMPTS]');
+    restart.fail('expected "no", "always", "unless-stopped" or "on-failure[:ATTEMPTS]"');
   if (isAwaited) return { Condition: 'none' };
   restart.ignore(
     'as with "docker stack deploy", tasks restart unless deploy.restart_policy.condition is "none"',

@@ -91,18 +91,18 @@ export function convertProjectBind(bind: ProjectBind, context: BindContext): Bin
   if (files === undefined) {
     const limits = `${entriesMax} entries or ${directoryBytesMax >> 20} MB`;
     return field.fail(
-      `${shown} has more than ${limits}. Copy it into an image, or use a named volume if it holds data`,
+      `${shown} has more than ${limits}, so it cannot be sent to the nodes. Copy it into an image, or use a named volume if it holds data`,
     );
   }
   if (isData && !isReadOnly) {
     const advice = `Use a named volume ("${slug(shown) || 'data'}:${target}") or --binds-as-volumes`;
     field.fail(
-      `${shown} is a writable data directory, which cannot be sent to the nodes. ${advice}. If the container only reads the directory, add ":ro"`,
+      `${shown} looks like a data directory, but tasks cannot write to your project directory. ${advice}. If the container only reads the directory, add ":ro"`,
     );
   }
   if (!isReadOnly)
     field.warn(
-      `${shown} is copied to the nodes, and the copies are read-only. New files that the container creates in this directory are not kept. Add ":ro" to silence this warning`,
+      `each file in ${shown} is sent to the nodes as a read-only file. If the container adds files to the directory, they are not kept. Add ":ro" to silence this warning`,
     );
   return { configs: files.map((file) => ship(file, field, resources)) };
 }

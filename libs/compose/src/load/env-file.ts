@@ -60,12 +60,15 @@ function readQuoted(
     while (end < line.length && line[end] !== quote) end += line[end] === '\\' ? 2 : 1;
     if (end < line.length) {
       if (!/^\s*(#|$)/.test(line.slice(end + 1)))
-        throw new ComposeError({ ...at, line: index + 1 }, `unexpected text after the closing ${quote}`);
+        throw new ComposeError(
+          { ...at, line: index + 1 },
+          `unexpected text after the closing quote (${quote})`,
+        );
       return { quote, inner: inner + line.slice(0, end), lastLine: index };
     }
     inner += `${line}\n`;
   }
-  throw new ComposeError(at, `the value has no closing ${quote}`);
+  throw new ComposeError(at, `the value has no closing quote (${quote})`);
 }
 
 function unescaped(text: string): string {

@@ -192,7 +192,10 @@ describe('loading a Compose project', () => {
       [withWeb('extends: web'), 'compose.yaml:4: "extends" forms a cycle'],
       [withWeb('user: *u'), 'compose.yaml:4: no anchor named "u"'],
       ['include: [compose.yaml]', 'compose.yaml:1: compose.yaml includes itself'],
-      [{ 'compose.yaml': withWeb(''), '.env': 'A=1\nB="hunter2' }, '.env:2: the value has no closing "'],
+      [
+        { 'compose.yaml': withWeb(''), '.env': 'A=1\nB="hunter2' },
+        '.env:2: the value has no closing quote (")',
+      ],
       ['', 'compose.yaml:1: the project has no services'],
     ];
     for (const [files, message] of cases) expect(() => projectOf(files)).to.throw(ComposeError, message);

@@ -98,6 +98,6 @@ export function splitWords(text: string, at: Origin): string[] {
       word = undefined;
     }
   }
-  if (quote !== undefined) throw new ComposeError(at, `the command has no closing ${quote}`);
+  if (quote !== undefined) throw new ComposeError(at, `the command has no closing quote (${quote})`);
   return word === undefined ? words : [...words, word];
 }

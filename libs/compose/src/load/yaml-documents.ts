@@ -117,7 +117,10 @@ class NodeReader {
       const at = this.#at(key.range[0]);
       const name = isScalar(key) ? key.source : this.read(key, at, depth + 1).data;
       if (typeof name !== 'string')
-        throw new ComposeError(at, 'a key must be text. If a value starts with "{" or "[", put it in quotes');
+        throw new ComposeError(
+          at,
+          'a YAML key must be a string. If a string on this line starts with "{" or "[", put it in quotes',
+        );
       this.#count(name.length, depth, at);
       const value = this.read(child, at, depth + 1);
       const earlier = entries.get(name);

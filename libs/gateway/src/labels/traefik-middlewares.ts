@@ -144,7 +144,7 @@ function parseUser(text: string): BasicAuth['users'][number] {
   const [, name, hash = ''] = /^([^:\p{Cc}]+):(.*)$/u.exec(text) ?? [];
   if (name !== undefined && passwordHash.test(hash)) return { name, hash };
   throw invalidArgument(
-    'a user must be NAME:HASH, as printed by "htpasswd -nB NAME". The hash must be bcrypt (cost 15 or less), MD5 or SHA1. Write each $ as $$ in a Compose file; elsewhere, keep the single $',
+    'each user must have the form NAME:HASH, as printed by "htpasswd -nB NAME". The hash must be bcrypt (cost 15 or less), MD5 or SHA1. Write each $ as $$ in a Compose file, but nowhere else',
   );
 }
 
@@ -205,7 +205,7 @@ function rateLimit(options: Options): Step | Step[] {
   // HAProxy's tables keep an entry for 24 days at most.
   if (intervalMs * burst > 14 * 86_400_000)
     throw invalidArgument(
-      'the rate limit takes too long to refill ("burst" * "period" / "average" must be at most 14 days): lower "burst" or "period", or raise "average"',
+      '"burst" * "period" / "average" must be at most 14 days: lower "burst" or "period", or raise "average"',
     );
   return { kind: 'rate-limit', intervalMs, burst, ...(header && { header }), ...client };
 }

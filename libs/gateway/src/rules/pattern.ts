@@ -62,7 +62,10 @@ class Translator {
     const [text, min = '1', max = ''] = this.#take(/^(?:[*+?]|\{(\d+)(?:,(\d*))?\})\??/) ?? [];
     if (text === undefined) return size;
     const most = Number(max || min);
-    if (most > 1_000 || Number(min) > most) throw this.#refusal(`${text} is not a valid repetition`);
+    if (most > 1_000 || Number(min) > most)
+      throw this.#refusal(
+        `${text} is not a valid repetition: counts must be 1000 or less, with the smaller count first`,
+      );
     this.#output += text;
     return isGroup ? (size + 8) * Math.max(1, most) : size + 8;
   }

@@ -101,7 +101,7 @@ function readLabel<T>(spec: ServiceSpec, name: string, parse: (text: string) => 
 
 function parseOverlap(text: string): CronJob['overlap'] {
   const policy = overlapPolicies.find((each) => each === text);
-  if (policy === undefined) throw new Error('it must be skip, allow or replace');
+  if (policy === undefined) throw new Error('it must be "skip", "allow" or "replace"');
   return policy;
 }
 

@@ -78,7 +78,7 @@ export const dependencyLabels: LabelGroup = {
     {
       name: dependsOnLabel,
       summary:
-        'Services that must be ready before this service starts. Each name can be followed by a condition: `started` (the default), `healthy` or `completed`. If this service already has a running task, its other tasks do not wait.',
+        'Services that must be ready before this service starts. Each name can be followed by a condition: `started` (the default), `healthy` or `completed`. While this service has a running task, additional tasks start without waiting.',
       example: 'db:healthy,migrate:completed',
     },
   ],

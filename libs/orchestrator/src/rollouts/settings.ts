@@ -142,7 +142,7 @@ export const rolloutLabels: LabelGroup = {
     },
     {
       name: `${strategyLabel}.deadline`,
-      summary: `An update fails if this much time passes without a new task starting. Services without the \`${strategyLabel}\` label have no deadline by default.`,
+      summary: `An update fails if no new task starts for this long. The default applies only to services with the \`${strategyLabel}\` label. Other services have no deadline unless you set one.`,
       example: '2m',
       default: defaults.deadline,
     },

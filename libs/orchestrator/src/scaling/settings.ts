@@ -140,7 +140,7 @@ export const scaleLabels: LabelGroup = {
     {
       name: label.cpu,
       summary:
-        "Target CPU use per task, as a percentage of the task's CPU reservation. If the task has no reservation, the percentage refers to its CPU limit, or to one CPU if it has no limit either. The default target applies only if the service has no other scaling target.",
+        "Target CPU use per task, as a percentage of the task's CPU reservation. If the task has no reservation, the percentage refers to its CPU limit, or to one CPU if it has no limit either. The default applies only if you do not scale on memory, requests or a URL.",
       example: '50',
       default: String(defaults.cpu),
     },
