@@ -420,6 +420,6 @@ function checkConfig(config: ContainerConfig): void {
     throw new EnxameError('invalid-argument', 'container id: must be 64 lower-case hex digits');
   }
   if (config.rootLayers.length === 0) {
-    throw new EnxameError('invalid-argument', 'rootLayers: an image needs at least one layer');
+    throw new EnxameError('invalid-argument', 'cannot create the container: its image has no layers');
   }
 }

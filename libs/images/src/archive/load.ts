@@ -120,7 +120,7 @@ async function readOciLayout(files: ArchiveFiles): Promise<FoundImage[]> {
   }
   if (found.length === 0) {
     throw invalid(
-      `it contains no image for ${platformText(files.platform)}${platforms.length > 0 ? ` (available: ${platforms.join(', ')})` : ''}`,
+      `it contains no image for ${platformText(files.platform)}${platforms.length > 0 ? ` (its index.json lists: ${platforms.join(', ')})` : ''}`,
     );
   }
   return found;

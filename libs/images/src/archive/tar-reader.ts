@@ -110,15 +110,15 @@ function parseNumber(block: Buffer, at: number, length: number, what: string): n
   const first = block[at] ?? 0;
   let value = 0;
   if ((first & 0x80) !== 0) {
-    if ((first & 0x40) !== 0) throw new DamagedArchive(`${what} is negative`);
+    if ((first & 0x40) !== 0) throw new DamagedArchive(`${what} in a tar header is negative`);
     value = first & 0x3f;
     for (let i = 1; i < length; i++) value = value * 256 + (block[at + i] ?? 0);
   } else {
     const text = field(block, at, length).trim();
-    if (!/^[0-7]*$/.test(text)) throw new DamagedArchive(`${what} is not a number`);
+    if (!/^[0-7]*$/.test(text)) throw new DamagedArchive(`${what} in a tar header is not a number`);
     value = text === '' ? 0 : Number.parseInt(text, 8);
   }
-  if (!Number.isSafeInteger(value)) throw new DamagedArchive(`${what} is too large`);
+  if (!Number.isSafeInteger(value)) throw new DamagedArchive(`${what} in a tar header is too large`);
   return value;
 }
 
@@ -175,7 +175,8 @@ function parsePax(data: Buffer): Extension {
 
 function wholeNumber(text: string, what: string): number {
   const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 0) throw new DamagedArchive(`${what} is not a number`);
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new DamagedArchive(`${what} in a tar header is not a number`);
   return value;
 }
 

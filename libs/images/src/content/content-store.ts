@@ -232,7 +232,8 @@ export class ContentStore {
   /** A small blob, checked against its digest. `data-damaged` when the disk has changed it. */
   async read(digest: Digest, bytesMax: number): Promise<Buffer> {
     const size = this.#sizes.get(digest);
-    if (size === undefined) throw new EnxameError('not-found', `the blob ${digest} is not stored`);
+    if (size === undefined)
+      throw new EnxameError('not-found', `the blob ${digest} is missing from this node's image store`);
     if (size > bytesMax) {
       throw new EnxameError(
         'invalid-argument',

@@ -154,7 +154,7 @@ export class LayerStore {
         if (digest === diffId) return;
         throw new EnxameError(
           'invalid-argument',
-          `layer verification failed: expected diff id ${diffId}, got ${digest}`,
+          `layer verification failed: the uncompressed layer has digest ${digest}, but the image config expects ${diffId}`,
         );
       });
     } finally {

@@ -79,7 +79,7 @@ export async function tagsOfRepository(
       if (tags.length > namesMax) {
         throw new EnxameError(
           'resource-exhausted',
-          `cannot list tags: ${url} returned more than the limit of ${namesMax} tags`,
+          `cannot list tags: ${url} returned too many tags (the limit is ${namesMax})`,
         );
       }
     }
@@ -96,7 +96,7 @@ async function* pagesOf(client: RegistryClient, first: string, field: string): A
     if (seen.size >= pagesMax) {
       throw new EnxameError(
         'resource-exhausted',
-        `cannot list ${field}: ${first} returned more than the limit of ${pagesMax} pages`,
+        `cannot list ${field}: ${first} returned too many pages of results (the limit is ${pagesMax})`,
       );
     }
     seen.add(url);

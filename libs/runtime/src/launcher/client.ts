@@ -78,7 +78,7 @@ class SocketLauncherClient implements LauncherClient {
     if (answer.type === frameTypes.failed) return readFailed(answer.payload);
     throw new EnxameError(
       'internal',
-      `the container launcher answered a launch request with unexpected frame type ${answer.type}`,
+      `the container launcher sent an unexpected reply (type ${answer.type}) to a launch request`,
     );
   }
 

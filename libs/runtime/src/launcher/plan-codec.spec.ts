@@ -188,7 +188,7 @@ describe('plan codec', () => {
       expect(frames).to.deep.equal(['1abc', '2', '3d']);
     }
     expect(() => new FrameReader().push(Buffer.from('ffffffff00000000', 'hex'))).to.throw(
-      'frame too large: 4294967295 bytes',
+      'is too large: 4294967295 bytes',
     );
     expect(() => new PayloadReader(Buffer.from([9, 0, 0, 0, 1])).text()).to.throw(RangeError);
   });

@@ -85,7 +85,7 @@ function truth(value: boolean): bigint {
 
 function number(value: number): bigint {
   if (!Number.isSafeInteger(value))
-    throw new EnxameError('invalid-argument', `launch plan: ${value} is not an integer`);
+    throw new EnxameError('invalid-argument', `invalid container setting: ${value} is not an integer`);
   return BigInt(value);
 }
 

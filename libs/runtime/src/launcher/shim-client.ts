@@ -102,7 +102,8 @@ class SocketShimClient implements ShimClient {
 
   async start(): Promise<LaunchOutcome> {
     const frame = await this.#ask(frameTypes.start);
-    if (frame === undefined) throw new EnxameError('not-found', 'cannot start: the container has exited');
+    if (frame === undefined)
+      throw new EnxameError('not-found', 'the container exited before its command could start');
     const payload = new PayloadReader(frame.payload);
     return frame.type === frameTypes.started ? readStarted(payload) : readFailed(payload);
   }

@@ -69,7 +69,9 @@ export class FrameReader {
     if (data.length < headerBytes) data = this.#join();
     const length = data.readUInt32LE(0);
     if (length > frameBytesMax)
-      throw new RangeError(`frame too large: ${length} bytes, the limit is ${frameBytesMax}`);
+      throw new RangeError(
+        `a message from the container launcher or shim is too large: ${length} bytes (the limit is ${frameBytesMax})`,
+      );
     const total = headerBytes + length;
     if (this.#bytes < total) return undefined;
     if (data.length < total) data = this.#join();
@@ -163,7 +165,8 @@ export class PayloadReader {
   bytes(): Buffer {
     const length = this.u32();
     this.#offset += length + 1;
-    if (this.#offset > this.#payload.length) throw new RangeError('the payload is truncated inside a string');
+    if (this.#offset > this.#payload.length)
+      throw new RangeError('a message from the container launcher or shim is truncated');
     return this.#payload.subarray(this.#offset - length - 1, this.#offset - 1);
   }
 

@@ -133,7 +133,9 @@ function ownersOf(
   const [uids, gids] = [mount.at('uidMappings'), mount.at('gidMappings')];
   const [hasUids, hasGids] = [uids.list().length > 0, gids.list().length > 0];
   if (hasUids !== hasGids)
-    throw (hasUids ? gids : uids).invalid('is required: uidMappings and gidMappings must be set together');
+    throw (hasUids ? gids : uids).invalid(
+      'is required, because uidMappings and gidMappings must be set together',
+    );
   if (owners === false && !hasUids) return {};
   const from = hasUids ? mount : users;
   if (from === undefined)

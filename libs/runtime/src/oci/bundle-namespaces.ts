@@ -80,7 +80,8 @@ function planClocks(set: NamespaceSet, offsets: Field): TimeNamespace[] {
     return `${clock} ${offset.at('secs').number(0)} ${nanoseconds}\n`;
   });
   if (set.get('time') === '') return [{ kind: 'time-namespace', offsets: lines.join('') }];
-  if (lines.length > 0) throw offsets.invalid('needs a new time namespace');
+  if (lines.length > 0)
+    throw offsets.invalid('needs a new time namespace (a "time" entry without a path in linux.namespaces)');
   return [];
 }
 

@@ -113,7 +113,7 @@ describe('bundle', () => {
     [
       'a version that is not 1.x',
       { ociVersion: '2.0.0' },
-      'ociVersion: "2.0.0" must be a version of the form 1.x.y',
+      'ociVersion: must be a version of the form 1.x.y, not "2.0.0"',
     ],
     ['no program', { process: { args: [] } }, 'process.args: must name a program'],
     ['a relative working directory', { process: { cwd: 'x' } }, 'process.cwd: must be an absolute path: "x"'],

@@ -100,7 +100,7 @@ function readVersion(root: Field): string {
   const field = root.at('ociVersion');
   const version = field.text();
   if (!/^1\.\d+\.\d+([-+].*)?$/.test(version))
-    throw field.invalid(`"${version}" must be a version of the form 1.x.y`);
+    throw field.invalid(`must be a version of the form 1.x.y, not "${version}"`);
   return version;
 }
 

@@ -20,7 +20,8 @@ export function execProcess(own: Field, args: string[], changes: ExecChanges): u
   const [uid = '', gid = ''] = (changes.user ?? '').split(':');
   const numberOr = (text: string, field: Field): number => {
     if (text === '') return field.number(0);
-    if (!/^\d+$/.test(text)) throw own.at('user').invalid(`--user=${changes.user} must be UID or UID:GID`);
+    if (!/^\d+$/.test(text))
+      throw own.at('user').invalid(`--user must be a numeric UID or UID:GID, not "${changes.user}"`);
     return Number(text);
   };
   const capabilities = own.at('capabilities');

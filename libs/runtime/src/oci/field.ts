@@ -78,7 +78,8 @@ export class Field {
     if (this.isAbsent && otherwise !== undefined) return otherwise;
     const text = this.text();
     const found = allowed.find((one) => one === text);
-    if (found === undefined) throw this.invalid(`"${text}" must be one of ${allowed.join(', ')}`);
+    if (found === undefined)
+      throw this.invalid(`"${text}" is not one of the allowed values: ${allowed.join(', ')}`);
     return found;
   }
 

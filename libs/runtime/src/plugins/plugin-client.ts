@@ -176,7 +176,7 @@ async function ask(
   } catch (cause) {
     throw new EnxameError(
       'unavailable',
-      `cannot call ${method} of plugin ${plugin}: ${describeError(cause)}`,
+      `the ${method} request to plugin ${plugin} failed: ${describeError(cause)}`,
       { cause },
     );
   }

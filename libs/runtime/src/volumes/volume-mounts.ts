@@ -102,7 +102,7 @@ export class VolumeMounts {
       await this.#unmount(volume);
       throw new EnxameError(
         'failed-precondition',
-        `error while mounting volume '${name}': cannot bind-mount ${JSON.stringify(folder)}, the path that plugin ${plugin} returned: ${describeError(cause)}`,
+        `error while mounting volume '${name}': plugin ${plugin} returned the path ${JSON.stringify(folder)}, which cannot be bind-mounted: ${describeError(cause)}`,
         { cause },
       );
     }

@@ -88,7 +88,7 @@ export class SourceTree {
       if (found === undefined || found.type === 'folder') {
         throw new EnxameError(
           'invalid-argument',
-          `invalid archive: the link "${member.name}" points to a file that is not in the archive`,
+          `invalid archive: the hard link "${member.name}" points to a file that is not in the archive`,
         );
       }
       this.#put({ ...found, path });
