@@ -13,7 +13,7 @@ function repositoryRoot(): string {
 const titles: Record<Setting['state'], string> = {
   works: 'work as in Docker',
   own: "are Enxame's own",
-  always: 'are accepted but change nothing. Enxame always behaves as described',
+  always: 'are accepted but have no effect. The last column says what Enxame always does',
 };
 
 function tableOf(state: Setting['state']): string {

@@ -78,7 +78,7 @@ const address = rule('an IP address', (value) => isText(value) && isIP(value) !=
 const urls = listOf('http or https URLs', (value) => /^https?:\/\/[^\s/]+/.test(value));
 const labels = listOf('labels such as "disk=ssd"', (value) => /^[^=\s]+(=.*)?$/s.test(value));
 const genericResources = rule(
-  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"]; for each kind of resource, give either a name per device or one count',
+  'a list such as ["gpu=UUID1", "gpu=UUID2", "ssd=3"]; either name each device of a kind (as for gpu) or give their number (as for ssd)',
   (value) => texts.holds(value) && parseGenericResources(value as string[]) !== undefined,
 );
 const hosts = listOf('unix:///PATH, tcp://ADDRESS:PORT or fd://', (value) =>
@@ -93,7 +93,7 @@ const proxies = rule(
     ),
 );
 const runtimes = rule(
-  'an object that gives each runtime a "path" (an absolute path or a program name); "runtimeArgs" is not supported',
+  'an object such as {"NAME": {"path": "PROGRAM"}}, where PROGRAM is an absolute path or a program name; "runtimeArgs" is not supported',
   (value) =>
     isRecord(value) &&
     Object.values(value).every(
@@ -184,7 +184,7 @@ export const settings = {
   group: works(text, 'Group whose members may use the unix sockets in `hosts`. Default: `docker`'),
   tls: works(
     flag,
-    'Turns TLS on or off for the `tcp://` addresses in `hosts`, unless `tlsverify` is set. See [The API](#the-api)',
+    'Whether the `tcp://` addresses in `hosts` use TLS. Ignored if `tlsverify` is set. See [The API](#the-api)',
     exclusive,
   ),
   tlsverify: works(
@@ -275,7 +275,7 @@ export const settings = {
   'cgroup-parent': works(text, 'Default parent cgroup of containers', reloads),
   'userns-remap': works(
     text,
-    'Map container user IDs to a range of host IDs. `default`, `USER` and `USER:GROUP` work as in Docker. `auto` gives each container its own range',
+    'Map container user IDs to a range of host IDs. `default`, `USER` and `USER:GROUP` work as in Docker. `FIRST-LAST`, such as `300000-365535`, sets the range of host user and group IDs. `auto` gives each container its own range',
   ),
   'image-cleanup-threshold': {
     state: 'own',
@@ -284,7 +284,7 @@ export const settings = {
       (value) => typeof value === 'number' && value >= 0 && value <= 100,
     ),
     meaning:
-      '[Unused images are removed](images.md#cleaning-up) when the disk is fuller than this percentage. 100 turns the cleanup off. Default: 85',
+      '[Unused images are removed](images.md#cleaning-up) when disk usage exceeds this percentage. 100 turns the cleanup off. Default: 85',
   },
   redis: {
     state: 'own',
@@ -299,7 +299,7 @@ export const settings = {
     rule: oneOf(...trafficEncryptions),
     state: 'own',
     meaning:
-      'Which [traffic between nodes](networking.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` encrypts those networks too. It also encrypts all traffic between two nodes if either has a public address or they are behind different routers. Default: `auto`',
+      'Which [traffic between nodes](networking.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` is like `off`, but also encrypts all traffic between two nodes if either has a public address or they are behind different NAT routers. Default: `auto`',
   },
   'api-addr': {
     rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
@@ -361,7 +361,7 @@ export const settings = {
   ),
   bridge: works(
     rule('a name', isText),
-    '`none` disables the `bridge` network, so containers without another network get only loopback. Other values have no effect',
+    '`none` disables the `bridge` network, so containers without another network have only a loopback interface. Other values have no effect',
   ),
   mtu: works(count, "MTU of containers on the `bridge` network. Default: the outgoing interface's MTU"),
   bip: works(
