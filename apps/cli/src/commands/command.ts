@@ -1,5 +1,12 @@
 /** A commander command with usage examples, which the help and the man page show. */
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, Help, InvalidArgumentError, type Option } from 'commander';
+
+class CliHelp extends Help {
+  /** A flag without a value is off by default, which needs no mention. */
+  override optionDescription(option: Option): string {
+    return super.optionDescription(option).replace(' (default: false)', '');
+  }
+}
 
 export class CliCommand extends Command {
   readonly examples: string[] = [];
@@ -11,6 +18,10 @@ export class CliCommand extends Command {
     }
     this.examples.push(line);
     return this;
+  }
+
+  override createHelp(): Help {
+    return Object.assign(new CliHelp(), this.configureHelp());
   }
 
   override createCommand(name?: string): CliCommand {

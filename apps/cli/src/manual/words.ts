@@ -38,8 +38,7 @@ export function wordsOf(program: Command, before = ''): CommandHelp[] {
       text: option.flags,
       flags: [option.short, option.long].filter((flag) => flag !== undefined && flag !== null),
       meaning: option.description,
-      // A flag without a value is off by default, which needs no mention.
-      details: help.optionDescription(option).replace(' (default: false)', ''),
+      details: help.optionDescription(option),
       takesValue: option.required || option.optional,
     })),
   };
