@@ -20,6 +20,7 @@ volumes:
 
 /** Holds the source's tar while /root/hold exists, and changes a file after the copy if /root/tamper does. */
 const tarWrapper = `#!/bin/sh
+case "$*" in *shop_data*) ;; *) exec /usr/bin/tar "$@" ;; esac
 touch /root/copying
 while [ -e /root/hold ]; do sleep 0.1; done
 /usr/bin/tar "$@" || exit
@@ -56,9 +57,9 @@ describe('a database on a local volume', function () {
     await until(`${taskId} | grep -v ${old}`);
   }
 
-  async function expectFailure(command: string, message: string): Promise<void> {
+  async function expectFailure(command: string, message: string | RegExp): Promise<void> {
     const { code, stderr } = await cluster.machine(1).trySh(command);
-    expect(stderr, stderr).to.contain(message);
+    expect(stderr, stderr).to.match(new RegExp(message));
     expect(code).to.equal(1);
   }
 
@@ -123,7 +124,8 @@ describe('a database on a local volume', function () {
 
     source.write('/usr/local/bin/tar', tarWrapper, 0o755);
     await source.sh('touch /root/hold');
-    const filling = expectFailure(move(3), 'No space left on device');
+    // If the leader changes during the copy, the new leader starts again and checks the free space first.
+    const filling = expectFailure(move(3), /No space left on device|not enough space on node/);
     await source.until('rm /root/copying', 120_000);
     await target.sh('mount -o remount,size=5m /var/lib/enxame/volumes');
     await source.sh('rm /root/hold');
