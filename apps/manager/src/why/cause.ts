@@ -15,7 +15,7 @@ export function suggest(text: string, command?: string): SuggestionDto {
 
 export function otherPort(service: string): SuggestionDto {
   return suggest(
-    'Stop the other program, or publish a different port',
-    `docker service update --publish-rm TARGET --publish-add OTHER:TARGET ${service}`,
+    'Stop the other program, or publish a different port (TARGET is the container port)',
+    `docker service update --publish-rm TARGET --publish-add NEW_PORT:TARGET ${service}`,
   );
 }
