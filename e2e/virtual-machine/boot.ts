@@ -19,7 +19,8 @@ export function bootMachine(options: MachineOptions): Promise<void> {
   const flags: readonly (readonly [string, string?])[] = [
     ['machine', 'q35'],
     ['accel', 'tcg,thread=multi'],
-    ['cpu', 'max'],
+    // With `max`, programs choose vector instructions that are slower to emulate than plain ones.
+    ['cpu', 'Nehalem'],
     ['smp', '2'],
     ['m', String(options.memoryMegabytes)],
     ['nodefaults'],
@@ -28,7 +29,8 @@ export function bootMachine(options: MachineOptions): Promise<void> {
     ['display', 'none'],
     ['kernel', options.kernel],
     ['initrd', options.initramfs],
-    ['append', 'console=ttyS0 panic=-1 quiet mitigations=off tsc=unstable'],
+    // The emulator translates code again for every address that it is loaded at, hence `norandmaps`.
+    ['append', 'console=ttyS0 panic=-1 quiet mitigations=off tsc=unstable norandmaps init_on_alloc=0'],
     ['serial', `file:${options.consoleFile}`],
     ['serial', 'stdio'],
   ];
