@@ -69,7 +69,7 @@ function manifestFor(record: ImageRecord, digest: Digest | undefined): ManifestR
     record.manifests.find((manifest) => manifest.digest === digest) ??
     record.manifests.find(({ indexes }) => indexes.some((index) => index.digest === digest)) ??
     record.manifests[0];
-  if (found === undefined) throw new Error(`image ${record.id} has no manifest`);
+  if (found === undefined) throw new Error(`internal error: image ${record.id} has no manifest`);
   return found;
 }
 

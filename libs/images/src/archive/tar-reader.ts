@@ -149,10 +149,10 @@ function parsePax(data: Buffer): Extension {
     const digits = space < 0 ? '' : data.toString('latin1', at, space);
     const length = /^[0-9]{1,7}$/.test(digits) ? Number(digits) : 0;
     if (length < digits.length + 3 || at + length > data.length)
-      throw new DamagedArchive('an extended header is malformed');
+      throw new DamagedArchive('an extended tar header is malformed');
     const record = data.subarray(space + 1, at + length - 1);
     const equals = record.indexOf('=');
-    if (equals < 0) throw new DamagedArchive('an extended header is malformed');
+    if (equals < 0) throw new DamagedArchive('an extended tar header is malformed');
     const key = record.toString('utf8', 0, equals);
     const value = record.toString('utf8', equals + 1);
     if (key === 'path') extension.path = value;
@@ -160,7 +160,7 @@ function parsePax(data: Buffer): Extension {
     if (key === 'size') {
       extension.size = Number(value);
       if (!Number.isSafeInteger(extension.size) || extension.size < 0)
-        throw new DamagedArchive('an extended header has an invalid file size');
+        throw new DamagedArchive('an extended tar header has an invalid file size');
     }
     if (key === 'uid' || key === 'gid') extension[key] = wholeNumber(value, `a ${key}`);
     if (key === 'mtime') extension.mtime = Math.floor(Number(value)) || 0;
@@ -226,7 +226,7 @@ export async function* readArchive(
   const special = async (size: number): Promise<Buffer> => {
     if (size > specialBytesMax)
       throw new DamagedArchive(
-        `an extended header is too large: ${size} bytes (the limit is ${specialBytesMax})`,
+        `an extended tar header is too large: ${size} bytes (the limit is ${specialBytesMax})`,
       );
     const data = await reader.whole(size);
     await reader.whole(-size & (blockBytes - 1));

@@ -67,7 +67,10 @@ function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
   // A password must not go in the clear because a registry says so.
   const allowed = endpoint.baseUrl.startsWith('https:') ? ['https:'] : ['https:', 'http:'];
   if (!allowed.includes(url.protocol)) {
-    throw new EnxameError('forbidden', `the registry's token service ${url.origin} does not use HTTPS`);
+    throw new EnxameError(
+      'forbidden',
+      `refusing to authenticate: the registry's token service ${url.origin} does not use HTTPS`,
+    );
   }
   return url;
 }

@@ -51,7 +51,7 @@ export async function pushImage(
     record.manifests.find(({ digest }) => digest === named.name.digest) ??
     record.manifests.find(({ indexes }) => indexes.some(({ digest }) => digest === named.name.digest)) ??
     record.manifests[0];
-  if (stored === undefined) throw new Error(`image ${record.id} has no manifest`);
+  if (stored === undefined) throw new Error(`internal error: image ${record.id} has no manifest`);
   for (const diffId of diffIds) progress({ status: 'Preparing', progressDetail: {}, id: shortId(diffId) });
   // An index that was made here is sent as it is, with all that it leads to.
   const index = catalog.ownIndexOf({ imageId: record.id, digest: named.name.digest });

@@ -152,7 +152,7 @@ export class Catalog {
         .sort()
         .map((text) => familiarString(parseReference(text)));
     const manifest = record.manifests[0];
-    if (manifest === undefined) throw new Error(`image ${record.id} has no manifest`);
+    if (manifest === undefined) throw new Error(`internal error: image ${record.id} has no manifest`);
     return {
       id: record.id,
       manifestDigest: manifest.digest,

@@ -85,7 +85,9 @@ export class DiskImageWork implements ImageWork {
       await storage.layers.add(teed(), what, (diffId) => {
         lease.hold(diffId);
         if (diffId !== writer.digest)
-          throw new Error(`${what}: the data read back differs from what was written`);
+          throw new Error(
+            `internal error: the digest of ${what} differs between the unpacked layer and the stored blob`,
+          );
       });
     } catch (error) {
       await writer.abort();

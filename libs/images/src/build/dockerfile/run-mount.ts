@@ -99,7 +99,7 @@ export function readRunMount(text: string): RunMount {
   if (type === 'ssh') return { type, id: id || 'default', required, target, ...owner('0600') };
   if (type === 'secret') {
     const name = id || target.slice(target.lastIndexOf('/') + 1);
-    if (name === '') throw invalidArgument(`invalid field "${text}": a secret needs an id or a target`);
+    if (name === '') throw invalidArgument(`invalid --mount "${text}": a secret needs an id or a target`);
     const env = fields.get('env') ?? '';
     const file = target || (env === '' ? `${secretsFolder}/${name.slice(name.lastIndexOf('/') + 1)}` : '');
     return {
