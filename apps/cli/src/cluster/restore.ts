@@ -159,7 +159,7 @@ function requireRoom(stateDir: string): string[] {
   const isCopy = [unfinishedRestoreFile, restoredFile].some((name) => existsSync(join(stateDir, name)));
   if (isOfMember && !isCopy) {
     throw new UserError(
-      `${stateDir} already belongs to a cluster (${present.join(', ')}): leave the cluster first, or restore into an empty state directory`,
+      `cannot restore the backup: ${stateDir} already belongs to a cluster (${present.join(', ')}): leave the cluster first, or restore into an empty state directory`,
     );
   }
   return present;

@@ -80,7 +80,8 @@ function fromHelper(helper: string, server: string): RegistryAuth | undefined {
   } catch (error) {
     if ((error as { stdout?: string }).stdout?.includes('credentials not found')) return undefined;
     // A parser's message could quote the password.
-    const reason = error instanceof SyntaxError ? "the program's output is not JSON" : describeError(error);
+    const reason =
+      error instanceof SyntaxError ? "the credential helper's output is not JSON" : describeError(error);
     throw new UserError(`cannot get the credentials for ${server} from ${program}: ${reason}`);
   }
 }

@@ -16,7 +16,9 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
     throw new UserError(`stopping a cluster needs root. Use: sudo ${command}`);
   }
   if (!clusterNamePattern.test(options.name)) {
-    throw new UserError(`--name "${options.name}": must match ${clusterNamePattern.source}`);
+    throw new UserError(
+      `--name "${options.name}": must start with a lowercase letter, contain only lowercase letters, digits and "-", and be at most 20 characters long`,
+    );
   }
   const record = readClusterRecord(options.name);
   if (!record) {

@@ -46,11 +46,13 @@ export function checkUpOptions(options: UpOptions): void {
     );
   }
   if (!clusterNamePattern.test(options.name)) {
-    throw new UserError(`--name "${options.name}": must match ${clusterNamePattern.source}`);
+    throw new UserError(
+      `--name "${options.name}": must start with a lowercase letter, contain only lowercase letters, digits and "-", and be at most 20 characters long`,
+    );
   }
   if (takenFolders.includes(options.name) && readClusterRecord(options.name) === undefined) {
     throw new UserError(
-      `--name "${options.name}" is reserved: this machine's node uses ${stateRoot}/${options.name}`,
+      `--name "${options.name}" is reserved: the cluster would be stored in ${stateRoot}/${options.name}, which this machine's node uses. Choose another name`,
     );
   }
   if (options.managers < 1 || options.managers > managersMax || options.managers % 2 === 0) {

@@ -77,7 +77,7 @@ async function findRootAccess(host: string, shell: Shell): Promise<RootAccess> {
   if (kind === 'root') return { command: 'sh', input: '' };
   if (kind === 'sudo') return { command: 'sudo -n sh', input: '' };
   if (kind === 'no-sudo')
-    throw new UserError(`${host}: this user is not root, and sudo is not installed. Log in as root.`);
+    throw new UserError(`${host}: the login user is not root, and sudo is not installed. Log in as root.`);
   if (!process.stdin.isTTY) {
     throw new UserError(
       `${host}: sudo needs a password, but stdin is not a terminal. Run this command in a terminal, log in as root, or allow sudo without a password (NOPASSWD in sudoers).`,

@@ -80,7 +80,8 @@ function rangeOf(entries: string | true | undefined): { from: number; to: number
     throw new UserError(`--entries ${entries}: must be a log index or a range, such as 100, 100-120 or 100-`);
   const from = Number(match[1]);
   const to = match[2] === undefined ? from : match[3] ? Number(match[3]) : Number.MAX_SAFE_INTEGER;
-  if (from > to) throw new UserError(`--entries ${entries}: FROM is after TO`);
+  if (from > to)
+    throw new UserError(`--entries ${entries}: the start of the range must not be greater than its end`);
   return { from, to };
 }
 

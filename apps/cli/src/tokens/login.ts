@@ -83,7 +83,7 @@ function parseUrl(address: string): { hostname: string; port: string } {
   const text = `tcp://${address.replace(/^https:\/\//i, '')}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (!url?.hostname || url.username !== '' || !['', '/'].includes(url.pathname))
-    throw new UserError(`expected a manager's address as https://HOST:${publicApiPort}`);
+    throw new UserError(`invalid manager address: expected https://HOST:${publicApiPort}`);
   return { hostname: url.hostname, port: url.port || String(publicApiPort) };
 }
 

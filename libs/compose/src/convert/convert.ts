@@ -74,7 +74,7 @@ function serviceOf(
   const [deploy, logging, image] = [service.get('deploy'), service.get('logging'), service.get('image')];
   const Name = resources.scoped(service.key);
   if (service.get('provider').isSet)
-    service.get('provider').fail('services run by a provider are not supported');
+    service.get('provider').fail('services that use "provider" are not supported');
   if (options.skipsBuilds) service.get('build').skip();
   const build = options.skipsBuilds ? undefined : buildOf(service, resources);
   const sources = service.get('build').get('context');
