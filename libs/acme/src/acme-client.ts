@@ -100,7 +100,7 @@ export class AcmeClient {
       if (!busy.includes(resource.status)) return resource;
       if (waitedMs >= pollMs.total)
         throw new Error(
-          `the CA still reports the certificate order as "${resource.status}" after ${pollMs.total / 1000} s`,
+          `timed out waiting for the CA: it still reports the certificate order as "${resource.status}" after ${pollMs.total / 1000} s`,
         );
       const waitMs = Math.min(Math.max(restMs, retryAfterMsOf(answer.headers) ?? 0), pollMs.total);
       await delay(waitMs, undefined, { signal: this.#signal });

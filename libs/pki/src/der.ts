@@ -61,7 +61,8 @@ export function der(tag: number, ...contents: readonly Uint8Array[]): Buffer {
   for (const content of contents) length += content.length;
   const head = length < 0x80 ? [tag, length] : [tag, 0x82, length >> 8, length & 0xff];
   if (length > 0x7f && length < 0x100) head.splice(1, 3, 0x81, length);
-  if (length > 0xffff) throw new Error(`DER: ${length} bytes is too long for a certificate`);
+  if (length > 0xffff)
+    throw new Error(`cannot encode the certificate: a field is too long (${length} bytes)`);
   return Buffer.concat([Buffer.from(head), ...contents]);
 }
 

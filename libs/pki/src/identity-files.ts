@@ -41,7 +41,7 @@ export function readStoredIdentity(stateDir: string): StoredIdentity | undefined
   if (!keyPem || !rootCertificatePem || certificates.length === 0) {
     throw new EnxameError(
       'data-damaged',
-      `${file}: expected the node's private key, its certificate and the root certificate`,
+      `${file}: the file is incomplete: it must contain the node's private key, its certificate and the root certificate`,
     );
   }
   const pems = { keyPem, certificatePem: certificates.join(''), rootCertificatePem };

@@ -30,7 +30,8 @@ export function caHashOf(rootCertificatePem: string): string {
 
 /** Makes a token for a cluster's root certificate from 16 random bytes. */
 export function makeJoinToken(rootCertificatePem: string, random: Uint8Array): string {
-  if (random.length < secretBytes) throw new Error('a join token needs 16 random bytes');
+  if (random.length < secretBytes)
+    throw new Error('internal error: cannot create a join token from fewer than 16 random bytes');
   return `SWMTKN-1-${caHashOf(rootCertificatePem)}-${toBase36(random.subarray(0, secretBytes), secretLength)}`;
 }
 

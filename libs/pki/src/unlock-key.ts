@@ -6,7 +6,8 @@ const keyBytes = 32;
 
 /** From 32 random bytes. */
 export function makeUnlockKey(random: Uint8Array): string {
-  if (random.length < keyBytes) throw new Error('an unlock key needs 32 random bytes');
+  if (random.length < keyBytes)
+    throw new Error('internal error: cannot create an unlock key from fewer than 32 random bytes');
   return prefix + Buffer.from(random.subarray(0, keyBytes)).toString('base64').replace(/=+$/, '');
 }
 

@@ -75,7 +75,7 @@ export function rankNodes(input: RankingInput): Ranking {
     placed(stays) {
       const leaf = path[0];
       if (chosen === undefined || leaf === undefined)
-        throw new Error('internal error: placed() was called before best() chose a node');
+        throw new Error('internal error: the scheduler tried to place a task before choosing a node for it');
       for (const branch of path) branch.tasks++;
       chosen.ofService++;
       chosen.fullness = fullness(chosen.load);

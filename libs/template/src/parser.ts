@@ -58,7 +58,7 @@ class Parser {
 
   /** Until `{{end}}`, `{{else...}}` or the end of the text. */
   #nodes(): { nodes: Node[]; endedBy: 'end' | 'else' | 'end of text' } {
-    if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
+    if (++this.#depth > depthMax) throw this.#error(`the template is nested deeper than ${depthMax} levels`);
     const nodes: Node[] = [];
     for (;;) {
       const token = this.#take();
@@ -166,7 +166,8 @@ class Parser {
     const word = this.#peek();
     if (word.kind === 'word' && word.value === kind && kind !== 'range') {
       this.#next++;
-      if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
+      if (++this.#depth > depthMax)
+        throw this.#error(`the template is nested deeper than ${depthMax} levels`);
       const node = this.#control(kind as 'if' | 'with');
       this.#depth--;
       return [node];
@@ -274,7 +275,7 @@ class Parser {
   }
 
   #parentheses(at: number): Operand {
-    if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
+    if (++this.#depth > depthMax) throw this.#error(`the template is nested deeper than ${depthMax} levels`);
     const pipeline = this.#pipeline('parenthesized pipeline');
     this.#skipSpace();
     if (!this.#is('sign', ')')) throw this.#error('unclosed left paren', at);

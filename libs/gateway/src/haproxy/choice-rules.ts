@@ -72,6 +72,8 @@ function testOf(matcher: Matcher): string {
         return `query -m reg ${word(`(?:^|&)${literalPattern(matcher.name)}=?(?:&|$)`)}`;
       return `url_param(${word(matcher.name)}),url_dec(1) ${compared()}`;
     default:
-      throw new Error(`internal error: the route map did not handle a ${matcher.kind} matcher`);
+      throw new Error(
+        `internal error: cannot convert a route's "${matcher.kind}" matcher to an HAProxy rule`,
+      );
   }
 }

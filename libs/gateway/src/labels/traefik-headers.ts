@@ -38,7 +38,7 @@ const headerValue = (text: string): string =>
 /** A header that labels may set. Changing the others would make two parties disagree on where a message ends. */
 export function headerName(text: string): string {
   if (/^(?:content-length|transfer-encoding)$/i.test(text))
-    throw invalidArgument(`the header ${text} cannot be changed`);
+    throw invalidArgument(`a middleware cannot change the ${text} header`);
   return simpleName(text);
 }
 

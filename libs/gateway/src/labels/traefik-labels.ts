@@ -150,7 +150,7 @@ function schemesOf(names: string[] | undefined, hasTls: boolean, warnings: strin
     throw invalidArgument(
       unknown.length > 0
         ? `unknown entry point ${unknown[0]}: ${known}`
-        : 'a router with TLS needs the entry point websecure',
+        : 'a router with TLS needs the entry point "websecure"',
     );
   warnings.push(...unknown.map((name) => `entry point ${name} is ignored: ${known}`));
   return schemes;
