@@ -14,7 +14,8 @@ const exchanges = new WeakMap<ApiRequest, Exchange>();
 /** The exchange behind a request, for handlers that pass it on to another server with `proxyTo`. */
 export function exchangeOf(request: ApiRequest): Exchange {
   const exchange = exchanges.get(request);
-  if (exchange === undefined) throw new Error('this request did not come from an ApiServer');
+  if (exchange === undefined)
+    throw new Error('internal error: cannot find the HTTP connection of an API request');
   return exchange;
 }
 

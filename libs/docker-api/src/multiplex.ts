@@ -25,7 +25,9 @@ export class Demultiplexer {
       const stream = this.#buffered.readUInt8(0);
       const length = this.#buffered.readUInt32BE(4);
       if (stream > 2 || length > frameBytesMax)
-        throw new Error('the data is not a multiplexed stream of stdout and stderr');
+        throw new Error(
+          'cannot read the container output: it is not a multiplexed stream of stdout and stderr',
+        );
       if (this.#buffered.length < 8 + length) break;
       frames.push({ stream: stream as 0 | 1 | 2, data: this.#buffered.subarray(8, 8 + length) });
       this.#buffered = this.#buffered.subarray(8 + length);

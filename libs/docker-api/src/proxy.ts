@@ -135,7 +135,13 @@ function relay(exchange: Exchange, upstream: ClientRequest): Promise<void> {
     let answered = false;
     upstream.once('error', (error) => {
       if (answered) return resolve();
-      reject(new EnxameError('unavailable', `the connection was lost: ${error.message}`, { cause: error }));
+      reject(
+        new EnxameError(
+          'unavailable',
+          `cannot forward the request, because the connection was lost: ${error.message}`,
+          { cause: error },
+        ),
+      );
     });
     upstream.once('response', (answer) => {
       answered = true;

@@ -24,7 +24,9 @@ export function createRouteTable<R extends Routed>(routes: readonly R[]): RouteT
   for (const entry of compiled) {
     const list = byMethod.get(entry.route.method) ?? [];
     if (list.some((other) => other.route.path === entry.route.path)) {
-      throw new Error(`route declared twice: ${entry.route.method} ${entry.route.path}`);
+      throw new Error(
+        `internal error: an API route is declared twice: ${entry.route.method} ${entry.route.path}`,
+      );
     }
     list.push(entry);
     byMethod.set(entry.route.method, list);

@@ -233,7 +233,8 @@ class ShimRuntime implements ContainerRuntime {
   }
 
   #startedNode(): Node {
-    if (this.#node === undefined) throw new Error('the container runtime has not been started');
+    if (this.#node === undefined)
+      throw new Error('internal error: the container runtime was used before it was started');
     return this.#node;
   }
 
@@ -417,7 +418,10 @@ function isPlugin({ config }: Container): boolean {
 
 function checkConfig(config: ContainerConfig): void {
   if (!idPattern.test(config.id)) {
-    throw new EnxameError('invalid-argument', 'container id: must be 64 lower-case hex digits');
+    throw new EnxameError(
+      'invalid-argument',
+      'cannot create the container: its ID must be 64 lower-case hex digits',
+    );
   }
   if (config.rootLayers.length === 0) {
     throw new EnxameError('invalid-argument', 'cannot create the container: its image has no layers');

@@ -183,7 +183,7 @@ export class ContainerDisk {
     }
     if (record.format !== 1 || record.config.id !== id)
       throw new Error(
-        `the record of container ${id} has an unsupported format or belongs to another container`,
+        `the saved state of container ${id} has an unsupported format or belongs to another container`,
       );
     if (!existsSync(join(this.folderOf(id), launchFile))) return record;
     const restart = { count: record.restart?.count ?? 0, stoppedByUser: false };

@@ -363,7 +363,9 @@ export class Container {
     this.#health?.stop();
     this.#memoryWatch.stop();
     this.#networkHold.release();
-    this.#attaches.refuse(new EnxameError('unavailable', 'the agent is shutting down'));
+    this.#attaches.refuse(
+      new EnxameError('unavailable', 'cannot attach to the container: the agent is shutting down'),
+    );
     return this.kept.settled();
   }
 

@@ -78,13 +78,13 @@ class SocketLauncherClient implements LauncherClient {
     if (answer.type === frameTypes.failed) return readFailed(answer.payload);
     throw new EnxameError(
       'internal',
-      `the container launcher sent an unexpected reply (type ${answer.type}) to a launch request`,
+      `internal error: the container launcher sent an unexpected reply (type ${answer.type}) to a launch request`,
     );
   }
 
   async remove(path: string): Promise<void> {
     if (this.#connection === undefined)
-      throw new EnxameError('unavailable', 'not connected to the container launcher');
+      throw new EnxameError('unavailable', `cannot remove ${path}: not connected to the container launcher`);
     const { type, payload } = await this.#ask(frameTypes.remove, text(path));
     if (type !== frameTypes.ok)
       throw new EnxameError('internal', `cannot remove ${path}: ${readFailed(payload).message}`);

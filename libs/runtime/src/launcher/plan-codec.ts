@@ -227,7 +227,7 @@ function encodeText(value: string, kind: string): Buffer {
   if (value.includes('\0'))
     throw new EnxameError(
       'invalid-argument',
-      `${kind}: "${value.replaceAll('\0', '\\0')}" must not contain a NUL byte`,
+      `invalid container setting for ${kind}: "${value.replaceAll('\0', '\\0')}" must not contain a NUL byte`,
     );
   return text(value);
 }

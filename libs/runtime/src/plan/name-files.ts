@@ -38,7 +38,7 @@ export function nameFilesOf(
       ...(ipv6 === undefined ? [] : [ipv6.address]),
     ])
     .map((address) => `${address}	${names}`);
-  const asked = network.hosts.map((line) => oneLine(line, 'hosts').replace(/\s+/, '\t'));
+  const asked = network.hosts.map((line) => oneLine(line, 'extra hosts').replace(/\s+/, '\t'));
   const base = network.mode === 'host' ? node.hosts.split('\n').filter((line) => line !== '') : wellKnown;
   return {
     hostname: `${hostname}\n`,

@@ -108,9 +108,9 @@ function linesOf(config: ResolverConfig, comments: readonly string[]): string {
   // A single dot stands for no domain at all.
   const searchDomains = config.searchDomains.filter((name) => name !== '.');
   const lines = [
-    ...nameservers.map((server) => `nameserver ${oneLine(server, 'nameservers')}`),
-    ...(searchDomains.length > 0 ? [`search ${oneLine(searchDomains.join(' '), 'search')}`] : []),
-    ...(options.length > 0 ? [`options ${oneLine(options.join(' '), 'options')}`] : []),
+    ...nameservers.map((server) => `nameserver ${oneLine(server, 'DNS servers')}`),
+    ...(searchDomains.length > 0 ? [`search ${oneLine(searchDomains.join(' '), 'DNS search domains')}`] : []),
+    ...(options.length > 0 ? [`options ${oneLine(options.join(' '), 'DNS options')}`] : []),
     ...otherLines,
     '',
     ...comments,
@@ -120,6 +120,6 @@ function linesOf(config: ResolverConfig, comments: readonly string[]): string {
 
 export function oneLine(text: string, field: string): string {
   if (/[\n\r\0]/.test(text))
-    throw new EnxameError('invalid-argument', `${field}: must not contain a line break`);
+    throw new EnxameError('invalid-argument', `${field} must not contain a line break`);
   return text;
 }

@@ -144,11 +144,13 @@ function treeOf(
 
 function balanced(runs: readonly { from: number; block: Instruction[] }[]): Instruction[] {
   const [only] = runs;
-  if (only === undefined) throw new Error('cannot build a search tree from no system calls');
+  if (only === undefined)
+    throw new Error('internal error: cannot compile the seccomp profile: the list of system calls is empty');
   if (runs.length === 1) return only.block;
   const middle = runs.length >> 1;
   const upper = runs[middle];
-  if (upper === undefined) throw new Error('the search tree has no middle element');
+  if (upper === undefined)
+    throw new Error('internal error: cannot compile the seccomp profile: the list of system calls has a gap');
   return branch(
     opcode.jumpGreaterOrEqual,
     upper.from,
