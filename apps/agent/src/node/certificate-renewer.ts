@@ -187,7 +187,7 @@ export class CertificateRenewer {
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
         throw new EnxameError(
           'conflict',
-          `restoring a backup created a second copy of the cluster, and manager ${target} is not in the same copy as this node`,
+          `manager ${target} and this node belong to different copies of the cluster (restoring a backup created a second copy)`,
         );
       }
       const fault = notYetValid(`the certificate from ${target}`, pems.certificatePem, nowMs());

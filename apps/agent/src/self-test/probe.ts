@@ -18,7 +18,7 @@ const outcomes: Readonly<Record<number, string>> = {
 
 /** Throws unless the probe's exit code means success. */
 export function checkProbeExit(code: number | null): void {
-  if (code !== 0) throw new Error(outcomes[code ?? -1] ?? `the test program exited with code ${code}`);
+  if (code !== 0) throw new Error(outcomes[code ?? -1] ?? `the self-test program exited with code ${code}`);
 }
 
 export async function runProbe(command: string, args: readonly string[]): Promise<void> {

@@ -90,7 +90,7 @@ export class TestContainer {
       };
       if (!state.Running && state.ExitCode !== null) return checkProbeExit(state.ExitCode);
     }
-    throw new Error(`the test program did not exit within ${callTimeoutMs / 1000} s`);
+    throw new Error(`the self-test program did not exit within ${callTimeoutMs / 1000} s`);
   }
 
   /** Removes whatever exists of it. */

@@ -31,7 +31,7 @@ import { registerMessage, takeDirectives, type SessionClientOptions } from './se
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const otherCluster =
-  'restoring a backup created a second copy of the cluster, and the manager is not in the same copy as this node. This node stays in its own copy, which is still running';
+  'the manager and this node belong to different copies of the cluster (restoring a backup created a second copy). This node stays in its own copy, which is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
@@ -247,7 +247,8 @@ export class SessionClient implements LeaderSession {
   #connect(): void {
     const { managers, log } = this.#options;
     const target = managers.next();
-    if (target === undefined) throw new EnxameError('invalid-argument', 'no manager address is known');
+    if (target === undefined)
+      throw new EnxameError('invalid-argument', 'cannot connect to the cluster: no manager address is known');
     const identity = this.#options.identity();
     const tls = {
       kind: 'mutual',

@@ -44,7 +44,7 @@ export function containerSpecOf(revision: RevisionItem): ContainerSpec {
       'not-implemented',
       Runtime && Runtime !== 'container'
         ? `task runtime ${Runtime} is not supported`
-        : 'the task has no container spec',
+        : 'internal error: the task has no ContainerSpec',
     );
   }
   return spec;

@@ -152,7 +152,8 @@ export class PluginTask {
 
   async #install(): Promise<void> {
     const { registryAuth: auth, taskTemplate } = this.#revision;
-    if (taskTemplate.PluginSpec === undefined) throw new Error('the task has no plugin spec');
+    if (taskTemplate.PluginSpec === undefined)
+      throw new Error('internal error: the plugin task has no PluginSpec');
     const { signal } = this.#abort;
     await this.#deps.plugins.install(this.#task.serviceId, taskTemplate.PluginSpec, { auth, signal });
   }

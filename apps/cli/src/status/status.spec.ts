@@ -194,7 +194,12 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   [
     'one manager for all',
     withNodes(manager(1), node(2), node(3)),
-    [['+ m1 is the only manager: while it is down, nothing can be changed.', 'docker node promote m2 m3']],
+    [
+      [
+        '+ m1 is the only manager. If it goes down, you cannot change the cluster until it is back.',
+        'docker node promote m2 m3',
+      ],
+    ],
   ],
   [
     'an even number of managers',

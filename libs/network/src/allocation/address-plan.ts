@@ -135,6 +135,6 @@ export function blocksTaken(blocks: Readonly<Record<string, readonly string[]>>)
 /** A stored prefix; the store holds only what this library wrote, so anything else is a programming error. */
 export function storedPrefix(text: string): Prefix {
   const prefix = parsePrefix(text);
-  if (!prefix) throw new Error(`stored prefix ${text} is not IPv4 CIDR`);
+  if (!prefix) throw new Error(`internal error: the stored address range "${text}" is not an IPv4 CIDR`);
   return prefix;
 }

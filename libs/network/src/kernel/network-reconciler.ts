@@ -180,7 +180,12 @@ export class NetworkReconciler {
   reconcile(how: { isUrgent?: boolean } = {}): Promise<void> {
     if (how.isUrgent) this.#work.expedite();
     if (this.#closed)
-      return Promise.reject(new EnxameError('unavailable', "this node's network has been shut down"));
+      return Promise.reject(
+        new EnxameError(
+          'unavailable',
+          "cannot update container networks: Enxame's networking on this node is stopping or has stopped",
+        ),
+      );
     return this.#work.ask();
   }
 

@@ -60,7 +60,7 @@ export class NftShell {
     const mark = `/enxame-script-${++this.#sequence}-ends`;
     return new Promise<string>((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#end(new EnxameError('deadline-exceeded', `nft timed out loading ${file}`));
+        this.#end(new EnxameError('deadline-exceeded', `the nft command timed out while loading ${file}`));
       }, answerMsMax);
       this.#output = '';
       this.#waiter = {

@@ -71,7 +71,7 @@ class KernelNodeNetwork implements NodeNetwork {
   constructor(options: NodeNetworkOptions) {
     this.#options = options;
     if (!tagPattern.test(options.tag)) {
-      throw new EnxameError('invalid-argument', 'the network tag must be 1 to 8 characters of a-z and 0-9');
+      throw new EnxameError('invalid-argument', 'network.tag must be 1 to 8 lowercase letters or digits');
     }
     if ((options.markBase & 0xfff) !== 0) {
       throw new EnxameError('invalid-argument', 'network.markBase must be a multiple of 4096');

@@ -33,7 +33,7 @@ export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {
   if (managers.length === 1 && workers.length >= 2) {
     return [
       advice(
-        `${managers[0]?.name} is the only manager: while it is down, nothing can be changed.`,
+        `${managers[0]?.name} is the only manager. If it goes down, you cannot change the cluster until it is back.`,
         `docker node promote ${workers.slice(0, 2).join(' ')}`,
       ),
     ];
