@@ -146,7 +146,8 @@ export class CacheImports implements GivenCaches {
 
   async #read(source: ContentSource, document: Buffer, name: string): Promise<OpenedCache> {
     const cache = readCacheDocument(document);
-    if (cache === undefined) throw new EnxameError('invalid-argument', `${name} contains no build cache`);
+    if (cache === undefined)
+      throw new EnxameError('invalid-argument', `cache source ${name} contains no build cache`);
     return { source, steps: readCacheConfig(await readWhole(source, cache.config), cache) };
   }
 

@@ -105,7 +105,7 @@ export class ClientBuild {
   #end(): void {
     clearTimeout(this.#idle);
     // Rejecting changes nothing where the build has begun.
-    this.#begun.reject(new EnxameError('not-found', 'the client never started this build'));
+    this.#begun.reject(new EnxameError('not-found', 'the client never started the requested build'));
     this.progress.end();
     setTimeout(this.#forget, endedKeptMs).unref();
   }
@@ -120,7 +120,11 @@ export class ClientBuild {
   /** Lasts until all is exported. Returns what the client is told of the result. */
   async run(order: BuildOrder): Promise<Record<string, string>> {
     const { session, frontend, exporters, cacheExports = [], signal, context, entitlements = [] } = order;
-    if (this.#isAsked) throw new EnxameError('conflict', 'the client has already started this build');
+    if (this.#isAsked)
+      throw new EnxameError(
+        'conflict',
+        'cannot start the build: the client has already used the same build ID',
+      );
     this.#isAsked = true;
     clearTimeout(this.#idle);
     const work = this.#deps.images.work();

@@ -63,7 +63,7 @@ export class ExecTable {
     if (leaving === undefined) {
       throw new EnxameError(
         'resource-exhausted',
-        `this node has reached its limit of ${entriesMax} running exec commands`,
+        `cannot create another exec command: this node has reached its limit of ${entriesMax} running exec commands`,
       );
     }
     this.#entries.delete(leaving.id);

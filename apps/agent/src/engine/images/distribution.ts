@@ -49,7 +49,7 @@ async function mayFetch(
   if (access === undefined) {
     throw new EnxameError(
       'unavailable',
-      `cannot authorize node ${nodeId} to pull images: the source node is not connected to the cluster's leader`,
+      `cannot authorize node ${nodeId} to pull images: the node that serves them is not connected to the cluster's leader`,
     );
   }
   if (!access.isMember) throw new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`);

@@ -66,7 +66,10 @@ export class NamedRecords<T extends { id: string; name: string }> {
       throw new EnxameError('conflict', `network with name ${name} already exists`);
     }
     if (this.#records.length >= networksMax) {
-      throw new EnxameError('resource-exhausted', `a node can have at most ${networksMax} networks`);
+      throw new EnxameError(
+        'resource-exhausted',
+        `cannot create the network: a node can have at most ${networksMax} networks`,
+      );
     }
     this.#save([...this.#records, record]);
   }

@@ -126,7 +126,7 @@ async function unseenSubnet(findSubnet: (subnet: string) => Promise<string> | st
   }
   throw new EnxameError(
     'resource-exhausted',
-    `this node has reached its limit of ${unseenSubnetsMax} networks without IPv4`,
+    `cannot create another network without IPv4: this node already has the maximum of ${unseenSubnetsMax}`,
   );
 }
 

@@ -59,7 +59,7 @@ describe('options of networks', () => {
     });
     expect(parentOptionsOf('ipvlan', { ipvlan_mode: 'l3' })).to.deep.equal({ kind: 'ipvlan l3 bridge' });
     expect(words(() => parentOptionsOf('macvlan', { macvlan_mode: 'l2' }))).to.equal(
-      'invalid macvlan_mode l2: must be one of bridge, private, vepa, passthru',
+      'invalid network option macvlan_mode=l2: must be one of bridge, private, vepa, passthru',
     );
     expect(words(() => parentOptionsOf('ipvlan', { macvlan_mode: 'bridge' }))).to.include('macvlan_mode');
   });

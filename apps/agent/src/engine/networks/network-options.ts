@@ -97,7 +97,7 @@ export function parentOptionsOf(driver: 'macvlan' | 'ipvlan', options: Options):
   matching(options, names.mtu, /^\d{2,5}$/);
   const { parent } = options;
   if (parent && !devicePattern.test(parent))
-    throw invalidArgument(`invalid parent ${parent}: not a valid interface name`);
+    throw invalidArgument(`invalid network option parent=${parent}: not a valid interface name`);
   return {
     ...(parent ? { device: parent } : {}),
     kind:
@@ -111,7 +111,7 @@ function oneOf<Word extends string>(options: Options, name: string, words: reado
   const value = options[name] || words[0];
   const found = words.find((word) => word === value);
   if (found === undefined)
-    throw invalidArgument(`invalid ${name} ${value}: must be one of ${words.join(', ')}`);
+    throw invalidArgument(`invalid network option ${name}=${value}: must be one of ${words.join(', ')}`);
   return found;
 }
 

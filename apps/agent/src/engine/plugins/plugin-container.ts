@@ -35,7 +35,7 @@ export function containerOfPlugin(
   given: { devices: ContainerDevice[]; createdAtMs: number },
 ): ContainerConfig {
   const argv = [...config.Entrypoint, ...settings.Args];
-  if (argv.length === 0) throw invalidArgument(`plugin ${name} has no Entrypoint`);
+  if (argv.length === 0) throw invalidArgument(`cannot start plugin ${name}: its config has no Entrypoint`);
   const isOfHost = config.Network.Type === 'host';
   return {
     id: id as string as ContainerId,
@@ -115,12 +115,12 @@ function mountOf(
   const options = Options ?? [];
   const target = Destination;
   if (!target.startsWith('/'))
-    throw invalidArgument(`invalid plugin mount ${Name}: the destination must be an absolute path`);
+    throw invalidArgument(`invalid plugin mount "${Name}": the destination must be an absolute path`);
   if (Type === 'tmpfs') return tmpfsOf(target, options.join(','));
   const recursive = options.includes('rbind');
   if (Type !== 'bind' && !recursive && !options.includes('bind'))
     throw invalidArgument(
-      `invalid plugin mount ${Name}: the mount type must be "bind" or "tmpfs", not "${Type}"`,
+      `invalid plugin mount "${Name}": the mount type must be "bind" or "tmpfs", not "${Type}"`,
     );
   if (Source === null) throw invalidArgument('mount source is not specified');
   const isState = `${Source}/`.startsWith(`${dockerPlugins}/`);

@@ -108,7 +108,7 @@ export class PluginRunner {
         const said = await this.#lastWords(record.id);
         throw new EnxameError(
           'failed-precondition',
-          `plugin ${record.name} is not listening: ${describeError(cause)}${said === '' ? '' : `; the plugin's output: ${said}`}`,
+          `cannot connect to the socket of plugin ${record.name}: ${describeError(cause)}${said === '' ? '' : `; the plugin's output: ${said}`}`,
           { cause },
         );
       }

@@ -44,7 +44,11 @@ export class ServicePlugins {
 
   async enable(serviceId: ServiceId, isWanted: boolean): Promise<void> {
     const record = this.#find(serviceId);
-    if (record === undefined) throw new EnxameError('not-found', 'the plugin no longer exists');
+    if (record === undefined)
+      throw new EnxameError(
+        'not-found',
+        'the plugin that the service installed no longer exists on this node',
+      );
     if (record.isEnabled === isWanted) return;
     if (isWanted) await this.#plugins.enable(record.id, answerSeconds);
     else await this.#plugins.disable(record.id, false);

@@ -191,6 +191,6 @@ function requireIdle(deps: TransferDependencies, name: string): LocalVolume {
     );
   const user = users.find(({ isRunning }) => isRunning);
   if (user !== undefined)
-    throw new EnxameError('conflict', `volume ${name} is in use by container ${user.name}`);
+    throw new EnxameError('conflict', `cannot move volume ${name}: it is in use by container ${user.name}`);
   return volume;
 }
