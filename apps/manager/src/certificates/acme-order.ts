@@ -157,7 +157,10 @@ export class NameOrder {
       await client.finalize(order, (await createCertificateRequest(keyPem, [this.#name])).requestPem);
     order = await client.read<AcmeOrder>(url, ['ready', 'processing']);
     if (order.certificate === undefined)
-      throw new AcmeError(`the CA issued no certificate: the order is ${order.status}`, order.error ?? {});
+      throw new AcmeError(
+        `the CA issued no certificate: the order has the status "${order.status}"`,
+        order.error ?? {},
+      );
     return (await client.download(order.certificate)) + keyPem;
   }
 

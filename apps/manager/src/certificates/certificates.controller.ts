@@ -42,7 +42,7 @@ export class CertificatesController {
   @Permission('admin')
   @Operation({
     summary:
-      "Turn on ACME or replace its settings. By calling this, you accept the CA's terms of service. Failed certificate orders are retried",
+      "Turn on ACME or replace its settings, and retry failed certificate orders. By making this request, you accept the CA's terms of service",
     response: UpdatedAcmeDto,
   })
   async setAcme(@Caller() access: Access, @Body() body: SetAcmeDto): Promise<UpdatedAcmeDto> {

@@ -22,7 +22,7 @@ export async function lookupProblem(name: string, server: string | undefined): P
     const [{ code }] = (error as AggregateError).errors as [{ code: string }];
     const advice = ['ENOTFOUND', 'ENODATA'].includes(code)
       ? 'Add a DNS record that points to the gateways'
-      : `The DNS server failed with ${code}`;
+      : `The DNS lookup failed with error ${code}`;
     return `no certificate was ordered, because ${name} does not resolve. ${advice}`;
   }
 }

@@ -156,7 +156,7 @@ export class TaskLogStream {
     }
     if (answer.statusCode !== 200) {
       answer.resume();
-      throw new EnxameError('unavailable', `the node returned status ${answer.statusCode}`);
+      throw new EnxameError('unavailable', `the node returned HTTP status ${answer.statusCode}`);
     }
     onOpen();
     await (source ? copyLines(task, answer, source, position) : this.#copyTerminal(answer));

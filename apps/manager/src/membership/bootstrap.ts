@@ -34,7 +34,10 @@ export interface BootstrapFacts {
 /** The first entry of a cluster's log: the cluster, its first node and the network published services live on. */
 export function bootstrapChanges(config: NodeConfig, facts: BootstrapFacts): Change[] {
   const { membership } = config;
-  if (membership.kind !== 'init') throw new Error('this node is not configured to create a cluster');
+  if (membership.kind !== 'init')
+    throw new Error(
+      'internal error: tried to create a cluster on a node that is not configured to create one',
+    );
   const heartbeatPeriod = membership.heartbeatPeriodMs
     ? membership.heartbeatPeriodMs * nanosecondsPerMillisecond
     : heartbeatPeriodDefault;

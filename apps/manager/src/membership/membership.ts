@@ -122,7 +122,10 @@ export class Membership {
       .managers()
       .find(({ manager }) => manager?.raftId === raftId);
     if (own) return own;
-    throw new EnxameError('failed-precondition', `no node of the cluster has Raft id ${raftId}`);
+    throw new EnxameError(
+      'failed-precondition',
+      `this manager is missing from the cluster's node list: no node of the cluster has Raft id ${raftId}`,
+    );
   }
 
   stop(): void {

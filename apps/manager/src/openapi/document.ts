@@ -50,7 +50,8 @@ export function openApiDocument(routes: readonly DeclaredRoute[]): OpenApiDocume
   const ids = new Set<string>();
   const published = routes.filter(({ path }) => path.startsWith(publicPrefix));
   for (const route of published.sort((a, b) => (a.path + a.method < b.path + b.method ? -1 : 1))) {
-    if (ids.has(route.name)) throw new Error(`two routes under ${publicPrefix} are named ${route.name}`);
+    if (ids.has(route.name))
+      throw new Error(`internal error: two routes under ${publicPrefix} are named ${route.name}`);
     ids.add(route.name);
     (paths[route.path.replace(/:(\w+)/g, '{$1}')] ??= {})[route.method.toLowerCase()] = operationOf(
       route,
@@ -132,7 +133,7 @@ class Schemas {
       const properties = Object.fromEntries(fields.map((field) => [field.name, this.ofField(field)]));
       const required = fields.filter(({ optional }) => !optional).map((field) => field.name);
       this.#byName.set(name, { Dto: type, schema: { type: 'object', properties, required } });
-    } else if (known.Dto !== type) throw new Error(`two DTO classes are named ${name}`);
+    } else if (known.Dto !== type) throw new Error(`internal error: two DTO classes are named ${name}`);
     return { $ref: `#/components/schemas/${name}` };
   }
 }

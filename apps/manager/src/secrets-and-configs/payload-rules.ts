@@ -13,7 +13,10 @@ const dataBytesMax = { secret: 500 * 1024, config: 1000 * 1024 } as const satisf
 
 export function checkPayload(noun: PayloadNoun, spec: PayloadSpec & { Driver?: unknown }): void {
   if (spec.Driver !== undefined) {
-    throw new EnxameError('not-implemented', `a ${noun} stored by a plugin (Driver): not implemented yet`);
+    throw new EnxameError(
+      'not-implemented',
+      `storing a ${noun} in a plugin (the "Driver" field) is not implemented yet`,
+    );
   }
   if (spec.Name === '') throw invalid('meta: name must be provided');
   if (spec.Name.length > nameLengthMax || !namePattern.test(spec.Name)) {

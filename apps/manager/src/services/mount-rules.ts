@@ -15,6 +15,9 @@ export function checkMounts(mounts: readonly Mount[]): void {
     }
     targets.add(target);
     if (Type === 'cluster' || Type === 'npipe')
-      throw new EnxameError('not-implemented', `${at}.Type ${Type}: not implemented yet`);
+      throw new EnxameError(
+        'not-implemented',
+        `${at}.Type: mounts of type "${Type}" are not implemented yet`,
+      );
   }
 }

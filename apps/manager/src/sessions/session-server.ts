@@ -256,7 +256,10 @@ export class SessionServer {
     if (previous) {
       this.#sessions.delete(nodeId);
       previous.stream.end(
-        new EnxameError('unavailable', 'this session was replaced by a newer session from the same node'),
+        new EnxameError(
+          'unavailable',
+          'the leader closed this connection, because the same node opened a newer one',
+        ),
       );
     }
     this.#nodes.registered(nodeId, registration);

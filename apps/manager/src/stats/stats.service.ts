@@ -115,7 +115,7 @@ export class StatsService {
       return this.#watched(task.serviceId, [{ id: task.id, name: taskNameOf(owner.Name, task) }]);
     }
     if (service === undefined)
-      throw invalidArgument('listing tasks requires the "service" or "id" parameter');
+      throw invalidArgument('listing task statistics requires the "service" or "id" parameter');
     const { id: serviceId, spec } = findService(view, service);
     requireVisible(spec, 'service', service);
     const running = view.tasksOfService(serviceId).filter(({ status }) => status.state === 'running');

@@ -99,7 +99,10 @@ export function setAccess(request: IncomingMessage, access: Access): void {
 /** Throws for a request that bypassed the router: there is no default caller. */
 export function accessOf(request: IncomingMessage): Access {
   const access = accessByRequest.get(request);
-  if (access === undefined) throw new Error('this request did not come through the API router');
+  if (access === undefined)
+    throw new Error(
+      'internal error: the caller is unknown, because the request did not come through the API router',
+    );
   return access;
 }
 

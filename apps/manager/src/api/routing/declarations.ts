@@ -59,7 +59,7 @@ function routeOf(controller: Type, name: string): DeclaredRoute | undefined {
   );
   const path = `/${segments.filter((segment) => segment !== '').join('/')}`;
   const mistake = (text: string): Error =>
-    new Error(`${method} ${path} (${controller.name}.${name}) ${text}`);
+    new Error(`internal error: ${method} ${path} (${controller.name}.${name}) ${text}`);
 
   const permission = read<RoutePermission>(permissionKey);
   if (permission === undefined) throw mistake('has no @Permission()');

@@ -36,7 +36,7 @@ export function confinedBuildQuery(
     else if (!unset.includes(value))
       throw forbidden(
         access,
-        `may not set the build option ${name} to this value: that needs the admin role`,
+        `may not set the build option "${name}" to the requested value: that needs the admin role`,
       );
   }
   const tags = query.getAll('t').filter((tag) => tag !== '');

@@ -59,7 +59,7 @@ class TokenPolicy implements WritePolicy {
       if (onlyScales) return scaled;
       throw forbidden(
         this.#access,
-        'may only scale, restart and roll back: other updates need the deployer role',
+        'may only scale, restart and roll back services: other updates need the deployer role',
       );
     }
     if (isDeepStrictEqual(wanted, permitted)) return scaled;
