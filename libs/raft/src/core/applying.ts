@@ -55,7 +55,10 @@ export function onApplied(state: CoreState, index: number): void {
 function applyMembership(state: CoreState, entry: Entry): void {
   const next = nextMembership(state.membership, decodeMembershipEntry(entry.data));
   // A leader proposes only what fits, and every member has the same membership here.
-  if (!next.ok) throw new Error(`raft: invalid membership change at index ${entry.index}: ${next.reason}`);
+  if (!next.ok)
+    throw new Error(
+      `internal error: invalid membership change in Raft log entry ${entry.index}: ${next.reason}`,
+    );
   takeMembership(state, { index: entry.index, membership: next.membership, afterPersist: 0 });
   onMembershipAsLeader(state);
 }

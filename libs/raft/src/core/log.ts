@@ -56,7 +56,7 @@ export class CoreLog {
     if (first === undefined) return this.lastIndex;
     if (first.index < this.firstIndex || first.index > this.lastIndex + 1) {
       throw new Error(
-        `raft log: entry ${first.index} is outside the range ${this.firstIndex}..${this.lastIndex}`,
+        `internal error: cannot append to the Raft log: entry ${first.index} is outside the range ${this.firstIndex}..${this.lastIndex}`,
       );
     }
     const replaced = this.#held.splice(Math.max(0, first.index - this.heldFrom));

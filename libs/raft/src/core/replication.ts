@@ -64,7 +64,7 @@ function sendWaitingEntries(state: CoreState, peer: MemberId, progress: Progress
 function sendSnapshot(state: CoreState, peer: MemberId, progress: Progress): void {
   if (state.snapshot === undefined) {
     throw new Error(
-      `raft: cannot bring member ${peer} up to date: the log starts at entry ${state.log.firstIndex}, and there is no snapshot of the earlier entries`,
+      `internal error: cannot bring Raft member ${peer} up to date: the log starts at entry ${state.log.firstIndex}, and there is no snapshot of the earlier entries`,
     );
   }
   progress.becomeSnapshot(state.snapshot.index);

@@ -53,7 +53,10 @@ export class Calls {
   changeMembership(changes: readonly MembershipChange[]): Promise<void> {
     if (changes.length === 0) {
       return Promise.reject(
-        new EnxameError('invalid-argument', 'raft: at least one membership change is required'),
+        new EnxameError(
+          'invalid-argument',
+          'internal error: a request to change the Raft members contains no changes',
+        ),
       );
     }
     return this.#untilDone({ kind: 'change-membership', changes });

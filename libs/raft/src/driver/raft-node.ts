@@ -36,10 +36,16 @@ import { Snapshots } from './snapshots.js';
 export function createRaftNode(options: RaftNodeOptions): RaftNode {
   const { id, origin, transport } = options;
   if (origin.kind === 'bootstrap' && !origin.members.includes(id)) {
-    throw new EnxameError('invalid-argument', `raft: members must include this member's id ${id}`);
+    throw new EnxameError(
+      'invalid-argument',
+      `internal error: the initial Raft member list does not include this manager (member ID ${id})`,
+    );
   }
   if ((origin.kind === 'join' || origin.members.length > 1) && transport === undefined) {
-    throw new EnxameError('invalid-argument', 'raft: more than one member needs a transport');
+    throw new EnxameError(
+      'invalid-argument',
+      'internal error: Raft was started for several managers without a network transport to connect them',
+    );
   }
   return new Driver(options, { ...defaultLimits, ...options.limits });
 }

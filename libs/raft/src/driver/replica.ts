@@ -200,7 +200,7 @@ export class Replica {
   #stored(wanted: SnapshotMeta): StoredSnapshot {
     const snapshot = this.#dependencies.newestSnapshot();
     if (snapshot === undefined || snapshot.meta.index < wanted.index) {
-      throw new Error(`the snapshot at index ${wanted.index} is missing from disk`);
+      throw new Error(`the Raft snapshot at index ${wanted.index} is missing from disk`);
     }
     return snapshot;
   }
@@ -208,7 +208,7 @@ export class Replica {
   *#load({ meta, chunks }: StoredSnapshot): Generator<unknown, void> {
     const rest = chunks[Symbol.iterator]();
     const first = rest.next();
-    if (first.done === true) throw new Error(`the snapshot at index ${meta.index} is empty`);
+    if (first.done === true) throw new Error(`the Raft snapshot at index ${meta.index} is empty`);
     const head = JSON.parse(Buffer.from(first.value).toString('utf8')) as Head;
     yield* this.#dependencies.stateMachine.restore({ [Symbol.iterator]: () => rest }, meta.index);
     this.#sessions = SessionTable.decode(Buffer.from(head.sessions, 'utf8'));

@@ -167,7 +167,9 @@ export class PeerStream {
       this.end(
         error instanceof EnxameError
           ? error
-          : new EnxameError('internal', 'raft: cannot process a message', { cause: error }),
+          : new EnxameError('internal', 'raft: cannot process a message from another manager', {
+              cause: error,
+            }),
       );
     }
   }
@@ -189,7 +191,7 @@ export class PeerStream {
     this.#pieces.push(bytes);
     this.#pieceBytes += bytes.length;
     if (this.#pieceBytes > this.#limits.messageBytesMax) {
-      throw protocolError(`message larger than ${this.#limits.messageBytesMax} bytes`);
+      throw protocolError(`the peer sent a message larger than ${this.#limits.messageBytesMax} bytes`);
     }
     if (!last) return;
     const whole = Buffer.concat(this.#pieces, this.#pieceBytes);

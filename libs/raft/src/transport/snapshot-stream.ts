@@ -37,7 +37,7 @@ export async function writeSnapshotStream(
     const next = await Promise.race([progress.next(), broken]);
     stall.reset();
     const body = next.done === true ? undefined : (next.value as raft.SnapshotProgress).body;
-    if (body === undefined) throw protocolError('the receiver aborted the snapshot');
+    if (body === undefined) throw protocolError('the receiving manager aborted the snapshot transfer');
     return body;
   };
   const write = async (body: NonNullable<raft.SnapshotPart['body']>): Promise<void> => {
@@ -50,7 +50,9 @@ export async function writeSnapshotStream(
     await write({ $case: 'header', header: { hello, message, id: snapshot.id } });
     const begin = await answer();
     if (begin.$case !== 'wanted')
-      throw protocolError(`expected the receiver to request a snapshot chunk, got ${begin.$case}`);
+      throw protocolError(
+        `the receiving manager sent a reply of type "${begin.$case}" instead of requesting a snapshot chunk`,
+      );
     for (let number = begin.wanted; ; number++) {
       const chunk = await snapshot.read(number);
       if (chunk === undefined) break;
@@ -60,7 +62,10 @@ export async function writeSnapshotStream(
     }
     await write({ $case: 'end', end: {} });
     const end = await answer();
-    if (end.$case !== 'taken') throw protocolError(`expected confirmation of the snapshot, got ${end.$case}`);
+    if (end.$case !== 'taken')
+      throw protocolError(
+        `the receiving manager sent a reply of type "${end.$case}" instead of confirming the snapshot`,
+      );
   } catch (error) {
     throw stall.hasFired
       ? new EnxameError(
@@ -130,7 +135,7 @@ export async function readSnapshotStream(
         pieces.push(piece.bytes);
         pieceBytes += piece.bytes.length;
         if (pieceBytes > limits.chunkBytesMax) {
-          throw protocolError(`snapshot chunk larger than ${limits.chunkBytesMax} bytes`);
+          throw protocolError(`received a snapshot chunk larger than ${limits.chunkBytesMax} bytes`);
         }
         if (piece.last) {
           wanted = await intake.chunk(from, number, Buffer.concat(pieces, pieceBytes));

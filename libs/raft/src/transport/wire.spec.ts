@@ -81,10 +81,10 @@ describe('raft transport: messages as bytes', () => {
     ].map((encoded) => refusalOf(() => decodeMessages(encoded)).message);
     expect(refusals).to.deep.equal([
       'raft message: unknown message kind surrender',
-      'raft message: the header has no kind',
-      'raft message: the header has no kind',
+      'raft message: the header does not specify a message type',
+      'raft message: the header does not specify a message type',
       'raft message: the header is not valid JSON',
-      'raft message: a message of kind heartbeat must have no data parts, but has 3',
+      'raft message: a message of type "heartbeat" must have no data parts, but has 3',
       'raft message: unknown entry kind',
     ]);
   });

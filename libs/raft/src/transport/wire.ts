@@ -111,7 +111,7 @@ function decodeMessage(reader: Reader): PeerMessage {
     return { ...head, proposals } as PeerMessage;
   }
   if (partCount !== 0)
-    throw malformed(`a message of kind ${head.kind} must have no data parts, but has ${partCount}`);
+    throw malformed(`a message of type "${head.kind}" must have no data parts, but has ${partCount}`);
   return head as PeerMessage;
 }
 
@@ -130,7 +130,7 @@ function parseHead(bytes: Buffer): { kind: string; prevIndex?: unknown } {
     throw malformed('the header is not valid JSON', cause);
   }
   if (typeof head !== 'object' || head === null || !('kind' in head) || typeof head.kind !== 'string') {
-    throw malformed('the header has no kind');
+    throw malformed('the header does not specify a message type');
   }
   if (!messageKinds.has(head.kind)) throw malformed(`unknown message kind ${head.kind}`);
   return head as { kind: string };

@@ -156,7 +156,8 @@ export class DiskStorage {
 
   #read({ handle, number }: Extract<StorageRequest, { kind: 'snapshot-read' }>): Buffer | undefined {
     const reader = this.#readers.get(handle);
-    if (reader === undefined) throw new Error(`no snapshot is open for reading with handle ${handle}`);
+    if (reader === undefined)
+      throw new Error(`internal error: no Raft snapshot is open for reading with handle ${handle}`);
     if (number < reader.chunkCount) reader.rewind();
     while (reader.chunkCount < number) {
       if (reader.next() === undefined) {
@@ -171,7 +172,8 @@ export class DiskStorage {
 
   #writer(handle: number): SnapshotFileWriter {
     const writer = this.#writers.get(handle);
-    if (writer === undefined) throw new Error(`no snapshot is open for writing with handle ${handle}`);
+    if (writer === undefined)
+      throw new Error(`internal error: no Raft snapshot is open for writing with handle ${handle}`);
     return writer;
   }
 

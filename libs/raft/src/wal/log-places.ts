@@ -57,7 +57,8 @@ export class LogPlaces {
     for (let next = from; next <= through; ) {
       const at = this.#places.findLastIndex(({ first }) => first <= next);
       const place = this.#places[at];
-      if (place === undefined || next > this.#last) throw new Error(`the log has no entry ${next}`);
+      if (place === undefined || next > this.#last)
+        throw new Error(`internal error: the Raft log has no entry ${next}`);
       const end = Math.min(this.#places[at + 1]?.first ?? this.#last + 1, through + 1);
       for (const entry of stretchFrom(disk, place, next, end)) {
         bytes += entry.data.length;

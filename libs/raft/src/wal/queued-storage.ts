@@ -192,7 +192,10 @@ export class QueuedStorage implements RaftStorage {
     kind: K,
   ): Promise<Extract<StorageReply, { kind: K }>> {
     const reply = await this.#request(request);
-    if (reply.kind !== kind) throw new Error(`the raft storage returned ${reply.kind}, expected ${kind}`);
+    if (reply.kind !== kind)
+      throw new Error(
+        `internal error: the Raft storage sent a reply of type "${reply.kind}" instead of "${kind}"`,
+      );
     return reply as Extract<StorageReply, { kind: K }>;
   }
 

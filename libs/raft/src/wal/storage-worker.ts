@@ -16,7 +16,7 @@ export type WorkerReply =
   | { kind: 'opened'; found: Found; payloads: readonly Uint8Array<ArrayBuffer>[] };
 
 const port = parentPort;
-if (port === null) throw new Error('the raft storage must run in a worker thread');
+if (port === null) throw new Error('internal error: the Raft storage was started outside a worker thread');
 const { options, mailbox } = workerData as WorkerData;
 
 function reply(message: WorkerReply, transfer: readonly ArrayBuffer[] = []): void {

@@ -40,7 +40,11 @@ async function startWorker(workerData: WorkerData): Promise<{ worker: Worker; co
         } else if (reply.kind === 'failed') {
           reject(new EnxameError(reply.code, reply.message));
         } else {
-          reject(new Error(`the raft storage thread sent an unexpected first reply: ${reply.kind}`));
+          reject(
+            new Error(
+              `internal error: the Raft storage thread sent an unexpected first reply of type "${reply.kind}"`,
+            ),
+          );
         }
       });
     });
@@ -68,7 +72,7 @@ class ThreadChannel implements StorageChannel {
       this.#die({
         kind: 'failed',
         code: 'internal',
-        message: `the raft storage's thread died: ${error.message}`,
+        message: `the Raft storage thread crashed: ${error.message}`,
         isFatal: true,
       }),
     );

@@ -142,7 +142,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
           }
           expect(wal.read({ from: 1, through: log.length, bytesMax: 1 })).to.have.length(1);
           expect(() => wal.read({ from: log.length, through: log.length + 1, bytesMax: 1e6 })).to.throw(
-            `the log has no entry ${log.length + 1}`,
+            `internal error: the Raft log has no entry ${log.length + 1}`,
           );
           wal.close();
         }),

@@ -157,7 +157,7 @@ export class Wal {
 
   #current(): Segment {
     const last = this.#segments.at(-1);
-    if (last === undefined) throw new Error('a log needs at least one segment');
+    if (last === undefined) throw new Error('internal error: the Raft log has no segment file');
     return last;
   }
 }

@@ -31,7 +31,8 @@ export class Inflights {
   }
 
   add(lastIndex: number, bytes: number): void {
-    if (this.isFull) throw new Error('raft: too many requests in flight');
+    if (this.isFull)
+      throw new Error('internal error: the Raft leader has too many requests in flight to one member');
     const slot = (this.#start + this.count) % this.#countMax;
     this.#lastIndexes[slot] = lastIndex;
     this.#sizes[slot] = bytes;
