@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import {
   aloneFiles,
-  emulatedFiles,
+  separateFiles,
   filesToRepeat,
   findEndToEndFiles,
   longFiles,
@@ -83,14 +83,14 @@ const parts: Record<string, (output: Output) => Promise<Totals>> = {
     mocha({ files: [simulation], timeoutMs: 20_000, output, environment: simulationSeed() }),
   'e2e-main': (output) => endToEnd(mainFiles, output),
   'e2e-rest': (output) => {
-    const elsewhere = [...mainFiles, ...Object.values(emulatedFiles)];
+    const elsewhere = [...mainFiles, ...Object.values(separateFiles)];
     return endToEnd(
       [...endToEndFiles.keys()].filter((name) => !elsewhere.includes(name)),
       output,
     );
   },
   ...Object.fromEntries(
-    Object.entries(emulatedFiles).map(([part, name]) => [part, (output: Output) => endToEnd([name], output)]),
+    Object.entries(separateFiles).map(([part, name]) => [part, (output: Output) => endToEnd([name], output)]),
   ),
 };
 

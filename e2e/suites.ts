@@ -26,18 +26,23 @@ export const suites: Record<'quick' | 'slow', Suite> = {
     [['unit-libs'], ['unit-apps'], ['simulation', 'unit-network']],
     [['e2e-main']],
   ],
-  slow: [[['stock-server'], ['v2', 'v2-network']], [['e2e-rest']]],
+  slow: [[['stock-server'], ['v2', 'v2-network', 'volumes', 'shutdown']], [['e2e-rest']]],
 };
 
 /** The paths that every user takes. */
 export const mainFiles = ['first-use', 'images', 'managers', 'traffic'];
 
-/** They boot an emulated machine, and are parts of their own. Only `npm run test:v2` runs `v2-cluster`, which overlaps with `stock-server`. */
-export const emulatedFiles = {
+/**
+ * Files that are parts of their own. The first four boot an emulated machine. Only `npm run test:v2` runs `v2-cluster`, which overlaps with
+ * `stock-server`. The last two use the second processor while `stock-server` is still running.
+ */
+export const separateFiles = {
   'stock-server': 'stock-server',
   v2: 'cgroup-v2',
   'v2-network': 'network-kernel',
   'v2-cluster': 'cluster-v2',
+  volumes: 'volumes',
+  shutdown: 'shutdown',
 };
 
 /** They measure time or look at the whole machine, so nothing runs beside them. */
@@ -46,11 +51,9 @@ export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
 /** They take minutes and start first, so that none of them is the last one running. */
 export const longFiles = [
   'readme',
-  'dashboard',
-  'volumes',
-  'shutdown',
-  'machines',
   'up',
+  'machines',
+  'dashboard',
   'upgrade',
   'migrate',
   'clients',
