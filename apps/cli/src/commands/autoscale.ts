@@ -5,7 +5,9 @@ import type { CliCommand } from './command.js';
 export function addAutoscaleCommand(program: CliCommand): void {
   program
     .command('autoscale')
-    .description("Show autoscaled services and their load, or one service's load and recent scaling changes")
+    .description(
+      'List autoscaled services and their load. If you name a service, also show its recent scaling changes',
+    )
     .argument('[service]', 'Service name or ID')
     .option('--json', 'Print JSON', false)
     .example('enxame autoscale')

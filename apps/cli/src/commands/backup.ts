@@ -18,7 +18,7 @@ function addTo(parent: CliCommand): void {
     .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
     .option('--keep <count>', 'Number of recent backups to keep at the destination', wholeNumber, 7)
     .option('--daily', 'Repeat this backup every day. Requires --to')
-    .option('--no-daily', 'Back up now and end daily backups. Requires --to')
+    .option('--no-daily', 'Make this backup, then turn off daily backups. Requires --to')
     .addOption(
       new Option(
         '--output <file>',
@@ -27,7 +27,7 @@ function addTo(parent: CliCommand): void {
     )
     .option(
       '--manager-socket <path>',
-      "The manager's own socket, not the Docker socket (default: this machine's manager.sock)",
+      'Path to the Unix socket of the manager process, manager.sock (default: the manager on this machine)',
     )
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')

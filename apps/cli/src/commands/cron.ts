@@ -49,7 +49,10 @@ export function addCronCommands(program: CliCommand): void {
       "Turn support for swarm-cronjob's labels on or off. Remove the swarm-cronjob service first, or jobs will run twice",
     )
     .addArgument(new Argument('<setting>', 'on or off').choices(['on', 'off']))
-    .option('--timezone <zone>', "Time zone of the schedules. Use swarm-cronjob's TZ value, if you set one")
+    .option(
+      '--timezone <zone>',
+      'Time zone of the schedules. If your swarm-cronjob service had a TZ variable, use the same value',
+    )
     .option('--json', 'Print JSON', false)
     .example('enxame cron swarm-cronjob on --timezone Europe/Paris')
     .action(setSwarmCronjob);

@@ -8,7 +8,9 @@ export function addDebugCommands(program: CliCommand): void {
     .command('debug')
     .description('Inspect the internals of a node')
     .command('loops')
-    .description("List the leader's control loops and the time, cause and error of their last runs")
+    .description(
+      "List the leading manager's control loops. For each loop, show when it last ran, what triggered it and any error",
+    )
     .option('--json', 'Print JSON', false)
     .example('enxame debug loops')
     .action(showLoops);
@@ -23,7 +25,10 @@ export function addDebugCommands(program: CliCommand): void {
       '--key <file>',
       'File with the keys that decrypt the Raft data (default: storage-keys.json next to the Raft data directory)',
     )
-    .option('--entries [from-to]', 'Also print the log entries: all, or a range such as 100-120')
+    .option(
+      '--entries [from-to]',
+      'Also print the log entries. To print only some, give a range such as 100-120',
+    )
     .option('--json', 'Print JSON', false)
     .example('sudo enxame raft inspect /var/lib/enxame/raft --entries 100-120')
     .action(inspect);

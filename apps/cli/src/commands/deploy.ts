@@ -47,10 +47,7 @@ export function addDeployCommand(program: CliCommand): void {
       false,
     )
     .addOption(
-      new Option(
-        '--resolve-image <when>',
-        'Resolve image tags to digests always, never, or only if the image changed',
-      )
+      new Option('--resolve-image <when>', 'When to resolve image tags to digests')
         .choices(['always', 'changed', 'never'])
         .default('always'),
     )

@@ -55,8 +55,8 @@ export function addDevCommands(program: CliCommand): void {
     .option('--heartbeat-ms <period>', 'Heartbeat period of the nodes, in milliseconds', wholeNumber, 1000)
     .option('--telemetry <url>', telemetryHelp)
     .option(
-      '--userns-remap <user>',
-      'Map container user IDs to the host IDs FIRST-LAST. Use "auto" for one range per container. "default", USER and USER:GROUP work as in dockerd',
+      '--userns-remap <mapping>',
+      'Map container user IDs to host IDs. Give a range such as 100000-165535, or "auto" for a separate range per container. As in dockerd, you can also give "default", USER or USER:GROUP',
     )
     .option(
       '--bare',

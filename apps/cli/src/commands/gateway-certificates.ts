@@ -13,7 +13,7 @@ export function addCertificateCommands(gateway: CliCommand): void {
     .option('--ca <file>', 'Root certificate to trust when connecting to the ACME directory')
     .option(
       '--dns <provider>',
-      'DNS provider for the DNS-01 challenge, as named by the lego ACME client. Required for wildcard certificates',
+      'DNS provider for the DNS-01 challenge, such as digitalocean. Required for wildcard certificates. Uses the lego ACME client, which must be installed on every manager',
     )
     .option(
       '--dns-credentials <file>',
@@ -21,7 +21,7 @@ export function addCertificateCommands(gateway: CliCommand): void {
     )
     .option(
       '--resolver <address>',
-      "DNS server for lookups when ordering certificates (default: the managers' usual one)",
+      "DNS server to use when ordering certificates (default: each manager's system DNS server)",
     )
     .option('--off', 'Stop ordering and renewing certificates')
     .example('enxame gateway acme --email ops@example.com')

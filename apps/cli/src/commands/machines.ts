@@ -11,13 +11,13 @@ export function addMachineCommands(program: CliCommand): void {
   program
     .command('up')
     .description('Install Enxame on machines over SSH and join them into one cluster')
-    .argument('<hosts...>', 'All machines of the cluster, as USER@HOST')
+    .argument('<hosts...>', 'Machines to set up or add to the cluster, as USER@HOST')
     .option('--name <name>', 'Name of the Docker context for the cluster', 'enxame')
-    .option('--package <file>', "The .deb package to install (default: this CLI's version)")
+    .option('--package <file>', "The .deb package to install (default: the package for this CLI's version)")
     .addOption(
       new Option(
         '--encryption <mode>',
-        'Encrypt traffic between nodes. New clusters use auto, which encrypts traffic to and from public addresses',
+        'Whether to encrypt traffic between nodes. The default for a new cluster is auto, which encrypts traffic to and from public addresses',
       ).choices(trafficEncryptions),
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
@@ -27,12 +27,15 @@ export function addMachineCommands(program: CliCommand): void {
   program
     .command('upgrade')
     .description("Upgrade the cluster to this CLI's version, one node at a time. Containers keep running")
-    .argument('[hosts...]', 'SSH logins, as USER@HOST. Machines that you omit are upgraded too')
+    .argument(
+      '[hosts...]',
+      'How to log in to the machines, as USER@HOST. Needed only if SSH cannot reach a machine at its cluster address',
+    )
     .option('--to <version>', "Version to install, which may be an older one (default: this CLI's version)")
     .addOption(new Option('--package <file>', 'The .deb package to install').conflicts('to'))
     .option(
       '--name <name>',
-      'Docker context of the cluster (default: the current one, or "enxame" if the current one is local)',
+      'Docker context of the cluster (default: the current context if it points to another machine, otherwise "enxame")',
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
@@ -44,10 +47,13 @@ export function addMachineCommands(program: CliCommand): void {
     .description('Manage the machines of a cluster')
     .command('rm')
     .description('Drain a machine, remove it from its cluster and uninstall Enxame')
-    .argument('<host>', 'Machine to remove, as USER@HOST. If it is down, its node name or address also works')
+    .argument(
+      '<host>',
+      'Machine to remove, as USER@HOST. If the machine is down, you can give its node name or address instead',
+    )
     .option(
       '--name <name>',
-      'Docker context of the cluster (default: the current one, or "enxame" if the current one is local)',
+      'Docker context of the cluster (default: the current context if it points to another machine, otherwise "enxame")',
     )
     .option('--purge', "Also delete the machine's images, containers and volumes", false)
     .option('-y, --yes', 'Do not ask for confirmation', false)

@@ -7,12 +7,9 @@ export function addRebalanceCommand(program: CliCommand): void {
   program
     .command('rebalance')
     .description('Spread replicas evenly over the nodes, one task at a time. Exits 1 if a move fails')
-    .option('--dry-run', 'Print the moves without making them', false)
+    .option('--dry-run', 'Show which tasks would move, without moving them', false)
     .addOption(
-      new Option(
-        '--auto <setting>',
-        'Turn automatic rebalancing on or off. It moves no tasks to a node for five minutes after the node joins, reconnects or is reconfigured',
-      )
+      new Option('--auto <setting>', 'Turn automatic rebalancing on or off')
         .choices(['on', 'off'])
         .conflicts('dryRun'),
     )

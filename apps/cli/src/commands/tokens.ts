@@ -25,7 +25,7 @@ export function addTokenCommands(program: CliCommand): void {
     .command('create')
     .argument('<name>', 'Name of the new token')
     .description(
-      'Create an API token, which is shown only once. The first token opens port 7443 on all managers',
+      'Create an API token, which is shown only once. Once a token exists, all managers serve the API on port 7443',
     )
     .addOption(new Option('--role <role>', 'Role of the token').choices(roles).makeOptionMandatory())
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [

@@ -38,7 +38,7 @@ export function addVolumeCommands(program: CliCommand): void {
   volume
     .command('forget')
     .description(
-      "Forget which node has a volume's data, so that tasks can run elsewhere without it. No data is deleted",
+      "Forget which node has a volume's data, so that tasks can start on another node with an empty volume. No data is deleted",
     )
     .argument('<volume>', 'Volume name')
     .example('enxame volume forget shop_db')

@@ -879,7 +879,7 @@ export interface Operations {
     request: object;
     response: Acme;
   };
-  /** Turn on ACME or replace its settings. By calling this, you accept the CA's terms of service. Failed certificate orders are retried */
+  /** Turn on ACME or replace its settings, and retry failed certificate orders. By making this request, you accept the CA's terms of service */
   setAcme: {
     request: {
       body: SetAcme;
