@@ -29,7 +29,15 @@ describe('placement and scheduled services', function () {
     (await cluster.allRunning(name, count, waitMs)).map(({ NodeID }) => NodeID);
   // The docker CLI would round `--until 0s` down to a whole second, and miss the newest events.
   const events = (type: string) =>
-    cluster.docker(['events', '--since', '1', '--until', (Date.now() / 1000).toFixed(3), '--filter', `type=${type}`]);
+    cluster.docker([
+      'events',
+      '--since',
+      '1',
+      '--until',
+      (Date.now() / 1000).toFixed(3),
+      '--filter',
+      `type=${type}`,
+    ]);
 
   before(async () => {
     await cluster.up();
