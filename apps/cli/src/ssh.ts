@@ -101,7 +101,9 @@ async function startRemote(
   }
   if (start.isNoisy) noisyLogins.add(host.join(' '));
   const failure = exit.then((code) => {
-    const message = errors.split(startMarker).at(-1)?.trim() || `the command exited with code ${code}`;
+    const message =
+      errors.split(startMarker).at(-1)?.trim() ||
+      `a script that Enxame ran on this machine printed no error, but exited with code ${code}`;
     return code === 0 ? undefined : new UserError(`${destination}: ${message}`);
   });
   return { ssh, output: start.output, failure };

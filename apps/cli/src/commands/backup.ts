@@ -44,7 +44,7 @@ function addTo(parent: CliCommand): void {
     .option('--state-dir <directory>', "Directory to restore into (default: this node's state directory)")
     .option(
       '--config <file>',
-      'Node configuration file (default: config.json in --state-dir if present, otherwise /etc/enxame/config.json)',
+      'Node configuration file (default: config.json in the state directory if that file exists, otherwise /etc/enxame/config.json)',
     )
     .option('--take-over', 'Restore even if the original cluster is running, and take over its nodes', false)
     .example('sudo enxame restore --drill /mnt/backups')

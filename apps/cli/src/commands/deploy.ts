@@ -32,7 +32,11 @@ export function addDeployCommand(program: CliCommand): void {
       'Show what would change and whether the tasks would fit on the nodes, without deploying',
       false,
     )
-    .option('--json', 'Print the plan and the resolved specs as JSON. Add --yes to also deploy', false)
+    .option(
+      '--json',
+      'Print the planned changes and the service specs as JSON, without deploying. Add --yes to also deploy',
+      false,
+    )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .option(
       '--prune',

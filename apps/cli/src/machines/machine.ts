@@ -100,7 +100,9 @@ const localShell: Shell = (script, values, input) =>
     const options = { maxBuffer: outputBytesMax, encoding: 'buffer' } as const;
     const child = execFile('sh', ['-c', script, 'enxame', ...values], options, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
-      const message = stderr.toString().trim() || `the command exited with code ${error.code}`;
+      const message =
+        stderr.toString().trim() ||
+        `a script that Enxame ran on this machine printed no error, but exited with code ${error.code}`;
       reject(new UserError(`localhost: ${message}`));
     });
     child.stdin?.on('error', () => undefined);
