@@ -27,7 +27,7 @@ import {
   type ChallengeType,
   type Order,
 } from './certificate-tables.js';
-import { untilAnswered } from './preflight.js';
+import { gatewaysToAwait, untilAnswered } from './preflight.js';
 
 export interface OrderContext {
   store: ClusterStore;
@@ -198,13 +198,8 @@ export class NameOrder {
       const challenge = this.row?.challenge ?? (await this.#challengeOf(type, offer.token));
       await this.save({ challenge });
       if (offer.status === 'pending') {
-        const serving = this.#gateways().filter(({ ports }) => ports.includes(type === 'http-01' ? 80 : 443));
-        await untilAnswered(
-          this.#name,
-          challenge,
-          serving.map(({ address }) => address),
-          signal,
-        );
+        const addresses = gatewaysToAwait(this.#context.store.view(), type === 'http-01' ? 80 : 443);
+        await untilAnswered(this.#name, challenge, addresses, signal);
         await client.accept(offer.url);
       }
       authorization = await client.read<AcmeAuthorization>(url, ['pending']);

@@ -1,10 +1,11 @@
 /** Checks before the CA is asked, because failed validations count against its rate limits. */
-import { httpChallengePath, tlsChallengeProtocol, type Challenge } from '#libs/model';
+import { httpChallengePath, tlsChallengeProtocol, type Challenge, type ClusterView } from '#libs/model';
 import { X509Certificate } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { get } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'node:tls';
+import { gatewayNodes } from '../gateway/gateway-nodes.js';
 
 const probeMsMax = 2_000;
 const gatewayWaitMsMax = 15_000;
@@ -25,6 +26,17 @@ export async function lookupProblem(name: string, server: string | undefined): P
       : `The DNS lookup failed with error ${code}`;
     return `no certificate was ordered, because ${name} does not resolve. ${advice}`;
   }
+}
+
+/**
+ * Addresses of the gateways that listen on the port, or that have not reported yet. A cluster's first route starts all gateways
+ * and the first order at once, and the CA may reach the slowest gateway.
+ */
+export function gatewaysToAwait(view: Pick<ClusterView, 'nodes'>, port: number): string[] {
+  return gatewayNodes(view)
+    .filter(({ status }) => status.state !== 'down')
+    .filter(({ description: { gateway } }) => gateway === undefined || gateway.ports.includes(port))
+    .map(({ status }) => status.address);
 }
 
 /** Waits until the gateways answer the challenge. Gives up silently: a firewall between nodes need not stop the CA. */
