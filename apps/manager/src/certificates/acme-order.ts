@@ -73,7 +73,7 @@ export class NameOrder {
     return challengeTypesFor({
       name: this.#name,
       hasDns: this.#context.settings.dns !== undefined,
-      gatewayPorts: this.#gateways().map(({ ports }) => ports),
+      gatewayPorts: this.#gatewayPorts(),
       lastSuccess: this.row?.pending?.challengeType ?? this.#current?.acme?.challengeType,
     });
   }
@@ -124,11 +124,9 @@ export class NameOrder {
     await store.propose([row ? orderTable.patch(row, fields) : orderTable.put({ ...fresh, ...fields })]);
   }
 
-  #gateways(): { address: string; ports: readonly number[] }[] {
+  #gatewayPorts(): (readonly number[])[] {
     return [...this.#context.store.view().nodes.all()].flatMap(({ status, description: { gateway } }) =>
-      gateway === undefined || status.state === 'down'
-        ? []
-        : [{ address: status.address, ports: gateway.ports }],
+      gateway === undefined || status.state === 'down' ? [] : [gateway.ports],
     );
   }
 

@@ -108,19 +108,19 @@ function annotatedReferences({ annotations }: Descriptor): Reference[] {
 
 async function readOciLayout(files: ArchiveFiles): Promise<FoundImage[]> {
   const found: FoundImage[] = [];
-  const platforms: string[] = [];
+  const skippedDigests: string[] = [];
   for (const descriptor of await readIndexFile(files)) {
     if (descriptor.annotations['vnd.docker.reference.type'] !== undefined) continue;
     const image = await readImage(files, descriptor, []);
     if (image === undefined) {
-      platforms.push(descriptor.digest);
+      skippedDigests.push(descriptor.digest);
       continue;
     }
     found.push({ ...image.parts, references: annotatedReferences(descriptor), topDigest: descriptor.digest });
   }
   if (found.length === 0) {
     throw invalid(
-      `it contains no image for ${platformText(files.platform)}${platforms.length > 0 ? ` (its index.json lists: ${platforms.join(', ')})` : ''}`,
+      `it contains no image for ${platformText(files.platform)}${skippedDigests.length > 0 ? ` (its index.json lists: ${skippedDigests.join(', ')})` : ''}`,
     );
   }
   return found;

@@ -64,7 +64,7 @@ function sendWaitingEntries(state: CoreState, peer: MemberId, progress: Progress
 function sendSnapshot(state: CoreState, peer: MemberId, progress: Progress): void {
   if (state.snapshot === undefined) {
     throw new Error(
-      `internal error: cannot bring Raft member ${peer} up to date: the log starts at entry ${state.log.firstIndex}, and there is no snapshot of the earlier entries`,
+      `internal error: Raft member ${peer} needs log entries before ${state.log.firstIndex}, but they were deleted and no snapshot exists`,
     );
   }
   progress.becomeSnapshot(state.snapshot.index);
