@@ -11,7 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { EXIT_USAGE = 2 };
+/* The agent tries again after EXIT_LOCKED. */
+enum { EXIT_USAGE = 2, EXIT_LOCKED = 75 };
 
 /*
  * Joins the launcher to cgroups that its children then inherit, which saves them the join. A cgroup that cannot be joined
@@ -48,5 +49,5 @@ int main(int argc, char **argv) {
   char words[512];
   describe_error(&error, words, sizeof words);
   fprintf(stderr, "enxame-launcher: %s\n", words);
-  return 1;
+  return error.code == EWOULDBLOCK ? EXIT_LOCKED : 1;
 }

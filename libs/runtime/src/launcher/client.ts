@@ -102,9 +102,9 @@ class SocketLauncherClient implements LauncherClient {
   }
 
   async #open(): Promise<{ pid: number }> {
-    const deadline = Date.now() + (this.#options.startMsMax ?? startMsDefault);
     const build = await buildOf(this.#options.binaryPath);
     await endLauncherOfOtherBuild(this.#options.socketPath, build);
+    const deadline = Date.now() + (this.#options.startMsMax ?? startMsDefault);
     this.#connection =
       (await this.#tryConnect()) ??
       (await startLauncher(this.#options, build, deadline, () => this.#tryConnect()));

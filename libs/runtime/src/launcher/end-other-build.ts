@@ -27,7 +27,8 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
   if (connection === undefined) return;
   try {
     connection.send(frameTypes.hello, u32(0), text(build));
-    const hello = await Promise.race([answered, delay(endMsMax, undefined, { ref: false })]);
+    // No time limit: the agent would otherwise go on to use a slow launcher without knowing its build.
+    const hello = await answered;
     if (hello === undefined) return;
     const payload = new PayloadReader(hello.payload);
     // The number of the request.

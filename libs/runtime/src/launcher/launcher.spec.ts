@@ -1,7 +1,9 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { appendFile, copyFile, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { describeError, hostMacAddress } from '#libs/model';
@@ -127,7 +129,10 @@ describe('launcher', () => {
     expect(text).to.match(/10.92.0.0\/16 via 169.254.1.1 dev eth0/);
     expect(await fixture.ip('route')).to.match(/10.91.0.7 dev vtest0 .*scope link/);
     expect(await fixture.ip('-6', 'route')).to.match(/fd00:91::7 dev vtest0/);
-    expect(await fixture.ip('link', 'show', 'vtest0')).to.match(/state UP/);
+    // The kernel sets this state in the background.
+    await eventually('the link is up', async () =>
+      (await fixture.ip('link', 'show', 'vtest0')).includes('state UP'),
+    );
     const { output } = await fixture.runToEnd({ argv: ['ip', 'link'] });
     expect(output).not.to.include('eth0');
     await shim.signal(sigkill);
@@ -481,7 +486,12 @@ describe('launcher', () => {
     const { shim } = await fixture.launch({ argv: ['sleep', '60'] });
     const waiting = await eventually('a preforked shim', () => waitingShim(before.pid));
     const client = fixture.newClient(other);
-    const after = await client.connect();
+    // On a busy machine the old launcher answers late.
+    process.kill(before.pid, 'SIGSTOP');
+    const [after] = await Promise.all([
+      client.connect(),
+      delay(1_200).then(() => process.kill(before.pid, 'SIGCONT')),
+    ]);
     expect(after.pid).to.not.equal(before.pid);
     await eventually('the end of what was there before', async () =>
       [before.pid, waiting].every((pid) => !existsSync(`/proc/${pid}`)),
@@ -506,7 +516,24 @@ describe('launcher', () => {
     });
     connection?.send(frameTypes.hello, u32(1));
     await eventually('its end', async () => isClosed && !existsSync(`/proc/${pid}`));
-    expect((await fixture.client.connect()).pid).to.not.equal(pid);
+    // The client names the old one until it has seen its own connection close.
+    await eventually('the next launcher', async () => (await fixture.client.connect()).pid !== pid);
+  });
+
+  it('starts as soon as the previous one has released its lock', async () => {
+    const { pid } = await fixture.client.connect();
+    process.kill(pid, 'SIGKILL');
+    const holder = spawn('flock', [`${fixture.socketPath}.lock`, 'sh', '-c', 'echo locked; read line']);
+    await once(holder.stdout, 'data');
+    const log = (): Promise<string> => readFile(join(fixture.folder, 'launcher.log'), 'utf8');
+    const logged = (await log()).length;
+    const client = fixture.newClient();
+    const refused = eventually('a refused start', async () =>
+      (await log()).slice(logged).includes('already running'),
+    );
+    const [next] = await Promise.all([client.connect(), refused.finally(() => holder.stdin.end())]);
+    expect(next.pid).to.not.equal(pid);
+    client.close();
   });
 
   it('launches many at once', async () => {

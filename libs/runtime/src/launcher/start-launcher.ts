@@ -6,10 +6,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { EnxameError, type FaultDomains } from '#libs/model';
 
 const pollMs = 5;
+/** The launcher's exit code when another process holds its lock. */
+const lockedExitCode = 75;
+const lockedRetryMs = 100;
 
 /**
  * Starts a launcher that outlives this process, and connects to it. Two agents may do so at once: the launcher's own
- * lock leaves one, and both connect to that one.
+ * lock leaves one, and both connect to that one. A launcher that is exiting can hold the lock after it has closed its
+ * socket, so a start that finds the lock taken is repeated.
  */
 export async function startLauncher<C>(
   options: LauncherClientOptions,
@@ -18,7 +22,30 @@ export async function startLauncher<C>(
   tryConnect: () => Promise<C | undefined>,
 ): Promise<C> {
   await mkdir(dirname(options.socketPath), { recursive: true, mode: 0o700 });
-  let ended: string | undefined;
+  let attempt = spawnLauncher(options, build);
+  for (;;) {
+    const connection = await tryConnect();
+    if (connection !== undefined) return connection;
+    const { failure, isLocked } = attempt;
+    if ((failure !== undefined && !isLocked) || Date.now() > deadlineMs) {
+      throw new EnxameError(
+        'unavailable',
+        `cannot start ${options.binaryPath}: ${failure ?? 'it does not answer'}; see ${options.output === undefined ? options.logPath : 'the journal'}`,
+      );
+    }
+    if (isLocked) attempt = spawnLauncher(options, build);
+    await delay(isLocked ? lockedRetryMs : pollMs);
+  }
+}
+
+/** Filled in when the process exits. */
+interface Attempt {
+  failure?: string;
+  isLocked?: boolean;
+}
+
+function spawnLauncher(options: LauncherClientOptions, build: string): Attempt {
+  const attempt: Attempt = {};
   const log = options.output ?? openSync(options.logPath, 'a', 0o600);
   try {
     const [command = options.binaryPath, ...args] = [
@@ -30,26 +57,19 @@ export async function startLauncher<C>(
     ];
     const child = spawn(command, args, { detached: true, cwd: '/', stdio: ['ignore', log, log], env: {} });
     child.on('error', (error) => {
-      ended = error.message;
+      attempt.failure = error.message;
     });
     child.on('exit', (code, signal) => {
-      ended = `it exited with ${signal ?? `code ${code}`}`;
+      attempt.isLocked = code === lockedExitCode;
+      attempt.failure = attempt.isLocked
+        ? `another process holds ${options.socketPath}.lock`
+        : `it exited with ${signal ?? `code ${code}`}`;
     });
     child.unref();
   } finally {
     if (options.output === undefined) closeSync(log);
   }
-  for (;;) {
-    const connection = await tryConnect();
-    if (connection !== undefined) return connection;
-    if (ended !== undefined || Date.now() > deadlineMs) {
-      throw new EnxameError(
-        'unavailable',
-        `cannot start ${options.binaryPath}: ${ended ?? 'it does not answer'}; see ${options.output === undefined ? options.logPath : 'the journal'}`,
-      );
-    }
-    await delay(pollMs);
-  }
+  return attempt;
 }
 
 export interface LauncherClientOptions {
