@@ -95,7 +95,10 @@ function haveCommon(one: string, other: string): boolean {
 /** The node's own address: the one that was asked for, or the first. */
 export function gatewayIn(subnet: string, asked: string | undefined): string {
   const parent = subnetOf(subnet);
-  if (asked && parent?.holds(asked) && !isEndOf(subnet, asked)) return inOneWriting(asked);
+  if (asked && parent?.holds(asked)) {
+    if (!isEndOf(subnet, asked)) return inOneWriting(asked);
+    throw invalid([`invalid gateway ${asked}: the first and last addresses of ${subnet} are reserved`]);
+  }
   if (asked || parent === undefined)
     throw invalid([`invalid gateway ${asked}: parent subnet ${subnet} doesn't contain it`]);
   return parent.first;

@@ -125,7 +125,7 @@ function parseNumber(block: Buffer, at: number, length: number, what: string): n
 function checkHeader(block: Buffer): void {
   let sum = 0;
   for (let i = 0; i < blockBytes; i++) sum += i >= 148 && i < 156 ? 32 : (block[i] ?? 0);
-  if (parseNumber(block, 148, 8, 'a checksum') !== sum) {
+  if (Number.parseInt(field(block, 148, 8), 8) !== sum) {
     throw new DamagedArchive('the data is not a tar archive (a header has a wrong checksum)');
   }
 }

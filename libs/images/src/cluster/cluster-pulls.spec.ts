@@ -39,6 +39,11 @@ describe('images for tasks', function () {
       });
   }
 
+  async function open(probeWaitMs: number): Promise<void> {
+    opened = await openStore({ registry: { retryDelayMs: 1, probeWaitMs } });
+    store = opened.store;
+  }
+
   const forTask = async (reference = name): Promise<string> =>
     (await store.pull(reference, { cluster, forTask: true })).id;
   const load = (image: BuiltImage, tag: string) =>
@@ -62,8 +67,8 @@ describe('images for tasks', function () {
       return true;
     });
     name = `${registry.host}/app:latest`;
-    opened = await openStore({ registry: { retryDelayMs: 1, probeWaitMs: 2_000 } });
-    store = opened.store;
+    // Long, so that a busy machine does not pass for a silent registry.
+    await open(20_000);
     publish(one);
   });
   afterEach(async () => {
@@ -92,10 +97,14 @@ describe('images for tasks', function () {
   }
 
   it('wait for a silent registry once, and ask it again when it is back', async () => {
+    await opened.end();
+    await open(2_000);
     await forTask();
     publish(two);
     mood = 'silent';
     for (let start = 0; start < 5; start++) expect(await forTask()).to.equal(one.configDigest);
+    // The wait may run out before the request has arrived.
+    while (waiting.length === 0) await sleep(20);
     expect(waiting).to.have.length(1);
     mood = 'well';
     waiting[0]?.destroy();
@@ -112,7 +121,9 @@ describe('images for tasks', function () {
   it("fail rather than run an old image in place of a manager's build", async () => {
     await forTask();
     claims = [claimOf(two, { isManager: true })];
-    expect(await forTask().catch(String)).to.contain('none of the nodes that have the image can be reached');
+    expect(await forTask().catch(String)).to.contain(
+      'the nodes that had the image are unreachable or have removed it',
+    );
   });
 
   it('ask nobody about an id or a digest that the node has', async () => {

@@ -95,7 +95,7 @@ export async function pullImage(
     if (copy !== undefined) {
       throw new EnxameError(
         'unavailable',
-        `cannot fetch ${familiarString(reference)} (${request.digest}): none of the nodes that have the image can be reached`,
+        `cannot fetch ${familiarString(reference)} (${request.digest}): the nodes that had the image are unreachable or have removed it`,
       );
     }
     const sharing = new SharingPeers(clients.slice(0, sharingPeersMax));

@@ -77,8 +77,14 @@ describe('networks of one node', () => {
   it('have the node under their first address, or the one that was asked for', () => {
     expect(gatewayIn('172.18.0.0/16', undefined)).to.equal('172.18.0.1');
     expect(gatewayIn('10.1.2.0/24', '10.1.2.200')).to.equal('10.1.2.200');
-    for (const outside of ['10.1.3.1', '10.1.2.0', '10.1.2.255'])
-      expect(words(() => gatewayIn('10.1.2.0/24', outside))).to.include(`invalid gateway ${outside}`);
+    expect(words(() => gatewayIn('10.1.2.0/24', '10.1.3.1'))).to.include(
+      "invalid gateway 10.1.3.1: parent subnet 10.1.2.0/24 doesn't contain it",
+    );
+    for (const end of ['10.1.2.0', '10.1.2.255']) {
+      expect(words(() => gatewayIn('10.1.2.0/24', end))).to.include(
+        `invalid gateway ${end}: the first and last addresses of 10.1.2.0/24 are reserved`,
+      );
+    }
   });
 
   it('are refused with all that is wrong in their addresses at once', () => {

@@ -212,7 +212,9 @@ describe('files of a container', () => {
   });
 
   it('says that an archive is damaged', async () => {
-    expect(await wordsOf(unpack(Buffer.alloc(512, 7), '/'))).to.match(/^invalid-argument: unexpected EOF/);
+    expect(await wordsOf(unpack(Buffer.alloc(512, 7), '/'))).to.equal(
+      'invalid-argument: cannot read the archive: the data is not a tar archive (a header has a wrong checksum)',
+    );
   });
 });
 

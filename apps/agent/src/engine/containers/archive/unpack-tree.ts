@@ -53,7 +53,7 @@ export async function unpackTree(options: UnpackOptions): Promise<void> {
     // The rest of the upload must not hold the connection.
     options.from.resume();
     if (error instanceof DamagedArchive)
-      throw new EnxameError('invalid-argument', `unexpected EOF: ${error.why}`, { cause: error });
+      throw new EnxameError('invalid-argument', `cannot read the archive: ${error.why}`, { cause: error });
     if (errorCodeOf(error) === 'EOVERFLOW') {
       throw new EnxameError(
         'failed-precondition',
