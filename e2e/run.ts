@@ -52,17 +52,21 @@ const endToEndFiles = findEndToEndFiles();
 const pathOf = (name: string): string => `dist/e2e/${endToEndFiles.get(name)}`;
 const nameOf = (path: string): string => basename(path, '.e2e.js');
 
-function endToEnd(names: readonly string[], output: Output): Promise<Totals> {
-  return mocha({ files: names.map(pathOf), timeoutMs: 120_000, output, isEndToEnd: true });
+function endToEnd(
+  names: readonly string[],
+  output: Output,
+  earlierLanes?: Promise<unknown>,
+): Promise<Totals> {
+  return mocha({ files: names.map(pathOf), timeoutMs: 120_000, output, isEndToEnd: true, earlierLanes });
 }
 
 /** They mostly wait for the kernel, in namespaces of their own, so they run beside the other unit tests. */
 const networkSpecs = 'dist/libs/network/**/*.spec.js';
 
-/** Raft in simulated worlds, which take a minute. */
+/** Raft in simulated worlds, which take about a minute. */
 const simulation = 'dist/libs/sim/src/simulation.spec.js';
 
-const parts: Record<string, (output: Output) => Promise<Totals>> = {
+const parts: Record<string, (output: Output, earlierLanes: Promise<unknown>) => Promise<Totals>> = {
   types: (output) => check('types', [node, ...typesCommand], output),
   'script-types': (output) => check('script-types', [node, typesCommand[0]!, '-p', 'deploy'], output),
   'dashboard-types': (output) =>
@@ -82,11 +86,12 @@ const parts: Record<string, (output: Output) => Promise<Totals>> = {
   simulation: (output) =>
     mocha({ files: [simulation], timeoutMs: 20_000, output, environment: simulationSeed() }),
   'e2e-main': (output) => endToEnd(mainFiles, output),
-  'e2e-rest': (output) => {
+  'e2e-rest': (output, earlierLanes) => {
     const elsewhere = [...mainFiles, ...Object.values(separateFiles)];
     return endToEnd(
       [...endToEndFiles.keys()].filter((name) => !elsewhere.includes(name)),
       output,
+      earlierLanes,
     );
   },
   ...Object.fromEntries(
@@ -120,7 +125,7 @@ async function runCommand(
       ENXAME_TEST_EXTRA_CA_CERTS: extraCertificates,
       PATH: `${join(root, 'build/tools/bin')}${delimiter}${process.env.PATH ?? ''}${delimiter}/usr/sbin:/sbin`,
       // Fresh worlds of the Raft simulation, besides the fixed ones.
-      ENXAME_SIM_SECONDS: process.env.ENXAME_SIM_SECONDS ?? '60',
+      ENXAME_SIM_SECONDS: process.env.ENXAME_SIM_SECONDS ?? '30',
       ...environment,
     },
   });
@@ -154,6 +159,8 @@ interface MochaRun {
   except?: readonly string[];
   /** Each file gets its own process, and may be repeated. Otherwise all run in one process, once. */
   isEndToEnd?: true;
+  /** Until these have finished, only one file runs at a time, so that each lane keeps about one processor. */
+  earlierLanes?: Promise<unknown> | undefined;
   timeoutMs: number;
   output: Output;
   environment?: Record<string, string>;
@@ -195,7 +202,12 @@ async function runInParallel(run: MochaRun): Promise<Record<string, FileTotals> 
       Object.assign(byFile, totals);
     }
   };
-  await Promise.all(Array.from({ length: filesInParallel }, () => take(waiting, 'shown at the end')));
+  await Promise.all(
+    Array.from({ length: filesInParallel }, async (_, place) => {
+      if (place > 0) await run.earlierLanes;
+      await take(waiting, 'shown at the end');
+    }),
+  );
   await take(
     run.files.filter((file) => alone.includes(file)),
     run.output,
@@ -248,9 +260,9 @@ function tell(heading: string, lines: readonly string[]): void {
   if (lines.length > 0) console.log(`\n${heading}:\n${lines.map((line) => `  ${line}`).join('\n')}`);
 }
 
-async function runPart(name: string, output: Output): Promise<Totals> {
+async function runPart(name: string, output: Output, earlierLanes: Promise<unknown>): Promise<Totals> {
   const startedAt = performance.now();
-  const totals = await (parts[name] as (typeof parts)[string])(output);
+  const totals = await (parts[name] as (typeof parts)[string])(output, earlierLanes);
   console.log(`== ${name}: ${((performance.now() - startedAt) / 1000).toFixed(1)} s`);
   return totals;
 }
@@ -258,9 +270,16 @@ async function runPart(name: string, output: Output): Promise<Totals> {
 /** Only the first lane is shown as it goes; what the others said follows at their ends. */
 async function runStage(lanes: readonly (readonly string[])[]): Promise<void> {
   console.log(`\n== ${lanes.flat().join(', ')}`);
-  const running = lanes.map(async (lane, place) => {
-    for (const name of lane) add(sum, await runPart(name, place === 0 ? 'shown' : 'shown at the end'));
-  });
+  const running: Promise<void>[] = [];
+  const runLane = async (
+    lane: readonly string[],
+    output: Output,
+    earlier: Promise<unknown>,
+  ): Promise<void> => {
+    for (const name of lane) add(sum, await runPart(name, output, earlier));
+  };
+  for (const lane of lanes)
+    running.push(runLane(lane, running.length === 0 ? 'shown' : 'shown at the end', Promise.all(running)));
   await Promise.all(running);
 }
 

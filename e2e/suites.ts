@@ -26,23 +26,18 @@ export const suites: Record<'quick' | 'slow', Suite> = {
     [['unit-libs'], ['unit-apps'], ['simulation', 'unit-network']],
     [['e2e-main']],
   ],
-  slow: [[['stock-server'], ['v2', 'v2-network', 'volumes', 'shutdown']], [['e2e-rest']]],
+  slow: [[['stock-server'], ['v2', 'v2-network', 'e2e-rest']]],
 };
 
 /** The paths that every user takes. */
 export const mainFiles = ['first-use', 'images', 'managers', 'traffic'];
 
-/**
- * Files that are parts of their own. The first four boot an emulated machine. Only `npm run test:v2` runs `v2-cluster`, which overlaps with
- * `stock-server`. The last two use the second processor while `stock-server` is still running.
- */
+/** Each boots an emulated machine and is a part of its own. Only `npm run test:v2` runs `v2-cluster`, which overlaps with `stock-server`. */
 export const separateFiles = {
   'stock-server': 'stock-server',
   v2: 'cgroup-v2',
   'v2-network': 'network-kernel',
   'v2-cluster': 'cluster-v2',
-  volumes: 'volumes',
-  shutdown: 'shutdown',
 };
 
 /** They measure time or look at the whole machine, so nothing runs beside them. */
@@ -63,6 +58,8 @@ export const longFiles = [
   'example-shop',
   'gateway',
   'https',
+  'volumes',
+  'shutdown',
 ];
 
 /** They exist to find lost requests and lost data, which may show only once. */
