@@ -4,6 +4,7 @@
  */
 import {
   EnxameError,
+  nanosecondsPerMillisecond,
   type Change,
   type ClusterEvent,
   type NodeConfig,
@@ -67,7 +68,7 @@ describe('sessions', () => {
     enginePort: 2378,
     membership:
       kind === 'init'
-        ? { kind, addressPools: ['10.64.0.0/10'], subnetSize: 16, dataPathPort: 4789, heartbeatPeriodMs: 200 }
+        ? { kind, addressPools: ['10.64.0.0/10'], subnetSize: 16, dataPathPort: 4789 }
         : {
             kind,
             token: store.view().cluster?.joinTokens.worker ?? '',
@@ -120,6 +121,16 @@ describe('sessions', () => {
     server.stop();
     await rpc.close();
     membership.stop();
+  }
+
+  /** Only for tests of the period itself: with one this short, a stalled process can end a session or a task's wait. */
+  async function shortenHeartbeats(): Promise<void> {
+    const { id, spec } = store.view().cluster!;
+    const Dispatcher = { HeartbeatPeriod: 200 * nanosecondsPerMillisecond };
+    // The server's next look at its nodes is already timed by the long period.
+    server.stop();
+    await store.propose([{ op: 'patch', table: 'clusters', id, fields: { spec: { ...spec, Dispatcher } } }]);
+    await server.start(++term, new AbortController().signal);
   }
 
   async function localIdentity(): Promise<NodeIdentity> {
@@ -359,6 +370,7 @@ describe('sessions', () => {
   });
 
   it('waits for a silent node no longer than its heartbeat timeout', async () => {
+    await shortenHeartbeats();
     const manager = connect(await localIdentity(), '127.0.0.1');
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
@@ -374,6 +386,7 @@ describe('sessions', () => {
   });
 
   it("takes no jump of the machine's clock for the silence of its nodes", async () => {
+    await shortenHeartbeats();
     const identity = await joinAs('worker');
     const { nodeId } = identity.identity;
     connect(identity, '10.9.9.9');
@@ -396,6 +409,7 @@ describe('sessions', () => {
   });
 
   it('asks a large cluster for fewer heartbeats, and waits for a node that has not heard of a shorter period', async () => {
+    await shortenHeartbeats();
     const identity = await joinAs('worker');
     const { nodeId } = identity.identity;
     const worker = store.view().nodes.get(nodeId)!;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { Reconciler, type ReconcilerOptions } from './reconciler.js';
 
 describe('Reconciler', () => {
@@ -68,10 +68,9 @@ describe('Reconciler', () => {
     const reconciler = made(async () => 60_000);
     reconciler.start();
     while (reconciler.report().state !== 'resting') await sleep(1);
-    const fromMs = performance.now();
     reconciler.kick('waits for the end of the rest');
-    await reconciler.stop();
-    expect(performance.now() - fromMs).to.be.lessThan(1_000);
+    const stopped = reconciler.stop().then(() => 'stopped');
+    expect(await Promise.race([stopped, turn('still resting')])).to.equal('stopped');
     expect(reconciler.report().runs).to.equal(1);
   });
 });

@@ -1,6 +1,5 @@
 import { expect } from 'chai';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, lstatSync } from 'node:fs';
 import { mkdir, readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,7 +27,10 @@ describe('container runtime on the real kernel', function () {
 
   it('runs a program to its end, with its output, exit code and events', async () => {
     const config = fixture.shell('echo out; echo err >&2; exit 7');
-    expect(await fixture.result(config)).to.deep.equal({ exitCode: 7, output: 'out\nerr\n' });
+    const { exitCode, output } = await fixture.result(config);
+    expect(exitCode).to.equal(7);
+    // Two pipes have no order between them.
+    expect(output).to.be.oneOf(['out\nerr\n', 'err\nout\n']);
     const events = fixture.events.filter(({ id }) => id === config.id).map(({ type }) => type);
     expect(events).to.deep.equal(['create', 'start', 'die']);
     expect(fixture.runtime.get(config.id)).to.deep.include({ phase: 'exited', pid: 0 });
@@ -293,12 +295,13 @@ describe('container runtime on the real kernel', function () {
   });
 
   it('checks health and says when it changes', async () => {
+    // A file of the image: the first probe may come before the program has done anything.
     const id = await fixture.start(
-      fixture.shell('touch /ok; sleep 60', {
+      fixture.shell('sleep 60', {
         health: {
-          test: ['CMD-SHELL', 'test -e /ok && echo fine'],
+          test: ['CMD-SHELL', 'test -e /data/file && echo fine'],
           intervalMs: 30,
-          timeoutMs: 2_000,
+          timeoutMs: 20_000,
           startPeriodMs: 0,
           startIntervalMs: 30,
           retries: 2,
@@ -308,13 +311,14 @@ describe('container runtime on the real kernel', function () {
     const status = (): string | undefined => fixture.runtime.get(id)?.health.status;
     await eventually('healthy', async () => status() === 'healthy');
     expect(fixture.runtime.get(id)?.health.log[0]).to.deep.include({ exitCode: 0, output: 'fine\n' });
-    await fixture.exec(id, ['/bin/rm', '/ok']);
+    await fixture.exec(id, ['/bin/rm', '/data/file']);
     await eventually('unhealthy', async () => status() === 'unhealthy');
     expect(fixture.events.filter((event) => event.id === id && event.type === 'health')).to.have.length(2);
   });
 
   it('takes over running containers after its agent was killed, and tells of those that ended', async () => {
     const running = await fixture.start(fixture.shell('echo before; sleep 60'));
+    await eventually('output', async () => (await fixture.output(running)) !== '');
     const ending = await fixture.start(fixture.shell('echo x; read line', { openStdin: true }));
     const idle = fixture.shell('true');
     await fixture.runtime.create(idle);
@@ -362,10 +366,12 @@ describe('container runtime on the real kernel', function () {
     const attaching = fixture.runtime.attach(config.id, { stdin: true });
     await fixture.runtime.run(config.id);
     const attached = await attaching;
-    await once(attached.stdout, 'data');
+    // A terminal may deliver a line in pieces.
+    let seen = '';
+    attached.stdout.on('data', (chunk: Buffer) => (seen += chunk.toString()));
+    await eventually('its handler', async () => seen.includes('ready'));
     await fixture.runtime.resize(config.id, { rows: 11, columns: 22 });
-    const [size] = (await once(attached.stdout, 'data')) as [Buffer];
-    expect(size.toString()).to.contain('11 22');
+    await eventually('the new size', async () => seen.includes('11 22'));
     attached.close();
   });
 

@@ -5,9 +5,10 @@ import { existsSync, statSync } from 'node:fs';
 import { chmod, chown, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { ContainerId } from '#libs/model';
 import type { ContainerMount } from './contract.js';
 import { externalRuntimes, nameRuntimes } from './external-runtimes.js';
-import { RuntimeFixture } from './testing/runtime-fixture.js';
+import { eventually, RuntimeFixture } from './testing/runtime-fixture.js';
 
 const trap = 'trap "exit 3" TERM; echo up; while :; do sleep 0.05; done';
 
@@ -41,6 +42,9 @@ for (const runtime of ['crun', 'runc']) {
       await fixture.runtime.run(config.id);
       return config.id;
     };
+    /** These runtimes report a start before the program has begun. */
+    const untilUp = (id: ContainerId): Promise<boolean> =>
+      eventually('its handler', async () => (await fixture.output(id)).includes('up\n'));
 
     it('run a program: output in the log, exit code, and nothing left', async () => {
       const id = await running({
@@ -72,6 +76,7 @@ for (const runtime of ['crun', 'runc']) {
         resources: { pids: 33, memoryBytes: 64 << 20 },
         readOnlyRootfs: true,
       });
+      await untilUp(id);
       const script =
         'hostname; id -u; grep CapEff /proc/self/status; grep Seccomp: /proc/self/status; touch /x 2>/dev/null || echo ro; cat /sys/fs/cgroup/pids/pids.max /sys/fs/cgroup/pids.max 2>/dev/null; exit 5';
       const said = await fixture.exec(id, ['sh', '-c', script], { user: '1000' });
@@ -132,6 +137,7 @@ for (const runtime of ['crun', 'runc']) {
           mounts,
           namespaces,
         });
+        await untilUp(first);
         expect(await fixture.exec(first, ['sh', '-c', script], { user: 'ana' })).to.equal(words);
         expect(statSync(join(folder, 'inner/x')).uid).to.equal(1_000);
         const joined = { ...namespaces, ipc: { container: first }, pid: { container: first } };

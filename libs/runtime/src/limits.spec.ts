@@ -58,7 +58,7 @@ describe('limits of the real kernel', function () {
   it('are there to see for the container, of every controller that programs ask for', async () => {
     const { output } = await fixture.result(
       fixture.shell(
-        'cd /sys/fs/cgroup; for c in cpu cpuacct cpuset memory; do ls $c/cgroup.procs; done; cat cpuset*/cpuset.cpus; ls cpuset*/release_agent',
+        'cd /sys/fs/cgroup; for c in cpu cpuacct cpuset memory; do ls $c/cgroup.procs; done; cat cpuset*/cpuset.cpus; ls cpuset*/release_agent 2>&1',
       ),
     );
     if (layout.version === 2) return;
@@ -144,7 +144,7 @@ describe('limits of the real kernel', function () {
         if (existsSync(join(folder, file))) await writeFile(join(folder, file), limit);
       }
     }
-    const bomb = 'nproc; for i in $(seq 10); do sleep 100 & done; echo too many';
+    const bomb = 'exec 2>&1; nproc; for i in $(seq 10); do sleep 100 & done; echo too many';
     const { output } = await fixture.result(fixture.shell(bomb, { cgroupParent }));
     expect(output).to.match(/^1\n/).and.contain("can't fork").and.not.contain('too many');
     const id = await fixture.start(fixture.config({ argv: ['/bin/sleep', '100'], cgroupParent }));

@@ -141,6 +141,9 @@ describe('user namespaces', function () {
 
   it('shares namespaces with others of its kind', async () => {
     const first = await fixture.start(mapped('touch /dev/shm/mine; hostname first; exec sleep 60'));
+    await eventually('its last command', async () =>
+      readFileSync(`/proc/${pidOf(first)}/cmdline`, 'utf8').startsWith('sleep'),
+    );
     const inside = (namespaces: ContainerConfig['namespaces']): Promise<string> =>
       outputOf(
         mapped(

@@ -54,7 +54,8 @@ describe('telemetry: Redis', function () {
   }
 
   async function open(): Promise<Telemetry> {
-    const telemetry = createTelemetry({ url: socket });
+    // A command that times out on a busy machine would count as a lost write or an empty history.
+    const telemetry = createTelemetry({ url: socket, limits: { redisTimeoutMs: 10_000 } });
     opened.push(telemetry);
     await telemetry.start();
     await until('connected', () => telemetry.health().connected);

@@ -14,7 +14,7 @@ import { connect } from 'node:tls';
 import type { GatewayAssignment } from './assignment.js';
 import { configurationOf } from './configuration.js';
 import { GatewayFolder, type Configuration } from './gateway-folder.js';
-import { Haproxy, RefusedConfiguration } from './haproxy.js';
+import { Haproxy, RefusedConfiguration, until } from './haproxy.js';
 import { HaproxyUpdater } from './haproxy-updater.js';
 import { Quarantine } from './quarantine.js';
 import { RetriedServers } from './retried-servers.js';
@@ -118,7 +118,11 @@ describe('updating HAProxy', function () {
       'second',
       'renewed',
     ]);
-    await updater.deleteRetired([]);
+    // HAProxy refuses to delete a server until its threads have closed the idle connections to it.
+    await until(10_000, async () => {
+      await updater.deleteRetired([]);
+      return !updater.hasRetiredServers;
+    });
     expect(updater.hasRetiredServers).to.equal(false);
     expect((await haproxy.workers()).current).to.equal(current);
   });

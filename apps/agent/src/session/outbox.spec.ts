@@ -1,3 +1,4 @@
+import { access } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { ClusterEvent } from '#libs/model';
@@ -37,6 +38,8 @@ function outboxOf(leader = { listens: true }) {
 describe('events on their way to the leader', () => {
   it('sends the events of tasks together, a moment later', async () => {
     const { outbox, messages, first } = outboxOf();
+    // After I/O the next turn comes before any timer, however long this process stalls.
+    await access(import.meta.dirname);
     outbox.event(taskEventOf('a'));
     await turn();
     outbox.event(taskEventOf('b'));

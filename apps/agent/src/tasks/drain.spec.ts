@@ -1,16 +1,20 @@
 import { expect } from 'chai';
 import { drain } from './drain.js';
 
-/** Ten times as fast as the clock on the wall. */
-const nowMs = (): number => performance.now() * 10;
+/** The clock moves from look to look, so that a stall of this process is no part of the wait. */
+const betweenLooksMs = 500;
 
 describe('draining a task', () => {
   async function waitedMs(next: () => { received: number; sent: number }, graceMs = 5000): Promise<number> {
-    const startedAtMs = nowMs();
+    let looks = 0;
+    const nowMs = (): number => Math.max(0, looks - 1) * betweenLooksMs;
     await drain({
       graceMs,
       proxyMs: 0,
-      isOver: () => false,
+      isOver: () => {
+        looks++;
+        return false;
+      },
       isLast: () => false,
       count: async () => ({ active: 1, known: 1, direct: [] }),
       sockets: async () => [
@@ -18,7 +22,7 @@ describe('draining a task', () => {
       ],
       nowMs,
     });
-    return nowMs() - startedAtMs;
+    return nowMs();
   }
 
   it('does not wait for a client that sends request after request', async () => {

@@ -63,6 +63,7 @@ describe('tasks of a node', () => {
   /** Connections that come right after the next count. */
   let arriving: number;
   let counted: number;
+  let nowMs: () => number;
   let settled: Promise<void>;
   let steps: string[];
   let local: boolean;
@@ -144,7 +145,7 @@ describe('tasks of a node', () => {
         reports.push(report);
         if (isStep) steps.push(report.status.state);
       },
-      nowMs: () => Date.now(),
+      nowMs: () => nowMs(),
       log: () => undefined,
     });
     made.start();
@@ -161,6 +162,12 @@ describe('tasks of a node', () => {
   const container = containerIdOf('t1' as TaskId);
   const running = (): Promise<void> => until('running', () => last()?.state === 'running');
 
+  /** From now on only counts of connections take time, so that a stall cannot use up the grace period. */
+  function moveClockByCounts(): void {
+    const fromMs = Date.now();
+    nowMs = () => fromMs + counted * 50;
+  }
+
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), 'enxame-tasks-'));
     runtime = new MemoryRuntime();
@@ -170,6 +177,7 @@ describe('tasks of a node', () => {
     connections = 0;
     arriving = 0;
     counted = 0;
+    nowMs = () => Date.now();
     settled = Promise.resolve();
     steps = [];
     local = true;
@@ -386,6 +394,7 @@ describe('tasks of a node', () => {
   it('lets open connections end before the stop signal, then keeps the container until the task goes', async () => {
     assign(taskOf('running'));
     await running();
+    moveClockByCounts();
     connections = 2;
     assign(taskOf('shutdown'));
     await new Promise<void>((resolve) => setImmediate(resolve));
@@ -401,6 +410,7 @@ describe('tasks of a node', () => {
   it('waits for a connection that was still on its way when the balancers let go', async () => {
     assign(taskOf('running'));
     await running();
+    moveClockByCounts();
     arriving = 1;
     assign(taskOf('shutdown'));
     await until('more counts', () => counted >= 6);

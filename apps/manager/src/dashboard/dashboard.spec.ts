@@ -174,7 +174,8 @@ describe('the dashboard on the HTTPS port', () => {
       send({ type: 'watch', id: 1, path: '/enxame/v1/services?name=live' });
       send({ type: 'watch', id: 2, path: '/enxame/v1/whoami' });
       send({ type: 'stream', id: 3, method: 'GET', path: '/enxame/v1/changes' });
-      await until('first responses', () => responses.length === 3);
+      // The list may come twice: a write of the audit log moves its position.
+      await until('first responses', () => new Set(responses.map(({ id }) => id)).size === 3);
       await api.local.call('POST', '/services/create', {
         Name: 'live',
         TaskTemplate: { ContainerSpec: { Image: 'demo' } },

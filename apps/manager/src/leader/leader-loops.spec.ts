@@ -164,7 +164,8 @@ describe('the runner of the leader loops', () => {
         }),
       },
     ]);
-    await until(() => passes === 2);
+    // A timer that fires a millisecond early by the clock is followed by a third pass.
+    await until(() => passes >= 2);
     await runner.stop();
   });
 

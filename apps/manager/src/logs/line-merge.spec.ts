@@ -8,13 +8,17 @@ interface Line extends TimedLine {
 const line = (at: string, text: string): Line => ({ at, text });
 
 describe('LineMerge', () => {
-  function mergeInto(written: string[], patienceMs?: number): LineMerge<Line> {
+  function mergeInto(
+    written: string[],
+    patienceMs?: number,
+    nowMs = () => performance.now(),
+  ): LineMerge<Line> {
     return new LineMerge<Line>({
       write: async ({ text }) => {
         await new Promise((resolve) => setImmediate(resolve));
         written.push(text);
       },
-      nowMs: () => performance.now(),
+      nowMs,
       ...(patienceMs === undefined ? {} : { patienceMs }),
     });
   }
@@ -40,11 +44,14 @@ describe('LineMerge', () => {
 
   it('does not wait for a silent source that is followed', async () => {
     const written: string[] = [];
-    const merge = mergeInto(written, 20);
+    // Time stands still until both lines are in, so that a stall cannot use up the patience.
+    let frozenMs: number | undefined = performance.now();
+    const merge = mergeInto(written, 20, () => frozenMs ?? performance.now());
     const [a, silent, b] = [merge.open(), merge.open(), merge.open()];
     merge.start();
     await a.add(line('2', 'a2'));
     await b.add(line('1', 'b1'));
+    frozenMs = undefined;
     a.end();
     b.end();
     while (written.length < 2) await new Promise((resolve) => setTimeout(resolve, 5));

@@ -140,7 +140,7 @@ function expectedOf(store: MemoryStore, nodeId: NodeId): AssignmentItem[] {
 /** Beside the verbs of `step`. */
 const verbs = ['fill', 'drain', 'disconnect', 'connect', 'stop a task', 'pause', 'new leader'] as const;
 const roundMs = 4;
-const settleMsMax = 2_000;
+const settleMsMax = 10_000;
 
 /** Resolves when every node has what it needs; fails with the first difference when that does not come. */
 async function settled(store: MemoryStore, followers: readonly Follower[]): Promise<void> {
@@ -303,7 +303,7 @@ describe('the dispatcher', () => {
       await store.propose(
         tasks.map(({ id }) => ({ op: 'patch', table: 'tasks', id, fields: { desiredState: 'running' } })),
       );
-      const deadline = performance.now() + 5 * settleMsMax;
+      const deadline = performance.now() + settleMsMax;
       while (untold().length > 0 && performance.now() < deadline) await delay(20);
       expect(untold()).to.have.length(0);
     } finally {

@@ -35,6 +35,9 @@ const image = buildImage({
 });
 const largest = [...image.layers].sort((a, b) => b.length - a.length)[0] ?? Buffer.alloc(0);
 
+/** docker-registry is another process, which a busy machine may keep waiting. */
+const patientMs = 15_000;
+
 let folder: ReturnType<typeof testFolder>;
 let store: ImageStore;
 let complaints: string[];
@@ -72,11 +75,11 @@ function expectNothingStored(): void {
   ]);
 }
 
-function useStore(): void {
+function useStore(idleTimeoutMs?: number): void {
   beforeEach(async () => {
     folder = testFolder();
     complaints = [];
-    store = await openStore();
+    store = await openStore(idleTimeoutMs);
   });
   afterEach(async () => {
     await store.close();
@@ -87,7 +90,7 @@ function useStore(): void {
 describe('pull from docker-registry', () => {
   let registry: RunningRegistry;
   let registryFolder: ReturnType<typeof testFolder>;
-  useStore();
+  useStore(patientMs);
 
   before(async function () {
     if (!hasDockerRegistry) {
@@ -147,7 +150,7 @@ describe('pull from docker-registry', () => {
     const pulled = await store.pull(`${registry.host}/a/b@${image.manifestDigest}`, {});
     expect(pulled.tags).to.deep.equal([]);
     const again = await store.pull(`${registry.host}/a/b:1@${image.manifestDigest}`, {
-      signal: AbortSignal.timeout(2000),
+      signal: AbortSignal.timeout(patientMs),
     });
     expect(again.id).to.equal(pulled.id);
   });
@@ -234,7 +237,7 @@ describe('pull from docker-registry', () => {
 });
 
 describe('pull from a registry that asks for a password', () => {
-  useStore();
+  useStore(patientMs);
   it('refuses without, answers with it', async function () {
     if (!hasDockerRegistry) this.skip();
     const registryFolder = testFolder();

@@ -183,7 +183,8 @@ describe('DNS server', () => {
     await new Promise<void>((resolve) => upstream.bind(upstreamPort, '127.0.0.1', resolve));
     const responder = new Responder({
       upstreams: () => [`127.0.0.1:${upstreamPort}`],
-      upstreamTimeoutMs: 200,
+      // An upstream that answers must be in time even if this process stalls.
+      upstreamTimeoutMs: 7000,
       networksOf: () => scope,
       nodeAddresses: [],
     });
@@ -299,9 +300,22 @@ describe('DNS server', () => {
   });
 
   it('says server failure when upstreams are silent', async () => {
-    expect(summary(await askUdp(server.port, encodeQuery('silent.example', 'A')))).to.deep.equal([
-      'SERVFAIL',
-    ]);
+    const responder = new Responder({
+      upstreams: () => [`127.0.0.1:${upstreamPort}`],
+      upstreamTimeoutMs: 200,
+      networksOf: () => scope,
+      nodeAddresses: [],
+    });
+    responder.setZone(() => new Zone(program));
+    const impatient = new DnsServer({ address: '127.0.0.1', port: 0 }, responder);
+    await impatient.start();
+    try {
+      expect(summary(await askUdp(impatient.port, encodeQuery('silent.example', 'A')))).to.deep.equal([
+        'SERVFAIL',
+      ]);
+    } finally {
+      await impatient.close();
+    }
   });
 
   it('says server failure when the machine cannot send to its upstream at all', async () => {

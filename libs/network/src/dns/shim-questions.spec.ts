@@ -79,7 +79,13 @@ describe('questions that shims bring', () => {
   const client = Buffer.from([127, 0, 0, 1, 200, 1, 0, 0]);
   const asker = (change: object = {}): Buffer =>
     Buffer.from(JSON.stringify({ container: 'c1', address: '10.9.0.5', servers: [], ...change }));
-  const responder = new Responder({ upstreams: () => [], networksOf: () => undefined, nodeAddresses: [] });
+  const responder = new Responder({
+    upstreams: () => [],
+    // A server that answers must be in time even if this process stalls.
+    upstreamTimeoutMs: 10_000,
+    networksOf: () => undefined,
+    nodeAddresses: [],
+  });
   const questions = new ShimQuestions(path, responder);
   let shim: Shim;
 

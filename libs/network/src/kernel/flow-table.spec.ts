@@ -157,7 +157,12 @@ describe('the flow table of the kernel', function () {
     expect(await count()).to.have.property('active', 1);
     await talk(held, 'four');
     expect(await offloaded(first)).to.equal(0);
-    expect(await count()).to.have.property('active', 1);
+    await eventually('the connection to count as active', async () => {
+      if (((await count()) as { active: number }).active === 1) return true;
+      // A word counts for one second only, which a slow machine may have used up.
+      await talk(held, 'four');
+      return undefined;
+    });
     await eventually(
       'silence',
       async () => ((await count()) as { active: number }).active === 0 || undefined,

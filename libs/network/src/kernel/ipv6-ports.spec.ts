@@ -90,8 +90,11 @@ describe('enxame-ports', () => {
     await ports.reconcile([forward('tcp', port)]);
     const refused = await send(port, Buffer.from('x')).catch((error: NodeJS.ErrnoException) => error.code);
     expect(refused).to.equal('ECONNRESET');
-    const answer = send(port, Buffer.from('x'));
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    const socket = createConnection({ host: '::1', port, allowHalfOpen: true });
+    await once(socket, 'connect');
+    const answer = buffer(socket.end('x'));
+    // The relay waits only half a second. It takes events in order, so it has tried once when it answers a new list.
+    await ports.reconcile([forward('tcp', port), forward('udp', portOf(echo))]);
     late.listen(port, '127.0.0.1');
     expect((await answer).toString()).to.equal('here');
     late.close();

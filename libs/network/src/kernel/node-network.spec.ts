@@ -1,6 +1,7 @@
 /** Three nodes, a client and containers on a real kernel, each in its own network namespace. */
 import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import type {
   BalanceItem,
@@ -409,28 +410,36 @@ describe('node network on the kernel', function () {
     const load = `
       const net = require('node:net');
       const hosts = ['${addresses.a}', '${addresses.b}', '${addresses.c}'];
-      let left = 1500, done = 0, failed = 0;
+      let left = 0, open = 0, done = 0, failed = 0;
+      const fill = () => { while (left > 0 && open < 12) one(); };
       const one = () => {
-        if (left-- <= 0) return;
+        left--;
+        open++;
         const socket = net.connect({ host: hosts[left % 3], port: 8080 });
         let answered = false;
         socket.setTimeout(5000, () => socket.destroy());
         socket.on('error', () => undefined);
         socket.on('connect', () => socket.write('hello'));
         socket.on('data', () => { answered = true; socket.end(); });
-        socket.on('close', () => { done++; if (!answered) failed++; one(); });
+        socket.on('close', () => { open--; done++; if (!answered) failed++; fill(); });
       };
-      for (let i = 0; i < 12; i++) one();
+      process.stdin.on('data', (quarters) => { left += 375 * quarters.length; fill(); });
       process.on('exit', () => console.log(done + ' connections, ' + failed + ' failed'));
     `;
     let finished = false;
-    const running = runCommand('ip', ['netns', 'exec', client, process.execPath, '-e', load]).finally(() => {
+    const { stdin, stdout } = world.background(client, [process.execPath, '-e', load]);
+    const running = text(stdout!).finally(() => {
       finished = true;
     });
     let changes = 0;
-    while (!finished) await apply([['web1'], ['web2'], all][changes++ % 3] ?? all);
+    while (!finished) {
+      // Each of the first four changes releases a quarter of the load, so that it cannot outrun a node that stalls.
+      if (changes < 3) stdin!.write('.');
+      else if (changes === 3) stdin!.end('.');
+      await apply([['web1'], ['web2'], all][changes++ % 3] ?? all);
+    }
     expect(changes).to.be.greaterThan(3);
-    expect((await running).stdout.trim()).to.equal('1500 connections, 0 failed');
+    expect((await running).trim()).to.equal('1500 connections, 0 failed');
     await apply(['web2', 'api1']);
   });
 

@@ -130,7 +130,8 @@ describe('subnets of containers that overlap those of the machines', function ()
         dnsUpstreams: [],
       });
       nodes.set(name, node);
-      await node.send({ verb: 'apply', program: programFor(name, 1) });
+      // No endpoints yet: a node whose tasks do not answer probes is avoided for a while.
+      await node.send({ verb: 'apply', program: { ...programFor(name, 1), balance: [] } });
     }
     for (const { name, node: place, network, address } of tasks) {
       const node = nodes.get(place)!;
@@ -140,6 +141,9 @@ describe('subnets of containers that overlap those of the machines', function ()
       for (const { mtu } of links as ContainerInterface[]) mtus.set(name, mtu);
       await world.serve(inside.get(name)!, 80, name);
     }
+    await Promise.all(
+      [...nodes].map(([name, node]) => node.send({ verb: 'apply', program: programFor(name, 2) })),
+    );
   });
   after(() => world.close());
 
@@ -213,7 +217,7 @@ describe('subnets of containers that overlap those of the machines', function ()
   it('are found by the machine where nobody else can have them', async () => {
     await ip(world.name('a'), 'route', 'del', 'default');
     await ip(world.name('a'), 'route', 'add', '10.0.0.0/24', 'via', router.near);
-    await nodes.get('a')!.send({ verb: 'apply', program: programFor('a', 2) });
+    await nodes.get('a')!.send({ verb: 'apply', program: programFor('a', 3) });
     expect(await ask(world.name('a'), database, 5432)).to.match(/^database/);
     expect(await ask(world.name('a'), '10.0.2.5')).to.match(/^app /);
     expect(await ask(world.name('a'), '10.0.2.20'), 'its virtual address').to.match(/^app /);

@@ -34,9 +34,11 @@ describe('watching peers', () => {
   beforeEach(() => {
     [unanswered, probes, verdicts, rounds] = [[], [], [], 0];
     results = () => 'answered';
+    // A check that is under way at `stop` still sends its probes, which must not count for the next test.
+    const ownProbes = probes;
     watch = new PeerWatch({
       roundMs: 10,
-      probe: async (address) => (probes.push(address), results(address)),
+      probe: async (address) => (ownProbes.push(address), results(address)),
       unanswered: async () => (rounds++, unanswered),
       changed: (unreachable) => verdicts.push([...unreachable].sort().join()),
       warn: () => undefined,

@@ -40,11 +40,14 @@ describe('unreachable nodes on the kernel', function () {
   it('gives the only survivor all connections and names', async () => {
     for (const number of [2, 3]) await cluster.connect(number, false);
     await cluster.untilBackends(1, [1]);
+    // The node changes its rules for IPv4 first, then those for IPv6, and its names last.
+    await eventually('the name to lead to the survivor alone', async () => {
+      const names = await cluster.run(asker, '/bin/busybox', 'nslookup', '-type=a', 'tasks.web', gateway);
+      return names.match(/10\.76\.\d\.5/g)?.join() === taskAddress(1) || undefined;
+    });
     expect(await cluster.answers(cluster.client, cluster.address(1), 8080)).to.deep.equal(['web1']);
     expect(await cluster.answers(asker, vip.ipv4, 80)).to.deep.equal(['web1']);
     expect(await cluster.answers(asker, vip.ipv6, 80)).to.deep.equal(['web1']);
-    const names = await cluster.run(asker, '/bin/busybox', 'nslookup', '-type=a', 'tasks.web', gateway);
-    expect(names.match(/10\.76\.\d\.5/g)).to.deep.equal([taskAddress(1)]);
   });
 
   it('sends the repeated SYN of a client that came too early to another task', async () => {

@@ -2,7 +2,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -46,7 +45,8 @@ describe('raft: a group over gRPC', function () {
         transport: peer.transport,
         clock: systemClock,
         random: Math.random,
-        limits: { tickMs: 50, proposalTimeoutTicks: 1_000, ...limits },
+        // Three members share one thread. On a busy machine, repeated copies of a large proposal would starve their heartbeats.
+        limits: { proposalRetryTicks: 100, proposalTimeoutTicks: 1_000, ...limits },
       });
       members.set(id, { node, ledger, peer });
       await node.start();
@@ -103,9 +103,11 @@ describe('raft: a group over gRPC', function () {
   });
 
   it('loses no acknowledged write and applies none twice while its processes are killed', async () => {
-    const addresses = Object.fromEntries(
-      (await freePorts(3)).map((port, i) => [ids[i], `127.0.0.1:${port}`]),
-    );
+    // Nobody may take a member's port while it is down: the loopback address is this process's own, and the ports are
+    // below those that the kernel hands out.
+    const { pid } = process;
+    const host = `127.${64 + (pid >> 16)}.${(pid >> 8) & 255}.${pid & 255}`;
+    const addresses = Object.fromEntries(ids.map((id, i) => [id, `${host}:${12_377 + i}`]));
     const credentials = new Map<string, GroupMemberConfig['credentials']>();
     for (const id of ids) credentials.set(id, await cluster.credentials(id));
     const acknowledged: string[] = [];
@@ -185,12 +187,4 @@ class Program {
     this.#child.kill('SIGKILL');
     await exited;
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }

@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { EnxameError } from '#libs/model';
 import type { RaftLimits, RaftNode } from '../contract.js';
+import { eventually } from '../transport/testing/eventually.js';
 import { createRaftNode } from './raft-node.js';
 import { systemClock } from './system-clock.js';
 import { Ledger } from './testing/ledger.js';
@@ -107,10 +108,19 @@ describe('raft: node of one member', function () {
       return node.status().snapshotIndex;
     };
     await node.propose(Buffer.alloc(10_000, 'x'));
-    const first = await write(20);
-    expect(first).to.be.greaterThan(0);
+    await write(20);
+    // Snapshots are written in the background: no proposal waits for one.
+    await eventually(
+      () => node.status().snapshotIndex > 0,
+      () => 'no first snapshot',
+    );
+    const first = node.status().snapshotIndex;
     expect(await write(50), 'half as many bytes').to.equal(first);
-    expect(await write(100), 'more bytes than it had').to.be.greaterThan(first);
+    await write(100);
+    await eventually(
+      () => node.status().snapshotIndex > first,
+      () => 'no snapshot after more bytes than it had',
+    );
   });
 
   it('refuses a second process on the same folder', async () => {

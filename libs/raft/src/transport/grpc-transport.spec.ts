@@ -42,6 +42,13 @@ describe('raft transport over gRPC', function () {
       () => `${a.id}: ${a.logged.join('; ')}, ${b.id}: ${b.logged.join('; ')}`,
     );
 
+  /** Only `a` dials. If both did, `meet` could end on the stream that gives way, and what waits to be sent on it is lost. */
+  async function meetOnOneStream(a: TestPeer, b: TestPeer): Promise<void> {
+    a.transport.setPeers(new Map([[b.id, b.address]]));
+    await meet(a, b);
+    TestPeer.introduce(a, b);
+  }
+
   it('carries messages both ways on one stream, though only one side knows the other', async () => {
     const a = await peer('a');
     const b = await peer('b');
@@ -71,8 +78,7 @@ describe('raft transport over gRPC', function () {
   it('sends a 12 MB request in pieces while small messages pass it', async () => {
     const a = await peer('a');
     const b = await peer('b');
-    TestPeer.introduce(a, b);
-    await meet(a, b);
+    await meetOnOneStream(a, b);
     const data = Buffer.alloc(12 * 1024 * 1024, 'x');
     const large: PeerMessage = {
       kind: 'append-request',
@@ -109,8 +115,7 @@ describe('raft transport over gRPC', function () {
     it('travels with the next entries as one request', async () => {
       const a = await peer('a', { limits: never });
       const b = await peer('b');
-      TestPeer.introduce(a, b);
-      await meet(a, b);
+      await meetOnOneStream(a, b);
       a.transport.send('b', append(4, 0, 4));
       await new Promise((resolve) => setImmediate(resolve));
       a.transport.send('b', append(4, 2, 4));
@@ -123,8 +128,7 @@ describe('raft transport over gRPC', function () {
     it('goes by itself when nothing follows', async () => {
       const a = await peer('a');
       const b = await peer('b');
-      TestPeer.introduce(a, b);
-      await meet(a, b);
+      await meetOnOneStream(a, b);
       a.transport.send('b', append(4, 0, 4));
       await eventually(() => b.received.length === 1);
     });
@@ -132,8 +136,7 @@ describe('raft transport over gRPC', function () {
     it('goes at once to a peer that has asked for something lately', async () => {
       const a = await peer('a', { limits: never });
       const b = await peer('b');
-      TestPeer.introduce(a, b);
-      await meet(a, b);
+      await meetOnOneStream(a, b);
       b.transport.send('a', { kind: 'read-request', term: 1, context: 1 });
       await eventually(() => a.received.length === 1);
       a.transport.send('b', append(4, 0, 4));
@@ -327,8 +330,7 @@ describe('raft transport over gRPC', function () {
   it('opens its streams anew with renewed credentials, without a gap', async () => {
     const a = await peer('a');
     const b = await peer('b');
-    TestPeer.introduce(a, b);
-    await meet(a, b);
+    await meetOnOneStream(a, b);
     a.transport.setCredentials(await cluster.credentials('a'));
     for (let i = 0; i < 50; i++) {
       a.transport.send('b', heartbeat(i));
@@ -422,7 +424,6 @@ describe('raft transport over gRPC', function () {
       let ended = false;
       const b = await peer('b', {
         snapshots: intake,
-        limits: { snapshotStallMs: 300 },
         through: (port) => valve.open(port),
       });
       const a = await peer('a');

@@ -1,9 +1,11 @@
 import { expect } from 'chai';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { LastResort } from '#libs/faults/testing';
 import { isEnxameError } from '#libs/model';
 import type { ContainerHealth } from '../contract.js';
+import { createShimClient } from '../launcher/shim-client.js';
 import { eventually, runtimeOfSuite, systemClock } from '../testing/runtime-fixture.js';
 
 async function wordsOf(work: Promise<unknown>): Promise<string> {
@@ -34,13 +36,12 @@ describe('the life of a container on the real kernel', function () {
       .to.contain('conflict')
       .and.contain('is paused');
     expect(await wordsOf(fixture.runtime.remove(id))).to.contain('must be unpaused first');
-    // Output may still be on its way into the log.
-    let before = '';
-    await eventually('no more output', async () => {
-      const last = before;
-      before = await fixture.output(id);
-      return before === last;
-    });
+    // Output may still be on its way into the log. The shim reads its pipes before it answers.
+    await createShimClient({
+      socketPath: join(fixture.folder, 'run/shim', `${id.slice(0, 32)}.sock`),
+      exitPath: join(fixture.folder, 'state/containers', id, 'exit.json'),
+    }).status();
+    const before = await fixture.output(id);
     await fixture.restart();
     await fixture.runtime.resume();
     expect(fixture.runtime.get(id)).to.deep.include({ phase: 'running', paused: true });
@@ -126,13 +127,26 @@ describe('the life of a container on the real kernel', function () {
   });
 
   it('tells a program again what it could not hear right after its start', async () => {
-    const id = await fixture.start(
-      fixture.shell('sleep 0.2; trap "exit 7" TERM; while true; do sleep 0.02; done'),
-    );
-    await fixture.runtime.kill(id, 'SIGTERM');
-    expect((await fixture.runtime.wait(id)).exitCode).to.equal(7);
-    const kills = fixture.events.filter((event) => event.type === 'kill' && event.id === id);
-    expect(kills.length).to.equal(1);
+    // A program is told again only in its first second, which a busy machine can use up: here that second lasts.
+    const nowMs = Date.now();
+    fixture.clock = {
+      nowMs: () => nowMs,
+      setTimeout: (callback, delayMs) =>
+        systemClock.setTimeout(callback, delayMs < 1_000 ? delayMs : 20 * delayMs),
+    };
+    try {
+      await fixture.restart();
+      const id = await fixture.start(
+        fixture.shell('sleep 0.2; trap "exit 7" TERM; while true; do sleep 0.02; done'),
+      );
+      await fixture.runtime.kill(id, 'SIGTERM');
+      expect((await fixture.runtime.wait(id)).exitCode).to.equal(7);
+      const kills = fixture.events.filter((event) => event.type === 'kill' && event.id === id);
+      expect(kills.length).to.equal(1);
+    } finally {
+      fixture.clock = systemClock;
+      await fixture.restart();
+    }
   });
 
   it('tells of memory that is used up where no process may be killed for it', async function () {

@@ -81,6 +81,8 @@ describe('shim', () => {
     await shim.resize({ rows: 30, columns: 90 });
     const session = await shim.attach({ stdin: true });
     session.stdout.resume();
+    // The echo of what is typed could land in the middle of the first line.
+    await eventually('the first line', async () => (await fixture.log(id)).length > 0);
     session.stdin.write('hello\n');
     await session.ended;
     expect((await shim.wait()).exitCode).to.equal(0);
@@ -206,8 +208,8 @@ describe('shim', () => {
         () => true,
       ),
     );
-    const again = await fixture.client.connect();
-    expect(again.pid).not.to.equal(before.pid);
+    // The client names the old one until it has seen its connection close.
+    await eventually('the next launcher', async () => (await fixture.client.connect()).pid !== before.pid);
     expect(await shim.status()).to.deep.include({ phase: 'running', pid });
     const plan = await fixture.plan({ argv: ['true'] });
     const twice = await fixture.client.launch({

@@ -1,14 +1,22 @@
 import { expect } from 'chai';
 import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { LogLine, LogQuery } from '../contract.js';
-import { systemClock } from '../testing/runtime-fixture.js';
+import { eventually, systemClock } from '../testing/runtime-fixture.js';
 import { readLog } from './log-reader.js';
 
 const record = (text: string, second: number, stream = 'stdout'): string =>
   `${JSON.stringify({ log: text, stream, time: `2026-01-01T00:00:${String(second).padStart(2, '0')}.000000001Z` })}\n`;
 const nanoOf = (second: number): bigint => BigInt(Date.UTC(2026, 0, 1, 0, 0, second)) * 1_000_000n + 1n;
+
+async function isOpen(path: string): Promise<boolean> {
+  for (const fd of await readdir('/proc/self/fd')) {
+    // A descriptor may close meanwhile.
+    if ((await readlink(`/proc/self/fd/${fd}`).catch(() => '')) === path) return true;
+  }
+  return false;
+}
 
 describe('reading a log', () => {
   let folder: string;
@@ -78,7 +86,7 @@ describe('reading a log', () => {
       writeFileSync(path, record('a\n', 1) + record('b\n', 2));
       isWritten = false;
       const log = each(read({ follow }));
-      await delay(50);
+      await eventually('the log is open', () => isOpen(path));
       rmSync(folder, { recursive: true });
       const texts = [];
       for await (const { data } of log) texts.push(data.toString());

@@ -2,6 +2,7 @@
 import { expect } from 'chai';
 import { hasAppArmor } from '../sandbox/app-armor.js';
 import { execFileSync } from 'node:child_process';
+import { eventually } from '../testing/fixture-parts.js';
 import { Bench, runtimes } from './testing/conformance-fixture.js';
 
 describe('AppArmor for enxame-runtime', function () {
@@ -27,6 +28,7 @@ describe('AppArmor for enxame-runtime', function () {
     });
     const exec = ['exec', id, 'cat', '/proc/self/attr/current'];
     expect((await bench.call(...exec)).stdout).to.equal('enxame-oci-one (enforce)\n');
+    await eventually('its output', async () => (await bench.output(bundle)).endsWith('\n'));
     expect(await bench.output(bundle)).to.equal('enxame-oci-one (enforce)\n');
     exec.splice(1, 0, '--apparmor', 'enxame-oci-two');
     expect((await bench.call(...exec)).stdout).to.equal('enxame-oci-two (enforce)\n');

@@ -6,6 +6,7 @@ import { expect } from 'chai';
 import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { eventually } from '../testing/fixture-parts.js';
 import { Bench, runtimes, type State } from './testing/conformance-fixture.js';
 
 const namespaceNames = { pid: 'pid', ipc: 'ipc', uts: 'uts', network: 'net', mount: 'mnt' } as const;
@@ -39,6 +40,7 @@ for (const runtime of runtimes) {
       expect(await bench.output(bundle)).to.equal('');
       expect((await bench.call('start', id)).code).to.equal(0);
       expect((await bench.stateOf(id)).status).to.equal('running');
+      await eventually('the output', async () => (await bench.output(bundle)) !== '');
       await bench.call('kill', id, 'KILL');
       await bench.until(id, 'stopped');
       expect(await bench.output(bundle)).to.equal('ran\n');
@@ -72,7 +74,7 @@ for (const runtime of runtimes) {
     it('sends the signal that is asked for', async () => {
       const script = 'trap "echo usr1; exit 0" USR1; echo ready; while :; do sleep 0.05; done';
       const { id, bundle } = await bench.running({ process: { args: ['sh', '-c', script] } });
-      while (!(await bench.output(bundle)).includes('ready')) await bench.stateOf(id);
+      await eventually('the signal handler', async () => (await bench.output(bundle)).includes('ready'));
       await bench.call('kill', id, '10');
       await bench.until(id, 'stopped');
       expect(await bench.output(bundle)).to.equal('ready\nusr1\n');
@@ -321,7 +323,11 @@ for (const runtime of runtimes) {
         ]),
       ).to.equal(0);
       const pid = Number(await readFile(pidFile, 'utf8'));
-      expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).to.equal('sleep\x00100\x00');
+      // crun can return before its child has called execve.
+      await eventually(
+        'the detached program',
+        async () => (await readFile(`/proc/${pid}/cmdline`, 'utf8')) === 'sleep\x00100\x00',
+      );
       expect((await bench.call('exec', id, 'nothing-of-this-name')).code).not.to.equal(0);
       await bench.call('delete', '--force', id);
       expect(existsSync(`/proc/${pid}/cwd/bin`)).to.equal(false);

@@ -1,14 +1,14 @@
-import { createApiServer, Demultiplexer } from '#libs/docker-api';
+import { createApiServer } from '#libs/docker-api';
 import type { ContainerId, ImageId } from '#libs/model';
 import { createVolumeStore, NodePlugins } from '#libs/runtime';
 import { expect } from 'chai';
 import { readlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Agent, request } from 'undici';
 import { eventually, RuntimeFixture } from '../../../../../libs/runtime/src/testing/runtime-fixture.js';
 import { createContainerEngine, type ContainerEngine } from './index.js';
+import { frames, hijack } from './testing/hijack.js';
 
 /** Of the image that `box:1` was built on. */
 const baseId = `sha256:${'b'.repeat(64)}`;
@@ -119,33 +119,6 @@ describe('container routes', function () {
     return id;
   }
 
-  /** A hijacked connection: what comes after the head, until the other side ends. */
-  function hijack(path: string, body: unknown, input: string): Promise<Buffer> {
-    const json = body === undefined ? '' : JSON.stringify(body);
-    return new Promise((resolve, reject) => {
-      const chunks: Buffer[] = [];
-      const socket = connect({ path: socketPath, allowHalfOpen: true });
-      socket.write(
-        `POST /v1.50${path} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\nContent-Type: application/json\r\nContent-Length: ${json.length}\r\n\r\n${json}`,
-      );
-      socket.end(input);
-      socket.on('data', (chunk: Buffer) => chunks.push(chunk));
-      socket.on('error', reject);
-      socket.on('end', () => {
-        const all = Buffer.concat(chunks);
-        expect(all.toString()).to.match(/^HTTP\/1.1 101 UPGRADED\r\n/);
-        resolve(all.subarray(all.indexOf('\r\n\r\n') + 4));
-      });
-    });
-  }
-
-  function frames(data: Buffer): string {
-    return new Demultiplexer()
-      .push(data)
-      .map(({ stream, data: text }) => `${stream}:${text.toString()}`)
-      .join('');
-  }
-
   it('makes, starts, shows, waits for and removes a container', async () => {
     const id = await create('web', { Cmd: ['/bin/sh', '-c', 'exit 3'], Env: ['A=b'], Labels: { k: 'v' } });
     const waiting = call('POST', `/containers/web/wait?condition=next-exit`);
@@ -189,11 +162,12 @@ describe('container routes', function () {
 
   it('attaches before the start, sends stdin and frames both streams', async () => {
     const id = await create('cat', {
-      Cmd: ['/bin/sh', '-c', 'echo first; echo e >&2; sleep 0.05; cat'],
+      Cmd: ['/bin/sh', '-c', 'echo first; echo e >&2; cat'],
       OpenStdin: true,
       StdinOnce: true,
     });
     const attached = hijack(
+      socketPath,
       `/containers/${id}/attach?stream=1&stdin=1&stdout=1&stderr=1`,
       undefined,
       'typed\n',
@@ -202,13 +176,13 @@ describe('container routes', function () {
     await call('GET', `/containers/${id}/json`);
     await call('POST', `/containers/${id}/start`);
     const output = frames(await attached);
-    expect(output).to.contain('1:first\n').and.contain('2:e\n').and.contain('1:typed\n');
+    expect(output).to.equal('1:first\ntyped\n2:e\n');
   });
 
   it('gives nothing of a terminal to who wants standard errors alone, and says in plain text why not', async () => {
     const id = await create('screen', { Cmd: ['/bin/echo', 'shown'], Tty: true });
-    const errors = hijack(`/containers/${id}/attach?stream=1&stderr=1`, undefined, '');
-    const output = hijack(`/containers/${id}/attach?stream=1&stdout=1`, undefined, '');
+    const errors = hijack(socketPath, `/containers/${id}/attach?stream=1&stderr=1`, undefined, '');
+    const output = hijack(socketPath, `/containers/${id}/attach?stream=1&stdout=1`, undefined, '');
     await call('GET', `/containers/${id}/json`);
     await call('POST', `/containers/${id}/start`);
     expect([String(await errors), String(await output)]).to.deep.equal(['', 'shown\r\n']);
@@ -230,16 +204,18 @@ describe('container routes', function () {
       AttachStdin: true,
       Env: ['X=y'],
     });
-    expect(frames(await hijack(`/exec/${echo}/start`, { Detach: false, Tty: false }, 'in'))).to.equal(
-      '1:in2:y\n',
-    );
+    expect(
+      frames(await hijack(socketPath, `/exec/${echo}/start`, { Detach: false, Tty: false }, 'in')),
+    ).to.equal('1:in2:y\n');
     expect((await call('GET', `/exec/${echo}/json`)).body).to.deep.include({ ExitCode: 9, Running: false });
     const tty = await exec({ Cmd: ['/bin/tty'], Tty: true });
     expect(
-      (await hijack(`/exec/${tty}/start`, { Tty: true, ConsoleSize: [10, 20] }, '')).toString(),
+      (await hijack(socketPath, `/exec/${tty}/start`, { Tty: true, ConsoleSize: [10, 20] }, '')).toString(),
     ).to.equal('/dev/pts/0\r\n');
     const missing = await exec({ Cmd: ['nope'] });
-    expect(frames(await hijack(`/exec/${missing}/start`, {}, ''))).to.contain('executable file not found');
+    expect(frames(await hijack(socketPath, `/exec/${missing}/start`, {}, ''))).to.contain(
+      'executable file not found',
+    );
     expect((await call('GET', `/exec/${missing}/json`)).body).to.deep.include({ ExitCode: 127 });
     const detached = await exec({ Cmd: ['/bin/touch', '/made'] });
     expect((await call('POST', `/exec/${detached}/start`, { Detach: true })).status).to.equal(200);
@@ -264,7 +240,9 @@ describe('container routes', function () {
       Tty: true,
       ConsoleSize: [25, 63],
     });
-    expect(frames(await hijack(`/exec/${body.Id}/start`, { Tty: false }, ''))).to.equal('1:25 63\r\n');
+    expect(frames(await hijack(socketPath, `/exec/${body.Id}/start`, { Tty: false }, ''))).to.equal(
+      '1:25 63\r\n',
+    );
   });
 
   it('starts an exec that was refused while its container was paused', async () => {
@@ -587,7 +565,7 @@ describe('container routes', function () {
     );
     const shown = (await call('GET', `/containers/${id}/json`)).body['Mounts'] as { Name: string }[];
     expect(shown.map(({ Name }) => Name)).to.deep.equal(['two']);
-    const output = hijack(`/containers/${id}/attach?stream=1&stdout=1`, undefined, '');
+    const output = hijack(socketPath, `/containers/${id}/attach?stream=1&stdout=1`, undefined, '');
     await call('GET', `/containers/${id}/json`);
     await call('POST', `/containers/${id}/start`);
     expect(

@@ -27,6 +27,7 @@ import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { eventually } from '../../../../../libs/runtime/src/testing/fixture-parts.js';
 import type { NodeStatus } from '../../node/node-status.js';
 import type { ContainerNetworks } from '../networks/container-networks.js';
 import { LocalNetworks } from '../networks/local-networks.js';
@@ -160,10 +161,11 @@ describe('FrontDoor', () => {
       clusterName: 'test',
       nodeName: 'node-1',
       stateDir: join(folder, 'state'),
+      runDir: join(folder, 'run'),
       apiSocket: join(folder, 'node-1.sock'),
       managerSocket: join(folder, 'manager.sock'),
       address: '127.0.0.1',
-      enginePort: await freePort(),
+      enginePort: 0,
       network: { tag: 'test', linkLocalGateway: '169.254.1.1', markBase: 0x0e000000 },
       insecureRegistries: [],
       logLevel: 'error',
@@ -413,6 +415,8 @@ describe('FrontDoor', () => {
         address: config.address,
         port: config.enginePort,
       });
+      // Found at the last moment: until it is used, another process may take it.
+      config = { ...config, enginePort: await freePort() };
       await door.useIdentity(identity(own));
       const fromManager = await certify('n2', 'manager');
       const fromWorker = await certify('n3', 'worker');
@@ -451,11 +455,13 @@ describe('FrontDoor', () => {
 
       // A machine that lost its power says no farewell: both ends look for each other.
       const tls = { ...fromManager, servername: 'n1' };
-      const connection = await connectTo({ host: '127.0.0.1', port: config.enginePort, tls }, 1_000);
+      const connection = await connectTo({ host: '127.0.0.1', port: config.enginePort, tls }, 10_000);
       const ends = `( sport = ${config.enginePort} or dport = ${config.enginePort} )`;
-      const timers = execFileSync('ss', ['-tnoH', 'state', 'established', ends], { encoding: 'utf8' });
-      connection.destroy();
-      expect(timers.match(/timer:\(keepalive/g)).to.have.lengthOf(2);
+      // An end shows another timer until the last bytes of its handshake are acknowledged.
+      await eventually('keep-alive at both ends', async () => {
+        const timers = execFileSync('ss', ['-tnoH', 'state', 'established', ends], { encoding: 'utf8' });
+        return timers.match(/timer:\(keepalive/g)?.length === 2;
+      }).finally(() => connection.destroy());
     });
   });
 });

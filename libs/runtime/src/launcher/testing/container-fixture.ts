@@ -164,9 +164,10 @@ export class Fixture {
 
   async log(id: string): Promise<{ log: string; stream: string; time: string }[]> {
     const text = await readFile(this.path(id, 'log'), 'utf8');
+    // The text after the last newline is empty, or a record that is still being written.
     return text
       .split('\n')
-      .filter((line) => line !== '')
+      .slice(0, -1)
       .map((line) => JSON.parse(line) as { log: string; stream: string; time: string });
   }
 
