@@ -93,7 +93,14 @@ describe('containers on cgroup v2 alone', function () {
     const modules = join(dirname(kernel), '../lib/modules', version, 'kernel');
     const initramfs = packInitramfs({
       folder,
-      programs: [process.execPath, '/usr/bin/nsenter', '/usr/sbin/ip', appArmorParser, runc],
+      programs: [
+        process.execPath,
+        '/usr/bin/nsenter',
+        '/usr/bin/flock',
+        '/usr/sbin/ip',
+        appArmorParser,
+        runc,
+      ],
       modules: [
         'fs/overlayfs/overlay.ko',
         'drivers/net/veth.ko',
