@@ -127,7 +127,7 @@ describe('sessions', () => {
   async function shortenHeartbeats(): Promise<void> {
     const { id, spec } = store.view().cluster!;
     const Dispatcher = { HeartbeatPeriod: 200 * nanosecondsPerMillisecond };
-    // The server's next look at its nodes is already timed by the long period.
+    // The server has already scheduled its next check with the long period, so restart it.
     server.stop();
     await store.propose([{ op: 'patch', table: 'clusters', id, fields: { spec: { ...spec, Dispatcher } } }]);
     await server.start(++term, new AbortController().signal);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { eventually } from '#libs/raft/testing';
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { Reconciler, type ReconcilerOptions } from './reconciler.js';
 
@@ -31,7 +32,7 @@ describe('Reconciler', () => {
     reconciler.kick('too early');
     reconciler.start();
     reconciler.kick('again');
-    while (reconciler.report().state !== 'idle') await sleep(1);
+    await eventually(() => reconciler.report().state === 'idle');
     expect(runs).to.equal(2);
     nowMs += 500;
     expect(reconciler.report()).to.deep.equal({
@@ -54,10 +55,10 @@ describe('Reconciler', () => {
       if (startedAt.length < 4) throw new Error(`no ${startedAt.length}`);
     });
     reconciler.start();
-    while (startedAt.length < 3) await sleep(1);
+    await eventually(() => startedAt.length >= 3);
     expect(reconciler.report()).to.deep.include({ state: 'resting', failures: 3 });
     expect(reconciler.report().last).to.deep.include({ cause: 'the last run failed', error: 'no 3' });
-    while (startedAt.length < 4) await sleep(1);
+    await eventually(() => startedAt.length >= 4);
     const rests = startedAt.slice(1).map((at, i) => at - (startedAt[i] ?? 0));
     for (const [i, least] of [4, 9, 19].entries()) expect(rests[i]).to.be.at.least(least);
     expect(failures).to.have.length(3);
@@ -67,7 +68,7 @@ describe('Reconciler', () => {
   it('stops in the middle of a rest', async () => {
     const reconciler = made(async () => 60_000);
     reconciler.start();
-    while (reconciler.report().state !== 'resting') await sleep(1);
+    await eventually(() => reconciler.report().state === 'resting');
     reconciler.kick('waits for the end of the rest');
     const stopped = reconciler.stop().then(() => 'stopped');
     expect(await Promise.race([stopped, turn('still resting')])).to.equal('stopped');

@@ -207,6 +207,7 @@ describe('ApiServer', () => {
       answers += chunk.toString();
     });
     socket.write('POST /broken HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n');
+    // There is nothing to wait for: the server holds its response until the body arrives.
     await new Promise((resolve) => setTimeout(resolve, 30));
     socket.write('bodyGET /images/json HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n');
     await new Promise((resolve) => socket.once('close', resolve));

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { eventually } from '#libs/raft/testing';
 import { StartHealth } from './start-health.js';
 
 describe('start health', () => {
@@ -18,7 +19,7 @@ describe('start health', () => {
     health.suspect();
     // While one is on its way, there is nothing to ask.
     health.suspect();
-    while (told.length < 3) await new Promise((resolve) => setTimeout(resolve, 1));
+    await eventually(() => told.length >= 3);
     expect(told).to.deep.equal([
       'this node cannot start containers: no space left on device',
       'this node cannot start containers: out of memory',

@@ -1,18 +1,18 @@
 import { expect } from 'chai';
 import { drain } from './drain.js';
 
-/** The clock moves from look to look, so that a stall of this process is no part of the wait. */
-const betweenLooksMs = 500;
+/** The test clock advances by this much at each poll, so a slow machine does not change the measured wait. */
+const pollIntervalMs = 500;
 
 describe('draining a task', () => {
   async function waitedMs(next: () => { received: number; sent: number }, graceMs = 5000): Promise<number> {
-    let looks = 0;
-    const nowMs = (): number => Math.max(0, looks - 1) * betweenLooksMs;
+    let polls = 0;
+    const nowMs = (): number => Math.max(0, polls - 1) * pollIntervalMs;
     await drain({
       graceMs,
       proxyMs: 0,
       isOver: () => {
-        looks++;
+        polls++;
         return false;
       },
       isLast: () => false,

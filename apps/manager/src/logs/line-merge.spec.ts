@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { eventually } from '#libs/raft/testing';
 import { LineMerge, type TimedLine } from './line-merge.js';
 
 interface Line extends TimedLine {
@@ -54,7 +55,7 @@ describe('LineMerge', () => {
     frozenMs = undefined;
     a.end();
     b.end();
-    while (written.length < 2) await new Promise((resolve) => setTimeout(resolve, 5));
+    await eventually(() => written.length >= 2);
     expect(written).to.deep.equal(['b1', 'a2']);
     silent.end();
     await merge.finished();

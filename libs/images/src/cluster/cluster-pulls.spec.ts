@@ -1,5 +1,6 @@
 /** Images of tasks against a registry on loopback that moves its tags, fails and falls silent. */
 import { expect } from 'chai';
+import { eventually } from '#libs/raft/testing';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -104,7 +105,7 @@ describe('images for tasks', function () {
     mood = 'silent';
     for (let start = 0; start < 5; start++) expect(await forTask()).to.equal(one.configDigest);
     // The wait may run out before the request has arrived.
-    while (waiting.length === 0) await sleep(20);
+    await eventually(() => waiting.length > 0);
     expect(waiting).to.have.length(1);
     mood = 'well';
     waiting[0]?.destroy();

@@ -159,7 +159,7 @@ describe('the flow table of the kernel', function () {
     expect(await offloaded(first)).to.equal(0);
     await eventually('the connection to count as active', async () => {
       if (((await count()) as { active: number }).active === 1) return true;
-      // A word counts for one second only, which a slow machine may have used up.
+      // Traffic keeps a connection active for only one second, which may have passed on a slow machine.
       await talk(held, 'four');
       return undefined;
     });

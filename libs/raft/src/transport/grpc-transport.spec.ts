@@ -42,7 +42,7 @@ describe('raft transport over gRPC', function () {
       () => `${a.id}: ${a.logged.join('; ')}, ${b.id}: ${b.logged.join('; ')}`,
     );
 
-  /** Only `a` dials. If both did, `meet` could end on the stream that gives way, and what waits to be sent on it is lost. */
+  /** Only `a` dials. If both did, one of the two streams would be closed, and its queued messages lost. */
   async function meetOnOneStream(a: TestPeer, b: TestPeer): Promise<void> {
     a.transport.setPeers(new Map([[b.id, b.address]]));
     await meet(a, b);

@@ -127,7 +127,7 @@ describe('the life of a container on the real kernel', function () {
   });
 
   it('tells a program again what it could not hear right after its start', async () => {
-    // A program is told again only in its first second, which a busy machine can use up: here that second lasts.
+    // The signal is sent again only in the program's first second. This clock extends that second for slow machines.
     const nowMs = Date.now();
     fixture.clock = {
       nowMs: () => nowMs,

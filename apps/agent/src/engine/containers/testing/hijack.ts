@@ -23,7 +23,7 @@ export function hijack(socketPath: string, path: string, body: unknown, input: s
   });
 }
 
-/** All that each stream carried: where frames are cut, and which stream is read first, is a matter of timing. */
+/** Joins the text of each stream, because frame boundaries and the order of the streams depend on timing. */
 export function frames(data: Buffer): string {
   const texts = new Map<number, string>();
   for (const { stream, data: text } of new Demultiplexer().push(data))
