@@ -1,4 +1,4 @@
-/** Which tests `npm test` and `npm run test:slow` run, in what order, and which of them may be repeated. */
+/** Which tests each test command runs, in what order, and which of them may be repeated or skipped. */
 import { readdirSync } from 'node:fs';
 import { basename } from 'node:path';
 
@@ -17,22 +17,45 @@ export function findEndToEndFiles(): Map<string, string> {
   return files;
 }
 
-/** Stages run one after the other. The lanes of a stage run in parallel, and each takes about one processor. */
-export type Suite = readonly (readonly (readonly string[])[])[];
+export interface Suite {
+  /** Stages run one after the other. The lanes of a stage run in parallel, and each takes about one processor. */
+  stages: readonly (readonly (readonly string[])[])[];
+  environment?: Record<string, string>;
+}
 
-export const suites: Record<'quick' | 'slow', Suite> = {
-  quick: [
-    [['types'], ['lint', 'script-types', 'dashboard-types', 'format']],
-    [['unit-libs'], ['unit-apps'], ['simulation', 'unit-network']],
-    [['e2e-main']],
+const checks = ['lint', 'script-types', 'dashboard-types', 'format', 'c-format'];
+
+const quick = [
+  [
+    ['system-libs'],
+    [...checks, 'unit-others', 'system-apps'],
+    ['system-network', 'unit-manager', 'simulation'],
   ],
-  slow: [[['stock-server'], ['v2', 'v2-network', 'e2e-rest']]],
+  [['e2e-main']],
+];
+
+export const suites: Readonly<Record<string, Suite>> = {
+  // `npm test` runs the leader's simulations with all their seeds.
+  verify: { stages: [[[...checks, 'unit-others'], ['unit-manager']]], environment: { SEEDS: '3' } },
+  quick: { stages: quick },
+  slow: { stages: [[['stock-server'], ['e2e-rest']]] },
+  release: {
+    stages: [
+      ...quick,
+      [['stock-server'], ['e2e-rest']],
+      [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']],
+    ],
+    environment: { ENXAME_TEST_ARM64: '1' },
+  },
 };
 
 /** The paths that every user takes. */
 export const mainFiles = ['first-use', 'images', 'managers', 'traffic'];
 
-/** Each boots an emulated machine and is a part of its own. Only `npm run test:v2` runs `v2-cluster`, which overlaps with `stock-server`. */
+/** Few changes affect them, so only `npm run test:release` runs them. */
+export const releaseFiles = ['clients', 'migrate', 'oci-validation', 'podman', 'readme'];
+
+/** Each boots an emulated machine and is a part of its own. */
 export const separateFiles = {
   'stock-server': 'stock-server',
   v2: 'cgroup-v2',
@@ -62,28 +85,41 @@ export const longFiles = [
   'shutdown',
 ];
 
-/** They exist to find lost requests and lost data, which may show only once. */
-const neverRepeated = [
-  'example-shop',
-  'shutdown',
-  'volumes',
-  'damaged-log',
-  'failover',
-  'formats',
-  'survival',
-  'traffic',
+/**
+ * They may be run again after any failure. A file that looks for lost requests, lost data or a gap in access control never
+ * belongs here, because such a fault may show only once.
+ */
+export const repeatableFiles = [
+  'api-versions',
+  'build',
+  'build-sources',
+  'buildkit',
+  'clients',
+  'container-options',
+  'dashboard',
+  'engine',
+  'first-use',
+  'generic-resources',
+  'host-settings',
+  'image-names',
+  'images',
+  'journal',
+  'local-networks',
+  'metrics',
+  'network-drivers',
+  'oci-validation',
+  'package',
+  'plugins',
+  'podman',
+  'readme',
+  'registry',
+  'self-test',
+  'status',
+  'telemetry',
 ];
 
-/** They check for lost requests or data among other things: only a failure that is not a failed assertion is repeated. */
-const repeatedUnlessAsserted = [
-  'connections',
-  'gateway',
-  'machines',
-  'migrate',
-  'stock-server',
-  'up',
-  'upgrade',
-];
+/** They boot machines, which can time out on a busy host. They may be run again, but not after a failed assertion. */
+export const repeatableUnlessAsserted = ['machines', 'migrate', 'stock-server', 'up', 'upgrade'];
 
 /** More failing files than this are no accident of a slow machine. */
 const repeatedFilesMax = 3;
@@ -99,6 +135,16 @@ export function filesToRepeat<File extends FailedFile>(failed: readonly File[]):
   if (failed.length > repeatedFilesMax) return [];
   return failed.filter(
     ({ name, hasFailedAssertion }) =>
-      !neverRepeated.includes(name) && !(hasFailedAssertion && repeatedUnlessAsserted.includes(name)),
+      repeatableFiles.includes(name) || (!hasFailedAssertion && repeatableUnlessAsserted.includes(name)),
   );
+}
+
+/**
+ * Tests that need something of the host's kernel, by the end of their file's name and a part of their title. The emulated
+ * machines of `npm run test:release` run them. Any other skip is a failure: it usually means that a tool is missing.
+ */
+const expectedSkips: readonly (readonly [file: string, title: string])[] = [];
+
+export function isExpectedSkip({ file, title }: { file: string; title: string }): boolean {
+  return expectedSkips.some(([end, part]) => file.endsWith(end) && title.includes(part));
 }

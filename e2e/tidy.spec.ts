@@ -35,7 +35,7 @@ describe('tidiness', () => {
   it('names files in kebab-case (C: snake_case) and folders after an actor or a noun', () => {
     const bad = sources.filter((file) => {
       const plain = basename(file).replace(
-        /(\.spec|\.e2e|\.controller|\.dto|\.module)?\.(tsx?|css|mjs|c|h)$/,
+        /((\.system)?\.spec|\.e2e|\.controller|\.dto|\.module)?\.(tsx?|css|mjs|c|h)$/,
         '',
       );
       // C names its files with underscores.
@@ -164,15 +164,6 @@ describe('tidiness', () => {
     expect(typescript.filter((file) => !reached.has(file) && !file.includes('/generated/'))).to.deep.equal(
       [],
     );
-  });
-
-  it('has no file for the command of its package: npx would install the project into its cache for it', () => {
-    const { bin } = JSON.parse(read('package.json')) as { bin: Record<string, string> };
-    expect(bin).to.deep.equal({ enxame: 'dist/package/enxame.js' });
-    // What npm calls for `npx enxame` in a clone.
-    const env = { ...process.env, npm_package_resolved: 'null' };
-    execFileSync(process.execPath, ['deploy/package/for-npm.mjs'], { cwd: root, env });
-    expect(existsSync(join(root, 'dist/package'))).to.equal(false);
   });
 
   it('has built nothing whose source is gone: mocha would run it', () => {

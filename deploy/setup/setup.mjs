@@ -46,7 +46,8 @@ const logFile = join(buildDir, 'setup.log');
 const toolsBin = join(buildDir, 'tools', 'bin');
 const forBench = process.argv.includes('--for-bench');
 const forPackage = process.argv.includes('--for-package');
-const forTests = forBench || process.argv.includes('--for-tests');
+const forRelease = process.argv.includes('--for-release-tests');
+const forTests = forBench || forRelease || process.argv.includes('--for-tests');
 // The quick tests need no test machines and no other clients, which take minutes to set up.
 const forQuickTests = forTests || process.argv.includes('--for-quick-tests');
 const packages = [

@@ -1,6 +1,6 @@
 /**
- * Mocha's spec reporter that also writes what ENXAME_TEST_TOTALS names: the counts of each file, its first failure and
- * how long it took. Without an end it writes nothing.
+ * Mocha's spec reporter that also writes what ENXAME_TEST_TOTALS names: the counts of each file, its first failure, its
+ * skipped tests and how long it took. Without an end it writes nothing.
  */
 const { writeFileSync } = require('node:fs');
 const { relative } = require('node:path');
@@ -12,7 +12,7 @@ module.exports = class CountReporter extends Mocha.reporters.Spec {
     const files = {};
     const countsOf = (test) => {
       const file = relative(process.cwd(), test.file ?? test.parent?.file ?? '');
-      return (files[file] ??= { passes: 0, failures: 0, pending: 0, ms: 0 });
+      return (files[file] ??= { passes: 0, failures: 0, skipped: [], ms: 0 });
     };
     let startedAt = 0;
     runner.on('suite', (suite) => {
@@ -22,7 +22,7 @@ module.exports = class CountReporter extends Mocha.reporters.Spec {
       if (suite.parent?.root) countsOf(suite).ms += performance.now() - startedAt;
     });
     runner.on('pass', (test) => (countsOf(test).passes += 1));
-    runner.on('pending', (test) => (countsOf(test).pending += 1));
+    runner.on('pending', (test) => countsOf(test).skipped.push(test.fullTitle()));
     runner.on('fail', (test, error) => {
       const counts = countsOf(test);
       counts.failures += 1;

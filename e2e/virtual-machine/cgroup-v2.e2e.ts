@@ -18,16 +18,16 @@ const bootTimeoutMs = 1_500_000;
 
 /** Every spec that touches a cgroup or starts a container. Two lists, for the two processors of the machine. */
 const specs = [
-  'cgroup/cgroup.spec.js',
-  'limits.spec.js',
-  'user-namespaces.spec.js',
-  'sandbox/app-armor.spec.js',
-  'container-runtime.spec.js',
-  'container/lifecycle.spec.js',
-  'launcher/launcher.spec.js',
-  'launcher/shim.spec.js',
+  'cgroup/cgroup.system.spec.js',
+  'limits.system.spec.js',
+  'user-namespaces.system.spec.js',
+  'sandbox/app-armor.system.spec.js',
+  'container-runtime.system.spec.js',
+  'container/lifecycle.system.spec.js',
+  'launcher/launcher.system.spec.js',
+  'launcher/shim.system.spec.js',
 ];
-const commandSpecs = ['oci/cgroups.spec.js', 'oci/app-armor.spec.js'];
+const commandSpecs = ['oci/cgroups.system.spec.js', 'oci/app-armor.system.spec.js'];
 
 /**
  * Containers live on a disk: files in memory cannot be shown with other ids by this kernel. Its scheduler keeps weights.
@@ -158,7 +158,7 @@ describe('containers on cgroup v2 alone', function () {
   });
 
   for (const spec of runs.keys()) {
-    it(`passes ${spec.replace('.spec.js', '')}`, () => {
+    it(`passes ${spec.replace('.system.spec.js', '')}`, () => {
       const run = runs.get(spec);
       expect(run?.failed).to.deep.equal([]);
       // As many as the file has, but for those that are about version 1.

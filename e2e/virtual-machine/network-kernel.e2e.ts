@@ -2,7 +2,7 @@
 import { testInMachine } from './steps.js';
 
 const kernelSpecs = ['encrypted-networks', 'node-links', 'flow-table', 'unreachable-by-links']
-  .map((name) => `dist/libs/network/src/kernel/${name}.spec.js`)
+  .map((name) => `dist/libs/network/src/kernel/${name}.system.spec.js`)
   .join(' ');
 
 describe("networks on Debian's kernel", function () {

@@ -1,10 +1,10 @@
 import { planStack, type Stack } from '#libs/compose';
 import { expect } from 'chai';
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { Readable } from 'node:stream';
+import { extract } from 'tar-stream';
 import { BuildContext } from './build-context.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
@@ -61,8 +61,10 @@ describe("a project on the user's disk", () => {
     });
     symlinkSync('/etc', join(directory, 'app/link'));
     const read = (): BuildContext => BuildContext.read(services[0]!.build!);
-    const listing = execFileSync('tar', ['-t'], { input: await buffer(read().archive()), encoding: 'utf8' });
-    expect(listing.trim().replaceAll('\n', ' ')).to.equal(
+    const names: string[] = [];
+    for await (const entry of Readable.from(read().archive()).pipe(extract()))
+      names.push(entry.resume().header.name);
+    expect(names.join(' ')).to.equal(
       '.enxame.Dockerfile .dockerignore docs docs/a docs/a/keep link src src/main',
     );
     const hash = await read().hash();

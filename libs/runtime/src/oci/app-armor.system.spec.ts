@@ -1,4 +1,4 @@
-/** Needs a kernel with AppArmor, as ../sandbox/app-armor.spec.ts does. */
+/** Needs a kernel with AppArmor, as ../sandbox/app-armor.system.spec.ts does. */
 import { expect } from 'chai';
 import { hasAppArmor } from '../sandbox/app-armor.js';
 import { execFileSync } from 'node:child_process';

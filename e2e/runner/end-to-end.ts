@@ -1,0 +1,56 @@
+/** Runs end-to-end files, each in its own process, several at a time. */
+import { aloneFiles, filesToRepeat, findEndToEndFiles, longFiles } from '../suites.js';
+import { extraCertificates, mocha, type Output, type Results } from './commands.js';
+
+/** A cluster waits as well as works: three keep two processors busy. */
+const filesInParallel = 3;
+
+export const endToEndFiles = findEndToEndFiles();
+
+/** Files that ran twice, with their first failure. */
+export const repeated: string[] = [];
+
+const pathOf = (name: string): string => `dist/e2e/${endToEndFiles.get(name)}`;
+
+function runFile(name: string, output: Output): Promise<Results> {
+  const environment: Record<string, string> = {};
+  if (name === 'readme' && extraCertificates !== undefined)
+    environment['NODE_EXTRA_CA_CERTS'] = extraCertificates;
+  return mocha({ files: [pathOf(name)], timeoutMs: 120_000, output, environment });
+}
+
+/** Until `earlierLanes` have finished, only one file runs at a time, so that each lane keeps about one processor. */
+export async function endToEnd(
+  names: readonly string[],
+  output: Output,
+  earlierLanes?: Promise<unknown>,
+): Promise<Results> {
+  const results: Results = {};
+  const take = async (waiting: string[], shown: Output): Promise<void> => {
+    for (let name = waiting.shift(); name !== undefined; name = waiting.shift())
+      Object.assign(results, await runFile(name, shown));
+  };
+  const together = [...new Set([...longFiles, ...names])].filter(
+    (name) => names.includes(name) && !aloneFiles.includes(name),
+  );
+  await Promise.all(
+    Array.from({ length: filesInParallel }, async (_, place) => {
+      if (place > 0) await earlierLanes;
+      await take(together, names.length === 1 ? output : 'shown at the end');
+    }),
+  );
+  await take(
+    names.filter((name) => aloneFiles.includes(name)),
+    output,
+  );
+  const failed = names.flatMap((name) => {
+    const result = results[pathOf(name)];
+    return result?.failures ? [{ name, hasFailedAssertion: false, ...result }] : [];
+  });
+  for (const { name, firstFailure } of filesToRepeat(failed)) {
+    console.log(`\n== second run: ${name}`);
+    repeated.push(`${name}: ${firstFailure}`);
+    Object.assign(results, await runFile(name, output));
+  }
+  return results;
+}
