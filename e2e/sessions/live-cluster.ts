@@ -141,7 +141,7 @@ export class LiveCluster {
 
   /** Another leader takes over, with nothing but the store. */
   async lead(): Promise<void> {
-    this.#renewer?.stop();
+    void this.#renewer?.stop();
     this.#sessions?.stop();
     const membership = this.managers[0];
     if (membership === undefined) throw new Error('no manager');
@@ -316,7 +316,7 @@ export class LiveCluster {
 
   async stop(): Promise<void> {
     for (const agent of this.agents) agent.stop();
-    this.#renewer?.stop();
+    void this.#renewer?.stop();
     this.#sessions?.stop();
     for (const manager of this.managers) manager.stop();
     await this.#rpc?.close();

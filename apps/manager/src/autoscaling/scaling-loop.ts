@@ -1,5 +1,4 @@
 /** Runs the autoscaler on the leader: feeds it the nodes' reports, and writes its decisions. */
-import { Reconciler } from '#libs/concurrency';
 import {
   isEnxameError,
   loadReportKind,
@@ -11,35 +10,30 @@ import {
 import { Autoscaler, scalePeriodMs, type Verdict } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
-import { LeaderLoop } from '../api/routing/index.js';
-import type { Duty } from '../leader-duties.js';
+import { LeaderLoop } from '../leader-loop.js';
 
 const problemLengthMax = 300;
 
 @Injectable()
-@LeaderLoop()
-export class ScalingLoop implements Duty {
-  readonly reconciler: Reconciler;
+export class ScalingLoop extends LeaderLoop {
   #autoscaler = new Autoscaler();
-  #stops: (() => void)[] = [];
 
   constructor(@Inject(dependenciesToken) private readonly deps: ApiDependencies) {
-    const { leaderStore, traffic, clock, log } = deps;
-    this.reconciler = new Reconciler({
+    super({
+      store: deps.leaderStore,
+      clock: deps.clock,
+      log: deps.log,
       name: 'autoscaling',
-      run: () => this.#write(this.#autoscaler.plan(leaderStore.view(), traffic, clock.nowMs())),
+      failure: 'cannot scale services',
       retryMs: { first: scalePeriodMs, max: 5 * scalePeriodMs },
-      failed: (error) => log('warn', 'cannot scale services', { error }),
-      nowMs: () => clock.nowMs(),
+      everyMs: scalePeriodMs,
     });
   }
 
-  start(): void {
+  protected override begin(): (() => void)[] {
     const { leaderStore, traffic, reports, clock, log } = this.deps;
     this.#autoscaler = new Autoscaler();
-    const timer = setInterval(() => this.reconciler.kick('a timer expired'), scalePeriodMs);
-    this.#stops = [
-      () => clearInterval(timer),
+    return [
       reports.subscribe(loadReportKind, (nodeId, body) => this.#noteLoads(nodeId, body)),
       // A write that fails is made again with the gateway's next report.
       traffic.subscribe((_nodeId, report) => {
@@ -48,12 +42,11 @@ export class ScalingLoop implements Duty {
         );
       }),
     ];
-    this.reconciler.start();
   }
 
-  stop(): Promise<void> {
-    for (const stop of this.#stops.splice(0)) stop();
-    return this.reconciler.stop();
+  protected run(): Promise<void> {
+    const { leaderStore, traffic, clock } = this.deps;
+    return this.#write(this.#autoscaler.plan(leaderStore.view(), traffic, clock.nowMs()));
   }
 
   verdictOf(id: ServiceId): Verdict | undefined {

@@ -18,7 +18,6 @@ export interface DailyBackupOptions {
   make?(plan: BackupPlan): Promise<unknown>;
 }
 
-const lookIntervalMs = 60_000;
 export const dayMs = 24 * 3_600_000;
 const againMs = 3_600_000;
 const makeWaitMsMax = 3_600_000;
@@ -26,20 +25,10 @@ const errorCharactersMax = 500;
 
 export class DailyBackup {
   readonly #options: DailyBackupOptions;
-  #timer: NodeJS.Timeout | undefined;
   #triedAtMs = 0;
 
   constructor(options: DailyBackupOptions) {
     this.#options = options;
-  }
-
-  /** Begins to lead. */
-  start(): void {
-    this.#timer = setInterval(() => void this.look(), lookIntervalMs);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
   }
 
   async look(): Promise<void> {

@@ -1,5 +1,4 @@
 /** The leader's loop that gives every routed name a certificate, and hands those that need ACME to its queue. */
-import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import {
   defaultCertificateId,
@@ -16,10 +15,9 @@ import { Inject, Injectable } from '@nestjs/common';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { clockToken, configToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
-import { LeaderLoop } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
 import { settingsTable } from '../gateway/gateway-settings.js';
-import type { Duty } from '../leader-duties.js';
+import { LeaderLoop } from '../leader-loop.js';
 import { AcmeQueue } from './acme-queue.js';
 import { planCertificates, type CertificatePlan } from './certificate-plan.js';
 import {
@@ -51,12 +49,8 @@ function affectsPlan({ table, before, after }: AppliedChange): boolean {
 }
 
 @Injectable()
-@LeaderLoop()
-export class CertificateLoop implements Duty {
-  readonly reconciler: Reconciler;
+export class CertificateLoop extends LeaderLoop {
   #queue: AcmeQueue | undefined;
-  #unwatch: (() => void) | undefined;
-  #timers: NodeJS.Timeout[] = [];
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
@@ -65,31 +59,25 @@ export class CertificateLoop implements Duty {
     @Inject(configToken) private readonly config: NodeConfig,
     @Inject(logToken) private readonly log: Log,
   ) {
-    this.reconciler = new Reconciler({
+    super({
+      store,
+      clock,
+      log,
       name: 'certificates',
-      run: () => this.#reconcile(),
+      failure: 'cannot update the certificates; retrying',
       retryMs: { first: 200, max: 30_000 },
-      failed: (error) => log('warn', 'cannot update the certificates; retrying', { error }),
-      nowMs: () => clock.nowMs(),
+      everyMs: planEveryMs,
+      runsAfter: affectsPlan,
     });
   }
 
-  start(): void {
-    this.reconciler.start();
-    this.#timers = [
-      setInterval(() => this.reconciler.kick('time passed'), planEveryMs).unref(),
-      setInterval(() => this.#queue?.startDueWork(), ordersEveryMs).unref(),
-    ];
-    this.#unwatch = this.store.watch(({ changes }) => {
-      const change = changes.find(affectsPlan);
-      if (change !== undefined) this.reconciler.kick(`${change.table} changed`);
-    });
+  protected override begin(): (() => void)[] {
+    const timer = setInterval(() => this.#queue?.startDueWork(), ordersEveryMs).unref();
+    return [() => clearInterval(timer)];
   }
 
-  async stop(): Promise<void> {
-    this.#unwatch?.();
-    for (const timer of this.#timers) clearInterval(timer);
-    await this.reconciler.stop();
+  override async stop(): Promise<void> {
+    await super.stop();
     await this.#stopQueue();
   }
 
@@ -98,7 +86,7 @@ export class CertificateLoop implements Duty {
     this.#queue = undefined;
   }
 
-  async #reconcile(): Promise<number> {
+  protected async run(): Promise<number> {
     const { store, clock, newId } = this;
     if (this.#queue?.settingsVersion !== acmeSettingsOf(store.view())?.version) await this.#stopQueue();
     const startedAtMs = performance.now();

@@ -1,9 +1,9 @@
 /** On the leader: reconciles the Raft group with the nodes' roles, and records the managers' reachability. */
-import { Reconciler } from '#libs/concurrency';
 import { throttled, type Log } from '#libs/log';
-import type { Change, ClusterStore, Reachability, StoreEvent } from '#libs/model';
+import type { AppliedChange, Change, ClusterStore, Reachability } from '#libs/model';
 import type { RaftNode } from '#libs/raft';
 import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
 import { nextGroupStep, release, type GroupStep } from './plan-group.js';
 
 export interface GroupReconcilerDependencies {
@@ -16,39 +16,24 @@ export interface GroupReconcilerDependencies {
 const lookIntervalMs = 250;
 const retryMs = { first: 1_000, max: 1_000 };
 
-export class GroupReconciler {
+export class GroupReconciler extends LeaderLoop {
   readonly #options: GroupReconcilerDependencies;
-  readonly reconciler: Reconciler;
-  #timer: NodeJS.Timeout | undefined;
-  #unwatch: (() => void) | undefined;
 
   constructor(options: GroupReconcilerDependencies) {
-    this.#options = options;
-    const log = throttled(options.log);
-    this.reconciler = new Reconciler({
+    super({
+      ...options,
+      log: throttled(options.log),
       name: 'group of managers',
-      run: () => this.#run(),
+      failure: 'cannot change the set of managers; retrying',
       retryMs,
-      failed: (error) => log('warn', 'cannot change the set of managers; retrying', { error }),
-      nowMs: options.clock.nowMs,
+      everyMs: lookIntervalMs,
+      runsAfter: concernsGroup,
+      mayOutlastTerm: true,
     });
+    this.#options = options;
   }
 
-  start(): void {
-    this.#unwatch = this.#options.store.watch((event) => {
-      if (concernsGroup(event)) this.reconciler.kick('manager changed');
-    });
-    this.#timer = setInterval(() => this.reconciler.kick('periodic check'), lookIntervalMs);
-    this.reconciler.start();
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-    this.#unwatch?.();
-    void this.reconciler.stop();
-  }
-
-  async #run(): Promise<void> {
+  protected async run(): Promise<void> {
     await this.#noteManagers();
     for (let step = this.#next(); step !== undefined && this.reconciler.isOn; step = this.#next()) {
       this.#options.log('info', 'changing the set of managers', { step });
@@ -110,12 +95,11 @@ export class GroupReconciler {
   }
 }
 
-function concernsGroup(event: StoreEvent): boolean {
-  return event.changes.some(
-    (change) =>
-      change.table === 'nodes' &&
-      (change.before?.manager !== undefined ||
-        change.after?.manager !== undefined ||
-        change.before?.spec.Role !== change.after?.spec.Role),
+function concernsGroup(change: AppliedChange): boolean {
+  return (
+    change.table === 'nodes' &&
+    (change.before?.manager !== undefined ||
+      change.after?.manager !== undefined ||
+      change.before?.spec.Role !== change.after?.spec.Role)
   );
 }

@@ -8,7 +8,7 @@ import {
 } from '#libs/model';
 import { expect } from 'chai';
 import { LeaderLoops } from './leader-loops.js';
-import type { LeaderLoop } from './loops.js';
+import type { Planner } from './loops.js';
 import { World } from './testing/world.js';
 import { concernsLoops } from './uneventful.js';
 
@@ -59,7 +59,7 @@ async function until(holds: () => boolean): Promise<void> {
   }
 }
 
-async function start(store: WorldStore, loops?: readonly LeaderLoop[]) {
+async function start(store: WorldStore, loops?: readonly Planner[]) {
   const errors: string[] = [];
   const runner = new LeaderLoops({
     store,

@@ -17,7 +17,7 @@ import type { Clock } from '../clock.js';
 import { deriveInParts, type Derivation } from '../derive-in-parts.js';
 import { Agenda } from './agenda.js';
 import type { Scope } from './loops.js';
-import { leaderLoops, type LeaderLoop } from './loops.js';
+import { leaderLoops, type Planner } from './loops.js';
 import { neighbouringIds } from './neighbouring-ids.js';
 import { planPass, type PassPlan } from './pass.js';
 import { concernsLoops } from './uneventful.js';
@@ -36,7 +36,7 @@ export interface LeaderLoopsOptions {
   clock: Clock;
   newId: IdSource;
   log: Log;
-  loops?: readonly LeaderLoop[];
+  loops?: readonly Planner[];
 }
 
 /** A loop could not make its plan: that has been said, and what the others planned is written. */
@@ -44,7 +44,7 @@ class LoopFailure extends Error {}
 
 export class LeaderLoops {
   readonly #options: LeaderLoopsOptions;
-  readonly #loops: readonly LeaderLoop[];
+  readonly #loops: readonly Planner[];
   readonly reconciler: Reconciler;
   #unwatch: (() => void) | undefined;
   #agenda: Agenda | undefined;

@@ -38,12 +38,12 @@ export interface LoopPlan {
   refused?: readonly ServiceId[];
 }
 
-export interface LeaderLoop {
+export interface Planner {
   name: string;
   plan(input: LoopInput): LoopPlan;
 }
 
-export const leaderLoops: readonly LeaderLoop[] = [
+export const leaderLoops: readonly Planner[] = [
   // First: a task that is replaced in this pass still tells where its data is.
   {
     name: 'volume recorder',

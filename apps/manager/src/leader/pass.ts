@@ -2,7 +2,7 @@
 import type { AppliedChange, Change, ClusterView, ServiceId } from '#libs/model';
 import { previewChanges } from '#libs/store';
 import { foldChanges } from './fold-changes.js';
-import type { LeaderLoop, LoopInput } from './loops.js';
+import type { Planner, LoopInput } from './loops.js';
 
 export interface PassPlan {
   changes: Change[];
@@ -13,9 +13,9 @@ export interface PassPlan {
 }
 
 export function planPass(
-  loops: readonly LeaderLoop[],
+  loops: readonly Planner[],
   input: LoopInput,
-  onFailure: (loop: LeaderLoop, error: unknown) => void,
+  onFailure: (loop: Planner, error: unknown) => void,
 ): PassPlan {
   const plan: PassPlan = { changes: [], wakes: new Map(), refused: [], failedLoop: false };
   const { loads } = input.scope;

@@ -1,12 +1,10 @@
 /** Carries out `plan-rebalance.ts` on the leader. */
-import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { ClusterStore, IdSource } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
-import { LeaderLoop } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
-import type { Duty } from '../leader-duties.js';
+import { LeaderLoop } from '../leader-loop.js';
 import { planRebalance } from './plan-rebalance.js';
 import { rebalanceState } from './rebalance-tables.js';
 
@@ -14,11 +12,7 @@ import { rebalanceState } from './rebalance-tables.js';
 const pauseMs = 50;
 
 @Injectable()
-@LeaderLoop()
-export class Rebalancer implements Duty {
-  readonly reconciler: Reconciler;
-  #unwatch: (() => void) | undefined;
-  #timer: NodeJS.Timeout | undefined;
+export class Rebalancer extends LeaderLoop {
   #restUntilMs: number | undefined;
 
   constructor(
@@ -27,29 +21,18 @@ export class Rebalancer implements Duty {
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(logToken) log: Log,
   ) {
-    this.reconciler = new Reconciler({
+    super({
+      store,
+      clock,
+      log,
       name: 'rebalancing',
-      run: () => this.#step(),
+      failure: 'cannot rebalance; retrying',
       retryMs: { first: 100, max: 30_000 },
-      failed: (error) => log('warn', 'cannot rebalance; retrying', { error }),
-      nowMs: () => clock.nowMs(),
+      runsAfter: () => rebalanceState(store.view()) !== undefined,
     });
   }
 
-  start(): void {
-    this.reconciler.start();
-    this.#unwatch = this.store.watch(() => {
-      if (rebalanceState(this.store.view()) !== undefined) this.reconciler.kick('the cluster changed');
-    });
-  }
-
-  stop(): Promise<void> {
-    this.#unwatch?.();
-    clearTimeout(this.#timer);
-    return this.reconciler.stop();
-  }
-
-  async #step(): Promise<number> {
+  protected async run(): Promise<number> {
     const nowMs = this.clock.nowMs();
     const plan = planRebalance({
       view: this.store.view(),
@@ -58,9 +41,7 @@ export class Rebalancer implements Duty {
       restUntilMs: this.#restUntilMs,
     });
     this.#restUntilMs = plan.restUntilMs;
-    clearTimeout(this.#timer);
-    if (plan.wakeAtMs !== undefined)
-      this.#timer = setTimeout(() => this.reconciler.kick('a timer expired'), plan.wakeAtMs - nowMs);
+    this.wakeAt(plan.wakeAtMs);
     if (plan.changes.length > 0) await this.store.propose(plan.changes);
     return pauseMs;
   }

@@ -1,9 +1,9 @@
 /** On the leader: ends the replacement of the root once every certificate in the cluster comes from the new one. */
-import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
-import { describeError, type Change, type ClusterStore } from '#libs/model';
+import type { Change, ClusterStore } from '#libs/model';
 import { makeJoinToken } from '#libs/pki';
 import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
 import type { Random } from '../random.js';
 import { isRotationComplete } from './plan-rotation.js';
 
@@ -17,41 +17,24 @@ export interface RotationReconcilerDependencies {
 const retryMs = { first: 1_000, max: 1_000 };
 const tokenBytes = 16;
 
-export class RotationReconciler {
+export class RotationReconciler extends LeaderLoop {
   readonly #options: RotationReconcilerDependencies;
-  readonly reconciler: Reconciler;
-  #unwatch: (() => void) | undefined;
 
   constructor(options: RotationReconcilerDependencies) {
-    this.#options = options;
-    this.reconciler = new Reconciler({
+    super({
+      ...options,
       name: 'root certificate',
-      run: () => this.#run(),
+      failure: 'cannot finish the root CA rotation; retrying',
       retryMs,
-      failed: (error) =>
-        options.log('info', 'cannot finish the root CA rotation; retrying', {
-          reason: describeError(error),
-        }),
-      nowMs: options.clock.nowMs,
+      runsAfter: ({ table }) =>
+        table === 'clusters' ||
+        (table === 'nodes' && options.store.view().cluster?.rootRotation !== undefined),
+      mayOutlastTerm: true,
     });
+    this.#options = options;
   }
 
-  start(): void {
-    this.#unwatch = this.#options.store.watch(({ changes }) => {
-      const { cluster } = this.#options.store.view();
-      if (changes.some(({ table }) => table === 'clusters')) this.reconciler.kick('cluster changed');
-      if (cluster?.rootRotation !== undefined && changes.some(({ table }) => table === 'nodes'))
-        this.reconciler.kick('node changed');
-    });
-    this.reconciler.start();
-  }
-
-  stop(): void {
-    this.#unwatch?.();
-    void this.reconciler.stop();
-  }
-
-  async #run(): Promise<void> {
+  protected async run(): Promise<void> {
     const { store, log } = this.#options;
     const change = this.#end();
     if (change === undefined) return;

@@ -1,13 +1,11 @@
 /** Deletes old versions of secrets and configs once no service, task or earlier spec refers to them. */
-import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { AppliedChange, Change, ClusterStore, ClusterView, ServiceId } from '#libs/model';
 import { pastSpecs } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
-import { LeaderLoop } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
-import type { Duty } from '../leader-duties.js';
+import { LeaderLoop } from '../leader-loop.js';
 import { payloadIdsOf } from '../services/payload-references.js';
 import { isOldVersion } from './payload-versions.js';
 
@@ -15,40 +13,26 @@ const deletionsPerRunMax = 100;
 const restMs = 1_000;
 
 @Injectable()
-@LeaderLoop()
-export class OldVersionRemover implements Duty {
-  readonly reconciler: Reconciler;
+export class OldVersionRemover extends LeaderLoop {
   /** For each old version, a service that referred to it at the last run. Asking that one first saves a search of all services. */
   #users = new Map<string, ServiceId>();
-  #unwatch: (() => void) | undefined;
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(clockToken) clock: Clock,
     @Inject(logToken) log: Log,
   ) {
-    this.reconciler = new Reconciler({
+    super({
+      store,
+      clock,
+      log,
       name: 'old secrets and configs',
-      run: () => this.#remove(),
-      retryMs: { first: restMs, max: 30_000 },
-      failed: (error) => log('warn', 'cannot remove old versions of secrets and configs', { error }),
-      nowMs: () => clock.nowMs(),
+      failure: 'cannot remove old versions of secrets and configs',
+      runsAfter: mayLeaveUnused,
     });
   }
 
-  start(): void {
-    this.reconciler.start();
-    this.#unwatch = this.store.watch(({ changes }) => {
-      if (changes.some(mayLeaveUnused)) this.reconciler.kick('an old version may be unused');
-    });
-  }
-
-  stop(): Promise<void> {
-    this.#unwatch?.();
-    return this.reconciler.stop();
-  }
-
-  async #remove(): Promise<number> {
+  protected async run(): Promise<number> {
     const view = this.store.view();
     const unused = new Map<string, Change>();
     for (const table of ['secrets', 'configs'] as const) {

@@ -6,9 +6,8 @@ import type { Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken, telemetryToken } from '../api/edge/providers.js';
-import { LeaderLoop } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
-import type { Duty } from '../leader-duties.js';
+import { LeaderLoop } from '../leader-loop.js';
 
 export function planRemoval(view: ClusterView, volume: string, nodeId: NodeId): Change[] {
   return locationsOfVolume(view, volume).flatMap((location) => {
@@ -21,26 +20,40 @@ export function planRemoval(view: ClusterView, volume: string, nodeId: NodeId): 
 }
 
 @Injectable()
-@LeaderLoop()
-export class RemovedVolumes implements Duty {
-  #stopping = new AbortController();
+export class RemovedVolumes extends LeaderLoop {
+  /** Removals that have been reported but not stored yet. */
+  readonly #pending = new Set<{ volume: string; nodeId: NodeId }>();
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(telemetryToken) private readonly telemetry: Telemetry,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(logToken) private readonly log: Log,
-  ) {}
-
-  start(): void {
-    this.#stopping = new AbortController();
-    this.#follow(this.#stopping.signal).catch((error: unknown) =>
-      this.log('warn', 'cannot watch for removed volumes', { error }),
-    );
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'removed volumes',
+      failure: 'cannot delete the recorded location of a removed volume',
+    });
   }
 
-  stop(): void {
-    this.#stopping.abort();
+  protected override begin(): (() => void)[] {
+    const stopping = new AbortController();
+    this.#follow(stopping.signal).catch((error: unknown) =>
+      this.log('warn', 'cannot watch for removed volumes', { error }),
+    );
+    return [() => stopping.abort(), () => this.#pending.clear()];
+  }
+
+  protected async run(): Promise<void> {
+    for (const removal of this.#pending) {
+      // A failed write is not repeated: by then, a task may have created the volume again.
+      this.#pending.delete(removal);
+      const plan = (): Change[] => planRemoval(this.store.view(), removal.volume, removal.nodeId);
+      if (plan().length > 0) await proposeInSequence(this.store, plan);
+    }
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
@@ -51,14 +64,8 @@ export class RemovedVolumes implements Duty {
       signal,
     })) {
       if (Type !== 'volume' || Action !== 'destroy' || nodeId === undefined) continue;
-      const plan = (): Change[] => planRemoval(this.store.view(), Actor.ID, nodeId);
-      if (plan().length === 0) continue;
-      await proposeInSequence(this.store, plan).catch((error: unknown) =>
-        this.log('warn', 'cannot delete the recorded location of a removed volume', {
-          volume: Actor.ID,
-          error,
-        }),
-      );
+      this.#pending.add({ volume: Actor.ID, nodeId });
+      this.reconciler.kick('a volume was removed');
     }
   }
 }

@@ -9,9 +9,9 @@ import { isActiveMove, isHeldBy, volumeMoves, type VolumeMove } from '#libs/orch
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
-import { leaderStoreToken, logToken } from '../api/edge/providers.js';
-import { LeaderLoop } from '../api/routing/index.js';
-import type { Duty } from '../leader-duties.js';
+import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
 import { checkNodes, checkVolumes, relocate } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 
@@ -20,49 +20,54 @@ const progressMs = 1_000;
 const retryMs = 1_000;
 
 @Injectable()
-@LeaderLoop()
-export class VolumeMover implements Duty {
+export class VolumeMover extends LeaderLoop {
   /** By volume. */
   readonly #running = new Map<string, AbortController>();
-  #unwatch: (() => void) | undefined;
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
     @Inject(logToken) private readonly log: Log,
-  ) {}
-
-  start(): void {
-    this.#unwatch = this.store.watch(({ changes }) => {
-      if (changes.some(({ table }) => table === volumeMoves.name)) this.#follow();
+    @Inject(clockToken) clock: Clock,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume moves',
+      failure: 'cannot start a volume move',
+      runsAfter: ({ table }) => table === volumeMoves.name,
     });
-    this.#follow();
   }
 
-  stop(): void {
-    this.#unwatch?.();
-    this.#unwatch = undefined;
-    for (const controller of this.#running.values()) controller.abort();
-    this.#running.clear();
+  protected override begin(): (() => void)[] {
+    const abortAll = (): void => {
+      for (const controller of this.#running.values()) controller.abort();
+      this.#running.clear();
+    };
+    return [this.store.watch(() => this.#abortEnded()), abortAll];
   }
 
-  /** Starts new moves, and aborts cancelled ones. */
-  #follow(): void {
+  /** Cannot wait for the next run, because a cancelled move must not write again. */
+  #abortEnded(): void {
     const moves = volumeMoves.rows(this.store.view());
     for (const [volume, controller] of this.#running) {
       if (isActiveMove(moves.get(volume))) continue;
       controller.abort();
       this.#running.delete(volume);
     }
-    for (const move of moves.all()) {
+  }
+
+  protected async run(): Promise<void> {
+    for (const move of volumeMoves.rows(this.store.view()).all()) {
       if (!isActiveMove(move) || this.#running.has(move.id)) continue;
       const controller = new AbortController();
       this.#running.set(move.id, controller);
-      void this.#run(move, controller.signal);
+      void this.#carryOut(move, controller.signal);
     }
   }
 
-  async #run(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
+  async #carryOut(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
     const fields = { volume: move.id, from: move.from.hostname, to: move.to.hostname };
     try {
       await this.#move(move, signal);
@@ -76,7 +81,7 @@ export class VolumeMover implements Duty {
         );
       }
       // If the node cannot be reached, it removes the copy at its next start or with the next move.
-      if (this.#unwatch !== undefined && !this.#running.has(move.id))
+      if (this.reconciler.isOn && !this.#running.has(move.id))
         await this.nodes.discardCopy(move.to, move.id, new AbortController().signal).catch(() => undefined);
     }
   }

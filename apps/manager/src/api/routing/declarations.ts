@@ -8,8 +8,8 @@ import {
   ROUTE_ARGS_METADATA,
 } from '@nestjs/common/constants.js';
 import { RouteParamtypes } from '@nestjs/common/enums/route-paramtypes.enum.js';
+import { LeaderLoop } from '../../leader-loop.js';
 import {
-  leaderLoopKey,
   operationKey,
   permissionKey,
   rawKey,
@@ -41,7 +41,7 @@ export function routesOf(module: Type): DeclaredRoute[] {
 }
 
 export function leaderLoopsOf(module: Type): Type[] {
-  return membersOf(module, 'providers').filter((provider) => Reflect.hasMetadata(leaderLoopKey, provider));
+  return membersOf(module, 'providers').filter((provider) => provider.prototype instanceof LeaderLoop);
 }
 
 function membersOf(module: Type, kind: 'controllers' | 'providers'): Type[] {

@@ -5,7 +5,6 @@ import { forbidden, describeStacks, hasRole, type Access, type Role } from './ac
 export const permissionKey = 'enxame:permission';
 export const operationKey = 'enxame:operation';
 export const rawKey = 'enxame:raw';
-export const leaderLoopKey = 'enxame:leader-loop';
 
 export interface RoutePermission {
   /** The lowest role that may call the route. `local`: no token, only the manager's private socket. */
@@ -53,9 +52,4 @@ export function Operation(operation: RouteOperation): MethodDecorator {
  */
 export function Raw(): MethodDecorator {
   return SetMetadata(rawKey, true);
-}
-
-/** Marks a provider that implements `Duty`: it is started when this manager becomes the leader and stopped afterwards. */
-export function LeaderLoop(): ClassDecorator {
-  return SetMetadata(leaderLoopKey, true);
 }

@@ -1,5 +1,5 @@
 /** What a feature's controllers and DTOs import. */
 export * from './access.js';
-export { LeaderLoop, Operation, Permission, Raw } from './decorators.js';
+export { Operation, Permission, Raw } from './decorators.js';
 export { Field, parseQuery } from './field.js';
 export { seesValues, shownTo } from './hidden-values.js';

@@ -1,12 +1,10 @@
 /** Keeps the audit log bounded by deleting its oldest entries. */
-import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
-import { LeaderLoop } from '../../api/routing/index.js';
 import type { Clock } from '../../clock.js';
-import type { Duty } from '../../leader-duties.js';
+import { LeaderLoop } from '../../leader-loop.js';
 import { auditTable, type AuditEntry } from './audit-table.js';
 
 /** Failed requests have their own limit: any token can cause them, and they must not push out the record of changes. */
@@ -15,39 +13,23 @@ const deletionsPerRunMax = 2_000;
 const restMs = 1_000;
 
 @Injectable()
-@LeaderLoop()
-export class AuditTrimmer implements Duty {
-  readonly reconciler: Reconciler;
-  #unwatch: (() => void) | undefined;
-
+export class AuditTrimmer extends LeaderLoop {
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(clockToken) clock: Clock,
     @Inject(logToken) log: Log,
   ) {
-    this.reconciler = new Reconciler({
+    super({
+      store,
+      clock,
+      log,
       name: 'audit log',
-      run: () => this.#trim(),
-      retryMs: { first: restMs, max: 30_000 },
-      failed: (error) => log('warn', 'cannot trim the audit log', { error }),
-      nowMs: () => clock.nowMs(),
+      failure: 'cannot trim the audit log',
+      runsAfter: ({ table }) => table === auditTable.name,
     });
   }
 
-  start(): void {
-    this.reconciler.start();
-    this.#unwatch = this.store.watch(({ changes }) => {
-      if (changes.some(({ table }) => table === auditTable.name))
-        this.reconciler.kick('the audit log changed');
-    });
-  }
-
-  stop(): Promise<void> {
-    this.#unwatch?.();
-    return this.reconciler.stop();
-  }
-
-  async #trim(): Promise<number> {
+  protected async run(): Promise<number> {
     const all = [...auditTable.rows(this.store.view()).all()];
     const isFailure = ({ status }: AuditEntry): boolean => status >= 400;
     const surplus = [

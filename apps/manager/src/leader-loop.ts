@@ -1,0 +1,87 @@
+/**
+ * Background work that only the leader does. A provider that extends this class is started when its manager becomes the leader,
+ * stopped afterwards, and listed by `enxame debug loops`. Runs never overlap, and a run that throws is repeated.
+ */
+import { Reconciler } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import type { AppliedChange, ClusterStore } from '#libs/model';
+import type { Clock } from './clock.js';
+
+export interface LeaderLoopOptions {
+  store: Pick<ClusterStore, 'watch'>;
+  clock: Clock;
+  log: Log;
+  /** Shown by `enxame debug loops`. */
+  name: string;
+  /** Logged when a run throws. */
+  failure: string;
+  /** The pause after a failed run, which doubles until a run succeeds. The default is 1 to 30 seconds. */
+  retryMs?: { first: number; max: number };
+  /** Also run at this interval. */
+  everyMs?: number;
+  /** Also run after each change of the store for which this returns true. */
+  runsAfter?(change: AppliedChange): boolean;
+  /** A run may wait for something that outlasts the leadership, so `stop` must not wait for the run. */
+  mayOutlastTerm?: boolean;
+}
+
+/** The longest delay that setTimeout accepts. */
+const delayMsMax = 2 ** 31 - 1;
+
+export abstract class LeaderLoop {
+  readonly reconciler: Reconciler;
+  readonly #options: LeaderLoopOptions;
+  #cleanUps: (() => void)[] = [];
+  #wakeTimer: NodeJS.Timeout | undefined;
+
+  constructor(options: LeaderLoopOptions) {
+    const { name, failure, retryMs = { first: 1_000, max: 30_000 }, clock, log } = options;
+    this.#options = options;
+    this.reconciler = new Reconciler({
+      name,
+      run: () => this.run(),
+      retryMs,
+      failed: (error) => log('warn', failure, { error }),
+      nowMs: () => clock.nowMs(),
+    });
+  }
+
+  /** Does the work that is due. May return the shortest pause before the next run, in milliseconds. */
+  protected abstract run(): Promise<number | void>;
+
+  /** Called at the start of each term, to reset state and subscribe to other sources. Returns what to call when the term ends. */
+  protected begin(): (() => void)[] {
+    return [];
+  }
+
+  /** Asks for a run at `atMs`, in place of the one that was asked for before. */
+  protected wakeAt(atMs: number | undefined): void {
+    clearTimeout(this.#wakeTimer);
+    if (atMs === undefined || !this.reconciler.isOn) return;
+    const delayMs = Math.min(Math.ceil(atMs - this.#options.clock.nowMs()), delayMsMax);
+    this.#wakeTimer = setTimeout(() => this.reconciler.kick('a timer expired'), Math.max(0, delayMs));
+  }
+
+  start(): void {
+    const { store, everyMs, runsAfter } = this.#options;
+    this.reconciler.start();
+    this.#cleanUps = this.begin();
+    if (everyMs !== undefined) {
+      const timer = setInterval(() => this.reconciler.kick('a timer expired'), everyMs).unref();
+      this.#cleanUps.push(() => clearInterval(timer));
+    }
+    if (runsAfter === undefined) return;
+    const unwatch = store.watch(({ changes }) => {
+      const change = changes.find(runsAfter);
+      if (change !== undefined) this.reconciler.kick(`${change.table} changed`);
+    });
+    this.#cleanUps.push(unwatch);
+  }
+
+  async stop(): Promise<void> {
+    const stopped = this.reconciler.stop();
+    clearTimeout(this.#wakeTimer);
+    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
+    if (!this.#options.mayOutlastTerm) await stopped;
+  }
+}
