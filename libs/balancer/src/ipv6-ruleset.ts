@@ -35,6 +35,8 @@ ${switchedInput('ip6', bridges)}
     # to addresses of the node that are those of a route alone.
     ip6 saddr ::1 return
     ip6 daddr ::1 return
+    # The agent sends a container's first packet again when a sleeping service has started.
+    ip6 saddr . ip6 daddr @same_network ip6 daddr vmap @virtual_addresses
     ip6 daddr . meta l4proto . th dport vmap @published_addresses
     ${published} vmap @published_ports
   }

@@ -46,8 +46,10 @@ export interface VirtualAddress {
   serviceId: string;
   networkId: string;
   address: string;
-  /** Addresses of endpoints on that network, sorted. Empty: connections are refused at once. */
+  /** Addresses of endpoints on that network, sorted. Empty: connections are refused at once, unless there is a `logGroup`. */
   backends: readonly string[];
+  /** The service is asleep: the first packet of each connection is sent to this netfilter log group, and dropped. */
+  logGroup?: number;
   share?: BackendShare;
 }
 

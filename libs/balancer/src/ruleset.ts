@@ -192,6 +192,8 @@ function fixedChains(program: BalancerProgram): string {
   }
   chain balance_local {
     type nat hook output priority -105; policy accept;
+    # The agent sends a container's first packet again when a sleeping service has started.
+    meta mark ${inside} ct mark 0 ip saddr @subnets ip daddr @vips ct mark set ${inside} goto to_service
     oifname ${overlay} ip daddr @vips goto to_service
     ${dns}
     ip daddr . ${port} @addresses_taken jump published_at_address

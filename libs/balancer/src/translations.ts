@@ -77,8 +77,22 @@ function chain(name: string, rules: readonly string[]): Chain {
   return { name, rules, verdict: `goto ${name}` };
 }
 
+/** A packet that is sent again skips the forward chain, so only those of the service's own network may be logged. */
+function toLog({ address, logGroup }: VirtualAddress): string[] {
+  const ip = address.includes(':') ? 'ip6' : 'ip';
+  const callers = `${ip} saddr . ${ip} daddr @same_network`;
+  return [
+    `${callers} limit rate 200/second burst 1000 packets log group ${logGroup} queue-threshold 1`,
+    `${callers} drop`,
+    'jump refuse',
+  ];
+}
+
 const virtualChain = remembered((virtual: VirtualAddress) =>
-  chain(`vip_${virtual.serviceId}_${virtual.networkId}`, toShares(virtual, '')),
+  chain(
+    `vip_${virtual.serviceId}_${virtual.networkId}`,
+    virtual.logGroup === undefined ? toShares(virtual, '') : toLog(virtual),
+  ),
 );
 
 const renderedPort = remembered((port: PublishedPort) => {
@@ -107,7 +121,8 @@ export function translations(
   };
   const virtual = new Map<string, string>();
   for (const each of program.virtualAddresses)
-    if (each.backends.length > 0) virtual.set(each.address, verdictOf(virtualChain(each)));
+    if (each.backends.length > 0 || each.logGroup !== undefined)
+      virtual.set(each.address, verdictOf(virtualChain(each)));
   const everywhere = new Map<string, string>();
   const addresses = new Map<string, string>();
   for (const port of program.publishedPorts) {

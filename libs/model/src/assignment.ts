@@ -154,6 +154,8 @@ export interface BalanceItem {
   endpoints: EndpointItem[];
   /** During a canary or blue-green rollout: the share of new connections that goes to the endpoints of the new version. */
   newPercent?: number;
+  /** The idle time of a service that scales to zero and that other containers can call. Without endpoints, its callers are held. */
+  sleepsAfterMs?: number;
 }
 
 /** The endpoints that get new connections: not those of a version whose share is zero, unless there are no others. */

@@ -60,3 +60,8 @@ export interface TaskLoad {
 }
 
 export type LoadReport = Record<TaskId, TaskLoad>;
+
+export const callReportKind = 'waking/calls';
+
+/** Services that may sleep and that containers are calling. `waiting`: the service has no endpoint, and a caller is held. */
+export type CallReport = Record<ServiceId, 'used' | 'waiting'>;

@@ -13,6 +13,8 @@ export const features = {
   'api-tokens': '0.3.0',
   certificates: '0.4.0',
   gateway: '0.4.0',
+  // Stores nothing. It tells the leader which nodes can wake a service.
+  waking: '0.5.0',
   'volume-locations': '0.3.0',
   stats: '0.3.0',
   cron: '0.4.0',

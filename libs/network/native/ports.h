@@ -46,4 +46,7 @@ void take_datagram(struct source *source, uint32_t events);
 void end_silent_flows(void);
 void end_flows_of(const struct port *port);
 
+/* The command `hold`. Returns the exit code. */
+int hold_packets(uint16_t group, uint32_t mark);
+
 #endif

@@ -2,6 +2,7 @@
 import type {
   AttachmentItem,
   BalanceItem,
+  CallReport,
   ContainerInterface,
   FaultDomains,
   NetworkItem,
@@ -331,6 +332,8 @@ export interface NodeNetwork {
    * which other nodes reach this one.
    */
   firewallWarnings(tcpPorts: readonly number[]): string[];
+  /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
+  watchCalls(listener: (report: CallReport) => void): () => void;
   /** Ways to all other nodes, as the newest program says. */
   peerLinks(): PeerLink[];
   /** Whether published ports are there for IPv6 clients of the node, too. */

@@ -5,6 +5,7 @@
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
 import {
+  callReportKind,
   loadReportKind,
   type EnxameError,
   type FaultDomains,
@@ -225,7 +226,7 @@ export class ClusterConnection {
   }
 
   start(): void {
-    const { cluster, images, events, gateway } = this.#options;
+    const { cluster, images, events, gateway, network } = this.#options;
     cluster.session = this.#session;
     this.#worker.start();
     this.#stops = [
@@ -233,6 +234,7 @@ export class ClusterConnection {
         statusChanged: () => this.#session.descriptionChanged(),
         busyTasksChanged: () => this.#session.busyTasksChanged(),
       }),
+      network.watchCalls((report) => this.#session.publishReport(callReportKind, report)),
       images.watch(() => this.#session.imagesChanged()),
       events.watch((event) => this.#session.publishEvent(event)),
     ];

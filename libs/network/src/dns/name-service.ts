@@ -4,7 +4,7 @@ import { describeError } from '#libs/model';
 import type { NodeNetworkOptions } from '../contract.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
-import { Responder } from './responder.js';
+import { Responder, type ResponderOptions } from './responder.js';
 import { ShimQuestions } from './shim-questions.js';
 import type { Zone } from './zone.js';
 
@@ -20,7 +20,7 @@ export class NameService {
   readonly #warn: NodeNetworkOptions['warn'];
   readonly #nodeAddresses: string[];
 
-  constructor(options: NodeNetworkOptions) {
+  constructor(options: NodeNetworkOptions, wake: ResponderOptions['wake']) {
     const { address, dnsUpstreams, faults, linkLocalGateway, resolverSocket } = options;
     this.#gateway = linkLocalGateway;
     this.#warn = options.warn;
@@ -29,6 +29,7 @@ export class NameService {
     this.#responder = new Responder({
       upstreams: () => dnsUpstreams ?? resolvers.current(),
       networksOf: (asker) => this.#networksByAddress.get(asker),
+      wake,
       nodeAddresses: this.#nodeAddresses,
     });
     this.#server = new DnsServer({ address: linkLocalGateway, port: dnsServerPort, faults }, this.#responder);

@@ -1,4 +1,5 @@
 /** Answers questions, whichever way they come: from the zone, or from name servers. */
+import type { ServiceId } from '#libs/model';
 import dnsPacket from 'dns-packet';
 import type { DecodedPacket, Packet } from 'dns-packet';
 import { answerFromZone, datagramLimitBytes, encodeResponse, respond } from './answer.js';
@@ -15,6 +16,8 @@ export interface ResponderOptions {
   networksOf(address: string): readonly string[] | undefined;
   /** Addresses of the node itself: it may ask for every name. */
   nodeAddresses: readonly string[];
+  /** Waits a short time for a service that may be asleep. Resolves to whether it has an endpoint. */
+  wake?(id: ServiceId): Promise<boolean>;
 }
 
 export interface Asker {
@@ -69,11 +72,22 @@ export class Responder {
   }
 
   async #answer(message: Buffer, query: DecodedPacket, asker: Asker, transport: Transport): Promise<Buffer> {
-    this.#zone ??= this.#makeZone();
-    const zone = this.#zone;
+    let zone = this.#currentZone();
     const who =
       asker.container !== undefined && zone.knows(asker.container) ? asker.container : asker.address;
-    const response = answerFromZone(zone, query, this.#scopeOf(zone, who), (all) => this.#rotate(all), who);
+    const scope = this.#scopeOf(zone, who);
+    const [question] = query.questions ?? [];
+    const { name, networkIds } = zone.meant(question?.name.replace(/\.$/, '') ?? '', who, scope);
+    const sleepers =
+      question?.type === 'A' || question?.type === 'AAAA' ? zone.sleepersNamed(name, networkIds) : [];
+    if (sleepers.length > 0) {
+      await Promise.all(sleepers.map((id) => this.#options.wake?.(id)));
+      zone = this.#currentZone();
+      // Resolvers ask again after a failure, but take an empty answer as final.
+      if (zone.lookup(name, networkIds)?.length === 0)
+        return encode(query, respond(query, 'serverFailure'), transport);
+    }
+    const response = answerFromZone(zone, query, scope, (all) => this.#rotate(all), who);
     if (response !== 'forward') return encode(query, response, transport);
     const isOwn = asker.servers !== undefined && asker.servers.length > 0;
     const upstreams = isOwn ? (asker.servers ?? []) : this.#options.upstreams();
@@ -85,6 +99,11 @@ export class Responder {
       isIsolated: zone.isIsolated(asker.container ?? asker.address),
     });
     return relayed ?? encode(query, respond(query, failureFor(query, upstreams)), transport);
+  }
+
+  #currentZone(): Zone {
+    this.#zone ??= this.#makeZone();
+    return this.#zone;
   }
 
   #scopeOf(zone: Zone, client: string): readonly string[] {

@@ -6,12 +6,19 @@ import {
   type BalanceItem,
   type NetworkId,
   type NetworkItem,
+  type ServiceId,
 } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
 import { partsOf, twinOn } from '../subnet-parts.js';
 import type { LocalProgram, NetworkProgram } from '../contract.js';
 
-type Names = Map<string, Map<string, string[]>>;
+interface Entry {
+  addresses: string[];
+  /** The services with this name that may scale to zero. */
+  sleepers: ServiceId[];
+}
+
+type Names = Map<string, Map<string, Entry>>;
 
 export class Zone {
   /** Lower-case name to addresses, by network. */
@@ -86,11 +93,21 @@ export class Zone {
       this.#pointers.set(each, [...(this.#pointers.get(each) ?? []), { name, networkId }]);
   }
 
-  #add(networkId: string, name: string, addresses: readonly string[], to = this.#names): void {
+  #add(
+    networkId: string,
+    name: string,
+    addresses: readonly string[],
+    to = this.#names,
+    sleepers: readonly ServiceId[] = [],
+  ): void {
     const names = to.get(networkId);
     if (!names) return;
     const key = name.toLowerCase();
-    names.set(key, [...(names.get(key) ?? []), ...addresses]);
+    const known = names.get(key) ?? { addresses: [], sleepers: [] };
+    names.set(key, {
+      addresses: [...known.addresses, ...addresses],
+      sleepers: [...known.sleepers, ...sleepers],
+    });
   }
 
   /** Adds names alone: the node of the attachment knows by its local endpoints who asks from the address. */
@@ -120,6 +137,7 @@ export class Zone {
       }
     }
     for (const networkId of Object.keys(item.aliases) as NetworkId[]) networkIds.add(networkId);
+    const sleepers = item.sleepsAfterMs === undefined ? [] : [item.id];
     for (const networkId of networkIds) {
       const tasks = endpointsInUse(item).flatMap((endpoint) =>
         endpoint.networks
@@ -130,8 +148,8 @@ export class Zone {
       const addresses =
         item.endpoint.mode === 'vip' && vip !== undefined ? this.#both(networkId, vip) : tasks;
       for (const name of new Set([item.name, ...(item.aliases[networkId] ?? [])])) {
-        this.#add(networkId, name, addresses);
-        this.#add(networkId, `tasks.${name}`, tasks);
+        this.#add(networkId, name, addresses, this.#names, sleepers);
+        this.#add(networkId, `tasks.${name}`, tasks, this.#names, sleepers);
       }
       if (vip !== undefined) this.#point(networkId, vip, item.name);
     }
@@ -179,6 +197,16 @@ export class Zone {
    * when the name exists without any; undefined when nobody has it.
    */
   lookup(name: string, networkIds: readonly string[]): string[] | undefined {
+    const entry = this.#entry(name, networkIds);
+    return entry && [...new Set(entry.addresses)];
+  }
+
+  /** The services that may scale to zero among those that `lookup` answers with. */
+  sleepersNamed(name: string, networkIds: readonly string[]): readonly ServiceId[] {
+    return this.#entry(name, networkIds)?.sleepers ?? [];
+  }
+
+  #entry(name: string, networkIds: readonly string[]): Entry | undefined {
     const placeOf = (id: string): string => this.#places.get(id)?.place ?? '';
     const ordered = [...networkIds].sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
     const key = name.toLowerCase();
@@ -193,15 +221,11 @@ export class Zone {
     return undefined;
   }
 
-  #find(key: string, networkIds: readonly string[]): string[] | undefined {
+  #find(key: string, networkIds: readonly string[]): Entry | undefined {
     const found = [this.#names, this.#hostnames].flatMap((names) =>
-      networkIds.flatMap((id) => {
-        const addresses = names.get(id)?.get(key);
-        return addresses === undefined ? [] : [addresses];
-      }),
+      networkIds.flatMap((id) => names.get(id)?.get(key) ?? []),
     );
-    const first = found.find((addresses) => addresses.length > 0) ?? found[0];
-    return first && [...new Set(first)];
+    return found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];
   }
 
   /** `NAME.NETWORK` of the container at an address on one of these networks, as Docker answers. */

@@ -223,6 +223,8 @@ export function balancerProgramOf(
     linked?: ReadonlySet<string>;
     adoptsConnections?: boolean;
     flowTable?: BalancerProgram['flowTable'];
+    /** See `VirtualAddress`. */
+    logGroup?: number;
     /** Published ports that stay with the programs and containers that had them first. */
     kept?: readonly PortHolder[];
   } = { networks: [], endpoints: [] },
@@ -236,7 +238,7 @@ export function balancerProgramOf(
   const publish = (port: PublishedPort): void => {
     if (!ports.has(portKey(port))) ports.set(portKey(port), port);
   };
-  const { kept = [] } = local;
+  const { kept = [], logGroup } = local;
   const keptEverywhere = new Set(kept.filter(({ address }) => address === undefined).map(portName));
   const publishService = (port: PublishedPort): void => {
     if (!keptEverywhere.has(portName({ protocol: port.protocol, port: port.publishedPort }))) publish(port);
@@ -245,8 +247,9 @@ export function balancerProgramOf(
   const balance = program.balance.map((item) => withoutEndpoints(item, withdrawn));
   for (const item of balance.sort((a, b) => (a.id < b.id ? -1 : 1))) {
     const everywhere = balancedEverywhere(item);
+    const holds = logGroup !== undefined && item.sleepsAfterMs !== undefined && item.endpoints.length === 0;
     for (const virtual of everywhere.virtualAddresses)
-      if (known.has(virtual.networkId)) virtualAddresses.push(virtual);
+      if (known.has(virtual.networkId)) virtualAddresses.push(holds ? { ...virtual, logGroup } : virtual);
     everywhere.ports.forEach(publishService);
     const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
     // A task can meet itself only behind an address of the service or a port.

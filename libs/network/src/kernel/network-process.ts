@@ -4,7 +4,7 @@
  */
 import { createInterface } from 'node:readline';
 import { describeError } from '#libs/model';
-import type { ContainerInterface, TaskNetwork } from '#libs/model';
+import type { CallReport, ContainerInterface, TaskNetwork } from '#libs/model';
 import type { LocalInterfaceRequest, LocalProgram, NetworkProgram, NodeNetworkOptions } from '../contract.js';
 import { createNodeNetwork } from './node-network.js';
 
@@ -20,6 +20,7 @@ export type NetworkCommand =
   | { verb: 'announceStopping' }
   | { verb: 'portConflicts' }
   | { verb: 'linkKey' }
+  | { verb: 'takeCalls' }
   | { verb: 'destroy' };
 
 export type NetworkReply = { value: unknown } | { error: string };
@@ -27,6 +28,8 @@ export type NetworkReply = { value: unknown } | { error: string };
 async function main(options: NodeNetworkOptions): Promise<void> {
   const network = createNodeNetwork(options);
   await network.start();
+  const calls: CallReport[] = [];
+  network.watchCalls((report) => calls.push(report));
   const run = (command: NetworkCommand): unknown => {
     switch (command.verb) {
       case 'apply':
@@ -51,6 +54,8 @@ async function main(options: NodeNetworkOptions): Promise<void> {
         return network.portConflicts();
       case 'linkKey':
         return network.links.publicKey;
+      case 'takeCalls':
+        return Object.assign({}, ...calls.splice(0));
       case 'destroy':
         return network.destroy();
     }

@@ -47,6 +47,7 @@ export interface NetworkReconcilerOptions {
   routing: RoutingGuard;
   connections: ConnectionTable;
   sharedPorts: SharedPorts;
+  logGroupFor(program: NetworkProgram): Promise<number | undefined>;
   /** The kernel has this program; `whole`: with what this node refuses. */
   done(program: NetworkProgram, whole: NetworkProgram): void;
 }
@@ -323,10 +324,12 @@ export class NetworkReconciler {
     const own = { ...node, address: wanted.innerAddress(program) };
     const kept = await sharedPorts.follow(wanted.publishedPorts);
     const flowTable = await this.#flows.use();
+    const logGroup = await this.#options.logGroupFor(program);
     const { unreachable, isStopping } = withdrawals;
     const balanced = balancerProgramOf(program, own, withdrawals.tasksIn(program), {
       ...wanted.local,
       kept,
+      logGroup,
       bridge: local.subnet,
       isBridgeClosed: node.own?.isBridgeClosed,
       overlapping,

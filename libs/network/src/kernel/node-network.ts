@@ -3,7 +3,7 @@ import { makeFolderSync } from '#libs/files';
 import { containerTable, describeError, EnxameError } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
 import { partsOf, twinOn } from '../subnet-parts.js';
-import type { ContainerInterface, NetworkItem, PortConflict, TaskNetwork } from '#libs/model';
+import type { CallReport, ContainerInterface, NetworkItem, PortConflict, TaskNetwork } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { NameService } from '../dns/name-service.js';
@@ -22,6 +22,7 @@ import type {
   PeerLink,
   ServicePort,
 } from '../contract.js';
+import { Waker } from '../waking/waker.js';
 import { servicePortsOf } from './balancer-program.js';
 import { mustRun, runCommand } from './command.js';
 import { ConnectionTable } from './connection-table.js';
@@ -55,6 +56,7 @@ const tagPattern = /^[a-z0-9]{1,8}$/;
 class KernelNodeNetwork implements NodeNetwork {
   readonly #options: NodeNetworkOptions;
   readonly #names: NameService;
+  readonly #waker: Waker;
   readonly #local: LocalNetwork;
   readonly #connections = new ConnectionTable();
   readonly #saved: SavedProgram;
@@ -80,7 +82,8 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#local = new LocalNetwork(options);
     this.#saved = new SavedProgram(options.stateDir);
     this.links = new EncryptedLinks(options);
-    this.#names = new NameService(options);
+    this.#waker = new Waker(options, this.#connections);
+    this.#names = new NameService(options, (id) => this.#waker.wake(id));
     // If this fails, the next program or audit tries again.
     const reprogram = (): void => void this.#reconciler.reconcile({ isUrgent: true }).catch(() => undefined);
     this.#peers = new PeerWatch({
@@ -103,9 +106,11 @@ class KernelNodeNetwork implements NodeNetwork {
       links: this.links,
       routing: this.#routing,
       connections: this.#connections,
+      logGroupFor: (program) => this.#waker.logGroupFor(program),
       done: (program, whole) => {
         const { local } = this.#wanted;
         this.#names.setZone(() => new Zone(this.#withdrawals.without(program), local));
+        this.#waker.follow(this.#withdrawals.without(program));
         this.#saved.save(whole);
         this.#peers.follow(program);
         for (const listener of this.#withdrawnListeners) listener(this.#withdrawals.tasksIn(program));
@@ -161,6 +166,7 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#peers.stop();
     this.#sharedPorts.stop();
     await this.#reconciler.close();
+    await this.#waker.close();
     await this.#firewall.stop();
     await this.#saved.settled();
     await this.#names.close();
@@ -371,6 +377,10 @@ class KernelNodeNetwork implements NodeNetwork {
   watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void {
     this.#withdrawnListeners.add(listener);
     return () => this.#withdrawnListeners.delete(listener);
+  }
+
+  watchCalls(listener: (report: CallReport) => void): () => void {
+    return this.#waker.watch(listener);
   }
 
   firewallWarnings(tcpPorts: readonly number[]): string[] {

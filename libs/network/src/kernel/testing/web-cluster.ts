@@ -22,6 +22,7 @@ export const taskAddress = (node: number, host = 5): string => `10.76.${node}.${
 export interface ClusterState {
   /** Nodes whose task is an endpoint. Absent: all. */
   endpoints?: readonly number[];
+  sleepsAfterMs?: number;
   down?: readonly number[];
   /** Absent: 8080/tcp through the ingress. */
   ports?: ServiceEndpoint['ports'];
@@ -166,7 +167,10 @@ export class WebCluster {
     };
   }
 
-  #program(self: number, { endpoints = this.numbers, down = [], ports }: ClusterState): NetworkProgram {
+  #program(
+    self: number,
+    { endpoints = this.numbers, down = [], ports, sleepsAfterMs }: ClusterState,
+  ): NetworkProgram {
     const peer = (n: number): PeerItem => ({
       kind: 'peer',
       id: `n${n}` as NodeId,
@@ -210,6 +214,7 @@ export class WebCluster {
           id: 'web' as ServiceId,
           name: 'web',
           aliases: {},
+          sleepsAfterMs,
           endpoint: {
             mode: 'vip',
             virtualIps: [{ networkId, address: vip.ipv4 }],

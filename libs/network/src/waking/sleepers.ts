@@ -1,0 +1,65 @@
+/** The services of a network program that may scale to zero, and which connections count as using them. Pure. */
+import { probePort } from '#libs/balancer';
+import type { ServiceId, TaskNetwork } from '#libs/model';
+import type { NetworkProgram } from '../contract.js';
+import { contains, parseIpv4, parsePrefix, type Prefix } from '../ipv4.js';
+import type { Connection } from '../kernel/connections.js';
+import { partsOf, twinOn } from '../subnet-parts.js';
+
+export class Sleepers {
+  /** Services without an endpoint. */
+  readonly asleep = new Set<ServiceId>();
+  readonly byVirtualAddress = new Map<string, ServiceId>();
+  /** The addresses of their tasks on this node. */
+  readonly localAddresses: string[] = [];
+  /** The shortest idle time of the services that have a task on this node. */
+  readonly idleMs: number = Infinity;
+  readonly #byTaskAddress = new Map<string, ServiceId>();
+  readonly #subnets: Prefix[] = [];
+  readonly #nodeAddresses = new Set<string>();
+
+  constructor(program?: NetworkProgram) {
+    if (program === undefined || !hasSleepers(program)) return;
+    const networks = new Map(program.networks.map((network) => [network.id, network]));
+    const withTwin = ({ networkId, address }: TaskNetwork): string[] => {
+      const network = networks.get(networkId);
+      const twin = network && twinOn(network, address);
+      return twin === undefined ? [address] : [address, twin];
+    };
+    for (const { id, sleepsAfterMs, endpoint, endpoints } of program.balance) {
+      if (sleepsAfterMs === undefined) continue;
+      if (endpoints.length === 0) this.asleep.add(id);
+      for (const address of endpoint.virtualIps.flatMap(withTwin)) this.byVirtualAddress.set(address, id);
+      for (const task of endpoints) {
+        const addresses = task.networks.flatMap(withTwin);
+        for (const address of addresses) this.#byTaskAddress.set(address, id);
+        if (task.nodeId !== program.self) continue;
+        this.localAddresses.push(...addresses);
+        this.idleMs = Math.min(this.idleMs, sleepsAfterMs);
+      }
+    }
+    this.#subnets = program.networks.flatMap(partsOf).flatMap(({ subnet }) => parsePrefix(subnet) ?? []);
+    for (const { address } of program.peers) this.#nodeAddresses.add(address);
+  }
+
+  /**
+   * The service that another container uses through this connection. Gateways and the autoscaler keep connections of their own, and
+   * replicas may talk to each other; none of those must keep a service awake.
+   */
+  usedBy({ client, server }: Connection): ServiceId | undefined {
+    const id = this.#byTaskAddress.get(server.address);
+    if (
+      server.port === probePort ||
+      id === this.#byTaskAddress.get(client.address) ||
+      this.#nodeAddresses.has(client.address)
+    )
+      return undefined;
+    // Only containers reach tasks over IPv6.
+    const value = parseIpv4(client.address);
+    return value === undefined || this.#subnets.some((subnet) => contains(subnet, value)) ? id : undefined;
+  }
+}
+
+export function hasSleepers({ balance }: NetworkProgram): boolean {
+  return balance.some(({ sleepsAfterMs }) => sleepsAfterMs !== undefined);
+}
