@@ -1,7 +1,12 @@
 /** What users see of routes through the docker CLI and `enxame`, and which nodes serve them. */
 import { expect } from 'chai';
+import { writeFileSync } from 'node:fs';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
+
+/** The password is "test". */
+const htpasswd = 'test:$apr1$H6uskkkW$IgXLP6ewTrSuBkTrqE8wj/\n';
+const login = { headers: { authorization: `Basic ${btoa('test:test')}` } };
 
 describe('routes', function () {
   this.timeout(180_000);
@@ -61,6 +66,31 @@ describe('routes', function () {
       .and.include(taken);
     const status = await enxame('status');
     expect([status.code, status.stdout.replace(/\s+/g, ' ').includes(taken)]).to.deep.equal([1, true]);
+  });
+
+  it("keep Traefik's entry points and middlewares after its service is removed", async () => {
+    const input = '[http.middlewares.login.basicAuth]\nusersFile = "/etc/users"\n';
+    await cluster.docker(['config', 'create', 'dynamic.toml', '-'], { input });
+    const traefik = `service create -d --no-resolve-image --name traefik --replicas 0 --config dynamic.toml
+      -l traefik.http.middlewares.frames.headers.frameDeny=true traefik:3 --providers.file.filename=/dynamic.toml
+      --entrypoints.plain.address=:80 --entrypoints.plain.http.redirections.entrypoint.to=tls
+      --entrypoints.tls.address=:443 --entrypoints.tls.http.tls --entrypoints.tls.http.middlewares=login@file,frames@swarm`;
+    await cluster.docker(traefik.split(/\s+/));
+    const enable = async (...more: string[]) =>
+      (await enxame('gateway', 'enable', '--traefik-labels', ...more)).stdout;
+    expect(await enable('--dry-run')).to.match(/^Not served: service legacy.*the file is unknown/m);
+    expect((await enxame('gateway', 'traefik')).stdout).to.include('No Traefik options');
+    writeFileSync(`${cluster.stateDir}/users`, htpasswd);
+    expect(await enable('--traefik-config', `${cluster.stateDir}/users`)).to.match(/ legacy +HTTPS$/m);
+    await cluster.docker(['service', 'rm', 'traefik']);
+    await gateway.until('http://legacy.localhost/', 301);
+    await gateway.until('https://legacy.localhost/', 401);
+    expect(
+      (await gateway.until('https://legacy.localhost/', 200, login)).headers['x-frame-options'],
+    ).to.equal('DENY');
+    const changed = await enxame('gateway', 'traefik', '--set', 'entryPoints.tls.http.middlewares=frames');
+    expect(changed.stdout).to.include('usersFiles.users=(hidden)');
+    await gateway.until('https://legacy.localhost/');
   });
 
   it('are served only by the labelled nodes, and by none while the gateway is disabled', async () => {

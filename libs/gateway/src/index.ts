@@ -5,9 +5,20 @@ export { gatewayFiles, routeOfBackend, taskOfServer } from './haproxy/names.js';
 export { filesOf, renderGateway } from './haproxy/render.js';
 export type { Declaration, DeclaredRoute } from './labels/declaration.js';
 export { gatewayLabels, httpLabel, isOwnRoute, portLabel } from './labels/own-labels.js';
+export { publicPortOf } from './labels/traefik-entry-points.js';
+export { parseHtpasswd } from './labels/traefik-middlewares.js';
+export { isKeptOption, traefikSetup, widestSetup, type TraefikConfig } from './labels/traefik-setup.js';
+export { borrowedMiddlewares, serviceNameIn } from './table/definitions.js';
 export { hasTraefikLabels } from './labels/traefik-labels.js';
 export { hostsOf, matchersOf, requires, wildcardOf } from './rules/match.js';
-export { addressRange } from './rules/values.js';
-export { serviceNameIn, type RouteStatus, type ServiceRoutes } from './table/resolve.js';
+export { addressRange, attempt, quoted } from './rules/values.js';
+export { type RouteStatus, type ServiceRoutes } from './table/resolve.js';
 export { RouteTable } from './table/route-table.js';
-export { claimedAtMs, declarationOf, routeClaimsAfter, ruleClaims } from './table/service-facts.js';
+export {
+  claimedAtMs,
+  declarationOf,
+  originOf,
+  routeClaimsAfter,
+  ruleClaims,
+  type Reading,
+} from './table/service-facts.js';

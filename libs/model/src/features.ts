@@ -22,6 +22,7 @@ export const features = {
   rollouts: '0.4.0',
   autoscaling: '0.4.0',
   'depends-on': '0.4.0',
+  sites: '0.5.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

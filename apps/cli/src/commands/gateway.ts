@@ -1,7 +1,10 @@
 /** Commands for the HTTPS gateway. */
 import { disableGateway, enableGateway, listRoutes, showGateway } from '../gateway/routes.js';
+import { showOrChangeTraefik } from '../gateway/traefik.js';
 import type { CliCommand } from './command.js';
 import { addCertificateCommands } from './gateway-certificates.js';
+
+const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
 
 export function addGatewayCommands(program: CliCommand): void {
   program
@@ -17,8 +20,22 @@ export function addGatewayCommands(program: CliCommand): void {
   gateway
     .command('enable')
     .description('Enable the gateway and change its settings. Omitted settings keep their values')
-    .option('--traefik-labels', "Serve the routes defined by services' Traefik labels")
+    .option(
+      '--traefik-labels',
+      "Serve the routes defined by services' Traefik labels, and copy the options that they need from Traefik's service",
+    )
     .option('--no-traefik-labels', 'Ignore Traefik labels')
+    .option(
+      '--traefik-config <path>',
+      "Also read this YAML, TOML or htpasswd file of Traefik's, or a directory. Can be repeated",
+      repeated,
+    )
+    .option(
+      '--traefik-service <name>',
+      "Read Traefik's options from this service, instead of finding it by its image",
+    )
+    .option('--dry-run', 'Show which Traefik routers would work, and change nothing')
+    .option('--force', 'Accept Traefik labels that reach outside the stacks of a limited token')
     .option(
       '--trusted-peers <ranges>',
       'Trust X-Forwarded-* headers from these comma-separated addresses and CIDR ranges. Use "none" to clear the list',
@@ -49,6 +66,16 @@ export function addGatewayCommands(program: CliCommand): void {
     .option('--json', 'Print JSON', false)
     .example('enxame gateway status')
     .action(showGateway);
+
+  gateway
+    .command('traefik')
+    .description("Show or change the options copied from Traefik's configuration")
+    .option('--set <option=value>', 'Add or replace an option. Can be repeated', repeated)
+    .option('--unset <option>', 'Remove an option and all options below it. Can be repeated', repeated)
+    .option('--json', 'Print JSON', false)
+    .example('enxame gateway traefik')
+    .example('enxame gateway traefik --set entryPoints.websecure.http.middlewares=office@file')
+    .action(showOrChangeTraefik);
 
   addCertificateCommands(gateway);
 }

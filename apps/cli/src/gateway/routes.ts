@@ -1,14 +1,14 @@
 /** `enxame routes`, and `enxame gateway enable`, `disable` and `status`. */
 import type { Operations } from '#libs/api-client';
+import { invalidArgument } from '#libs/model';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { aligned } from '../status/screen.js';
+import { importLines, importTraefik, shownRule, type ImportOptions } from './traefik.js';
 
 type RouteList = Operations['listRoutes']['response'];
 type Route = RouteList['items'][number];
 type Gateway = Operations['getGateway']['response'];
-
-const ruleWidthMax = 70;
 
 export async function listRoutes(service: string | undefined, { json }: { json: boolean }): Promise<void> {
   const list = await apiClient().call('listRoutes', { query: { service } });
@@ -48,10 +48,6 @@ export function routeLines({ items, problems, ignoredTraefikServices: ignored }:
   ];
 }
 
-function shownRule({ name, rule }: Route): string {
-  return rule.length > ruleWidthMax ? `${rule.slice(0, ruleWidthMax - 3)}...` : rule || name;
-}
-
 function shownState({ state, tasks }: Route): string {
   if (state === 'active' && tasks > 0) return `active (${tasks} ${tasks === 1 ? 'task' : 'tasks'})`;
   return state.replace('-', ' ');
@@ -66,13 +62,25 @@ function shownCertificate({ certificates }: Route): string {
     : `${first.issuer}, expires ${first.expiresAt.slice(0, 10)}`;
 }
 
-type GatewayOptions = Operations['updateGateway']['request']['body'] & { json: boolean };
+type GatewayOptions = Operations['updateGateway']['request']['body'] & ImportOptions & { json: boolean };
 
-export async function enableGateway({ json, ...change }: GatewayOptions): Promise<void> {
-  printGateway(await apiClient().call('updateGateway', { body: { ...change, enabled: true } }), json);
-  if (json || !change.traefikLabels) return;
-  console.log();
-  await listRoutes(undefined, { json });
+export async function enableGateway(options: GatewayOptions): Promise<void> {
+  const { json, traefikConfig, traefikService, dryRun, ...change } = options;
+  const hasSource = traefikConfig !== undefined || traefikService !== undefined;
+  if (hasSource) change.traefikLabels ??= true;
+  if ((hasSource || dryRun) && !change.traefikLabels)
+    throw invalidArgument(
+      '--traefik-config, --traefik-service and --dry-run work only with --traefik-labels',
+    );
+  // Traefik's options come first, so that no route opens without the middlewares of its entry point.
+  const traefik = change.traefikLabels ? await importTraefik(options) : undefined;
+  const gateway = dryRun
+    ? undefined
+    : await apiClient().call('updateGateway', { body: { ...change, enabled: true } });
+  if (json) return printJson({ ...gateway, traefik });
+  if (gateway) printGateway(gateway, false);
+  else console.log('Dry run: nothing was changed.');
+  if (traefik) console.log(['', ...importLines(traefik)].join('\n'));
 }
 
 export async function disableGateway({ json }: { json: boolean }): Promise<void> {

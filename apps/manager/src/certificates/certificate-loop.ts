@@ -16,7 +16,7 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { clockToken, configToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import type { Clock } from '../clock.js';
-import { settingsTable } from '../gateway/gateway-settings.js';
+import { settingsTable, traefikTable } from '../gateway/gateway-settings.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { AcmeQueue } from './acme-queue.js';
 import { planCertificates, type CertificatePlan } from './certificate-plan.js';
@@ -35,7 +35,13 @@ import { sitesIn } from './sites.js';
 /** Certificates expire, and orders fall due, without any change of the store. */
 const planEveryMs = 60_000;
 const ordersEveryMs = 2_000;
-const watchedTables = new Set<string>(['secrets', settingsTable.name, acmeTable.name, certificateTable.name]);
+const watchedTables = new Set<string>([
+  'secrets',
+  settingsTable.name,
+  traefikTable.name,
+  acmeTable.name,
+  certificateTable.name,
+]);
 
 function affectsPlan({ table, before, after }: AppliedChange): boolean {
   if (table === 'services') return !isDeepStrictEqual(before?.spec.Labels ?? {}, after?.spec.Labels ?? {});

@@ -1,26 +1,48 @@
 /** The route table of a view of the store. */
-import { routeClaimsAfter, RouteTable } from '#libs/gateway';
-import type { Change, ClusterView, Service, ServiceSpec, TableView } from '#libs/model';
+import { routeClaimsAfter, RouteTable, traefikSetup, widestSetup, type Reading } from '#libs/gateway';
+import {
+  remembered,
+  type Change,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type TableView,
+} from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import { gatewaySettings } from './gateway-settings.js';
+import { gatewaySettings, traefikConfig, type KeptTraefik, type Settings } from './gateway-settings.js';
+
+export type Routes = Omit<RouteTable, 'set' | 'settle'>;
+
+const readings = remembered(({ readsTraefikLabels }: Settings) =>
+  remembered((config: KeptTraefik): Reading => ({ readsTraefikLabels, traefik: traefikSetup(config) })),
+);
+
+/** The same object until a setting changes. */
+export function readingOf(view: ClusterView): Reading {
+  return readings(gatewaySettings(view))(traefikConfig(view));
+}
+
+/** Includes the routes that only a later change of the gateway's settings would turn on. */
+export const widestReading: Reading = { readsTraefikLabels: true, traefik: widestSetup };
 
 export function newRouteTable(view: ClusterView): RouteTable {
-  const table = new RouteTable(gatewaySettings(view));
+  const table = new RouteTable(readingOf(view));
   for (const service of view.services.all()) table.set(service.id, service);
   table.settle();
   return table;
 }
 
-let last: { services: TableView<Service>; table: RouteTable } | undefined;
+const lastFor = remembered((reading: Reading): { table: RouteTable; services?: TableView<Service> } => ({
+  table: new RouteTable(reading),
+}));
 
 /**
- * The result depends only on the view, but it is one table that each call brings up to date, so do not keep it across an
- * `await`. A call costs one comparison per service, and real work only for those that changed.
+ * The result depends only on the arguments, but it is one table that each call brings up to date, so do not keep it across
+ * an `await`. A call costs one comparison per service, and real work only for those that changed.
  */
-export function routesIn(view: ClusterView): Omit<RouteTable, 'set' | 'settle'> {
+export function routesIn(view: ClusterView, reading = readingOf(view)): Routes {
   const { services } = view;
-  if (last?.table.readsTraefikLabels !== gatewaySettings(view).readsTraefikLabels)
-    last = { services, table: newRouteTable(view) };
+  const last = lastFor(reading);
   const { table } = last;
   if (last.services === services) return table;
   for (const service of services.all()) table.set(service.id, service);
@@ -38,7 +60,7 @@ export function routeClaimChanges(
   spec: ServiceSpec,
   nowMs: number,
 ): Change[] {
-  const routeClaims = routeClaimsAfter(service, spec, { ...gatewaySettings(view), nowMs });
+  const routeClaims = routeClaimsAfter(service, spec, readingOf(view), nowMs);
   if (isDeepStrictEqual(routeClaims, service.routeClaims)) return [];
   return [{ op: 'patch', table: 'services', id: service.id, fields: { routeClaims } }];
 }

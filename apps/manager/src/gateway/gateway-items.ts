@@ -3,10 +3,10 @@ import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } fro
 import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 import type { ItemKind } from '../sessions/index.js';
-import { newRouteTable } from './cluster-routes.js';
+import { newRouteTable, readingOf } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
-import { gatewaySettings, settingsId, settingsTable } from './gateway-settings.js';
+import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
 
 const servicesPerPart = 100;
 
@@ -21,9 +21,9 @@ export function gatewayItemKinds(): ItemKind[] {
       table.set(change.id, change.after);
       return table.settle();
     }
-    if (change.table !== settingsTable.name) return [];
+    if (change.table !== settingsTable.name && change.table !== traefikTable.name) return [];
     const before = table.serviceIds();
-    if (table.readsTraefikLabels !== gatewaySettings(view).readsTraefikLabels) table = newRouteTable(view);
+    if (table.reading !== readingOf(view)) table = newRouteTable(view);
     return [...before, ...table.serviceIds()];
   }
 
@@ -32,7 +32,7 @@ export function gatewayItemKinds(): ItemKind[] {
     ...gatewayAudience,
     // A new leader pauses between the IDs that it gets, so the table is built in parts.
     *ids(view) {
-      table = new RouteTable(gatewaySettings(view));
+      table = new RouteTable(readingOf(view));
       for (const service of view.services.all()) {
         table.set(service.id, service);
         table.settle();

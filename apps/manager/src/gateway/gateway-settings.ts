@@ -1,5 +1,5 @@
 /** What `enxame gateway enable` and `disable` store. A cluster that has run neither has no row. */
-import type { GatewaySettings } from '#libs/gateway';
+import type { GatewaySettings, TraefikConfig } from '#libs/gateway';
 import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
 
 export interface Settings extends GatewaySettings {
@@ -22,4 +22,19 @@ const defaults: Settings = {
 
 export function gatewaySettings(view: ClusterView): Readonly<Settings> {
   return settingsTable.rows(view).get(settingsId) ?? defaults;
+}
+
+export interface KeptTraefik extends TraefikConfig {
+  /** Some options came from the user, so reading Traefik's service again would lose them. */
+  isEdited: boolean;
+}
+
+export const traefikTable = new FeatureTable<ObjectMeta & KeptTraefik & { id: string }>({
+  name: 'sites/traefik',
+});
+
+const noTraefik: KeptTraefik = { options: {}, isEdited: false };
+
+export function traefikConfig(view: ClusterView): Readonly<KeptTraefik> {
+  return traefikTable.rows(view).get(settingsId) ?? noTraefik;
 }

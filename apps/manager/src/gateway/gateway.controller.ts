@@ -6,9 +6,16 @@ import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { storeToken } from '../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
 import { gatewayNodes } from './gateway-nodes.js';
-import { gatewaySettings, settingsId, settingsTable, type Settings } from './gateway-settings.js';
+import {
+  gatewaySettings,
+  settingsId,
+  settingsTable,
+  traefikConfig,
+  type Settings,
+} from './gateway-settings.js';
 import { GatewayChangeDto, GatewayDto, RouteListDto, RouteQueryDto } from './gateway.dto.js';
 import { countIgnoredTraefikServices, gatewayProblems, presentRoutes } from './route-list.js';
+import { uncheckedLabels } from './traefik/unchecked-labels.js';
 
 const trustedPeersMax = 1_000;
 
@@ -78,6 +85,12 @@ function changed(view: ClusterView, change: GatewayChangeDto): Settings {
   if (expectsProxyProtocol && trustedPeers.length === 0)
     throw invalidArgument(
       "the PROXY protocol is accepted only from trusted peers: give your load balancer's addresses with --trusted-peers",
+    );
+  const needsReview = change.traefikLabels && !before.readsTraefikLabels && !change.force;
+  const unchecked = needsReview ? uncheckedLabels(view, traefikConfig(view)) : [];
+  if (unchecked.length > 0)
+    throw invalidArgument(
+      `some Traefik labels reach outside their stacks. Remove them, or accept them with --force:\n${unchecked.join('\n')}`,
     );
   return {
     isEnabled: change.enabled ?? before.isEnabled,

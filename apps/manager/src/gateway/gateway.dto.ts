@@ -91,4 +91,9 @@ export class GatewayChangeDto {
   @Field(['string'], { optional: true, description: descriptions.trustedPeers }) trustedPeers?: string[];
   @Field('boolean', { optional: true, description: descriptions.proxyProtocol }) proxyProtocol?: boolean;
   @Field('boolean', { optional: true, description: descriptions.accessLog }) accessLog?: boolean;
+  @Field('boolean', {
+    optional: true,
+    description: "Turn on Traefik labels even if some in a limited token's stacks reach outside those stacks",
+  })
+  force?: boolean;
 }

@@ -1,6 +1,7 @@
 /** The HTTPS gateway's routes and settings. `libs/gateway` reads the labels, and `gateway-items.ts` tells the nodes. */
 import { Module } from '@nestjs/common';
 import { GatewayController } from './gateway.controller.js';
+import { TraefikController } from './traefik/traefik.controller.js';
 
-@Module({ controllers: [GatewayController] })
+@Module({ controllers: [GatewayController, TraefikController] })
 export class GatewayModule {}

@@ -1,5 +1,13 @@
 /** Routes and the gateway's settings through the real controllers, and what the leader makes of them for the nodes. */
-import type { AssignmentItem, Change, Node, NodeId, ServiceId, TaskId } from '#libs/model';
+import {
+  supportedFeatures,
+  type AssignmentItem,
+  type Change,
+  type Node,
+  type NodeId,
+  type ServiceId,
+  type TaskId,
+} from '#libs/model';
 import { expect } from 'chai';
 import { stackLabel } from '../api/routing/index.js';
 import { managerId, workerId } from '../api/testing/test-api.js';
@@ -80,7 +88,7 @@ describe('the gateway on a manager', function () {
     api = await new TokenApi().start();
     const [admin, deployer] = [await api.token('admin'), await api.token('deployer')];
     tokens = { admin, deployer, shop: await api.token('deployer', { stacks: ['shop'] }) };
-    for (const id of [managerId, workerId]) await changeNode(id, { features: ['api-tokens', 'gateway'] });
+    for (const id of [managerId, workerId]) await changeNode(id, { features: [...supportedFeatures] });
   });
   after(() => api.close());
   afterEach(async () => {
@@ -216,6 +224,23 @@ describe('the gateway on a manager', function () {
         expect([status, message], reason).to.satisfy(() => status === 403 && message?.includes(reason));
       }
       expect((await deploy('web', auth('http://127.1/'), tokens.deployer)).status).to.equal(403);
+    });
+
+    it('checks Traefik labels that have no effect yet, and reviews older ones before they do', async () => {
+      await configure({ traefikLabels: false });
+      const taking = router('Host(`x.cdn.test`)');
+      const dormant = [
+        taking,
+        { ...taking, 'traefik.enable': '' },
+        { ...taking, 'traefik.http.routers.r.entrypoints': 'later' },
+      ];
+      for (const labels of dormant)
+        expect((await deploy('shop_web', labels, tokens.shop)).status).to.equal(403);
+      await deploy('shop_web', taking);
+      expect((await configure({ traefikLabels: true })).text).to.include(
+        'shop_web, whose Traefik labels route x.cdn.test',
+      );
+      expect((await configure({ traefikLabels: true, force: true })).status).to.equal(200);
     });
 
     it('allows its own names, and whatever an admin gave the service', async () => {

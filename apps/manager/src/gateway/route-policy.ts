@@ -12,11 +12,11 @@ import {
   type Declaration,
   type DeclaredRoute,
   type ForwardAuth,
+  type Reading,
 } from '#libs/gateway';
 import type { ClusterView, ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import { routesIn } from './cluster-routes.js';
-import { gatewaySettings } from './gateway-settings.js';
+import { readingOf, routesIn, widestReading, type Routes } from './cluster-routes.js';
 
 /** What a token that is limited to stacks has. */
 export interface RouteScope {
@@ -26,12 +26,22 @@ export interface RouteScope {
 
 /** Continues the sentence "the token may not ...". Undefined: the spec is allowed. */
 export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: RouteScope): string | undefined {
-  const { readsTraefikLabels } = gatewaySettings(view);
-  const wanted = declarationOf(spec, readsTraefikLabels);
-  const stored = declarationOf(
-    view.serviceByName(spec.Name)?.spec ?? { ...spec, Labels: {} },
-    readsTraefikLabels,
+  const before = view.serviceByName(spec.Name)?.spec;
+  // Labels that have no effect today are checked too, because an admin may turn them on later.
+  return (
+    refusalIn(view, readingOf(view), { spec, before }, scope) ??
+    refusalIn(view, widestReading, { spec, before }, scope)
   );
+}
+
+export function refusalIn(
+  view: ClusterView,
+  reading: Reading,
+  { spec, before }: { spec: ServiceSpec; before?: ServiceSpec },
+  scope: RouteScope | undefined,
+): string | undefined {
+  const wanted = declarationOf(spec, reading);
+  const stored = declarationOf(before ?? { ...spec, Labels: {} }, reading);
   const known = forwardAuthsOf(stored).map(({ address }) => address);
   for (const { address } of forwardAuthsOf(wanted).filter((auth) => !known.includes(auth.address))) {
     const name = serviceNameIn(address);
@@ -43,10 +53,11 @@ export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: Route
   }
   if (scope === undefined || wanted.routes.length + wanted.middlewares.size + wanted.services.size === 0)
     return undefined;
+  const table = routesIn(view, reading);
   return (
     targetRefusal(wanted, stored) ??
-    hostRefusal(view, wanted, stored, scope) ??
-    definitionRefusal(view, wanted, scope)
+    hostRefusal(table, wanted, stored, scope) ??
+    definitionRefusal(table, wanted, scope)
   );
 }
 
@@ -68,7 +79,7 @@ function targetRefusal(wanted: Declaration, stored: Declaration): string | undef
 }
 
 function hostRefusal(
-  view: ClusterView,
+  table: Routes,
   wanted: Declaration,
   stored: Declaration,
   scope: RouteScope,
@@ -89,7 +100,7 @@ function hostRefusal(
   const wildcard = [...names].find((name) => name.startsWith('*'));
   if (wildcard) return `route the wildcard ${wildcard}, which could match the host names of other stacks`;
   if (names.size === 0) return undefined;
-  const foreign = [...routesIn(view).all()].flatMap(({ service }) =>
+  const foreign = [...table.all()].flatMap(({ service }) =>
     scope.hasService(service.id) ? [] : service.routes,
   );
   const matchers = foreign.flatMap((route) => route.rules).flatMap(({ match }) => matchersOf(match));
@@ -115,8 +126,7 @@ function domainsIn(pattern: string): string[] {
 }
 
 /** Defining a name that another stack's router looks up would close that route, or replace its password. */
-function definitionRefusal(view: ClusterView, wanted: Declaration, scope: RouteScope): string | undefined {
-  const table = routesIn(view);
+function definitionRefusal(table: Routes, wanted: Declaration, scope: RouteScope): string | undefined {
   for (const [noun, field] of [
     ['middleware', 'middlewares'],
     ['service', 'services'],

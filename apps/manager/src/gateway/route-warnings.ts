@@ -2,7 +2,8 @@
 import { hasTraefikLabels, httpLabel, isOwnRoute } from '#libs/gateway';
 import type { ClusterView, ServiceSpec } from '#libs/model';
 import { routesIn } from './cluster-routes.js';
-import { gatewaySettings } from './gateway-settings.js';
+import { gatewaySettings, traefikConfig } from './gateway-settings.js';
+import { sharedMiddlewares } from './traefik/kept-config.js';
 
 const gatewayPorts = [80, 443];
 
@@ -24,6 +25,7 @@ export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, 
       return isOwnRoute(status) ? status.error : `router ${status.name} is not served: ${status.error}`;
     }),
     ...(table.factsOf(service.id)?.warnings ?? []),
+    ...staleCopyWarnings(service.spec, view),
     ...conflicts.map(
       ({ port, spec }) =>
         `service ${spec.Name} publishes port ${port}, so the gateway cannot serve routes on that port`,
@@ -31,5 +33,17 @@ export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, 
     ...(!isEnabled && routes.length > 0
       ? ['the gateway is disabled. Run "enxame gateway enable" to serve the routes']
       : []),
+  ];
+}
+
+function staleCopyWarnings(spec: ServiceSpec, view: ClusterView): string[] {
+  const { service, options } = traefikConfig(view);
+  if (
+    service?.name !== spec.Name ||
+    sharedMiddlewares(spec).every(([name, value]) => options[name] === value)
+  )
+    return [];
+  return [
+    `the cluster's copy of this service's middlewares is out of date. Before you remove the service, run "enxame gateway enable --traefik-service ${spec.Name}"`,
   ];
 }

@@ -264,6 +264,8 @@ export interface GatewayChange {
   proxyProtocol?: boolean;
   /** Whether each gateway logs a JSON line for each request */
   accessLog?: boolean;
+  /** Turn on Traefik labels even if some in a limited token's stacks reach outside those stacks */
+  force?: boolean;
 }
 
 export interface GatewayProblem {
@@ -676,6 +678,49 @@ export interface TokenList {
   items: Array<Token>;
 }
 
+export interface Traefik {
+  /** The service that the options were read from */
+  service?: string;
+  /** The options that routes depend on, named like Traefik's flags. Credentials are hidden */
+  options: Record<string, string>;
+  /** The routers as they are once Traefik's service is removed */
+  routers: Array<TraefikRouter>;
+  warnings: Array<string>;
+}
+
+export interface TraefikChange {
+  /** Options to add or replace */
+  set?: Record<string, string>;
+  /** Options to remove, with all options below them */
+  unset?: Array<string>;
+}
+
+export interface TraefikFile {
+  /** The file's name, without its directory */
+  name: string;
+  text: string;
+}
+
+export interface TraefikImport {
+  /** The name or ID of Traefik's service. By default, it is found by its image */
+  service?: string;
+  /** YAML, TOML and htpasswd files that are not Docker configs */
+  files?: Array<TraefikFile>;
+  /** Return the result without storing it */
+  dryRun?: boolean;
+}
+
+export interface TraefikRouter {
+  name: string;
+  rule: string;
+  /** The service whose labels define the router */
+  service: string;
+  /** `http`, `https` or both. Empty if the router has an error or only redirects to HTTPS */
+  schemes: Array<string>;
+  /** Why the router is not served */
+  error?: string;
+}
+
 export interface Traffic {
   requestsPerSecond: number;
   /** The number of requests per second that got a 5xx status or no response */
@@ -890,6 +935,25 @@ export interface Operations {
   getGatewayCa: {
     request: object;
     response: GatewayCa;
+  };
+  /** Get the options that the cluster keeps from Traefik's configuration */
+  getTraefik: {
+    request: object;
+    response: Traefik;
+  };
+  /** Change the options that the cluster keeps from Traefik's configuration */
+  updateTraefik: {
+    request: {
+      body: TraefikChange;
+    };
+    response: Traefik;
+  };
+  /** Read Traefik's configuration, and keep the options that routes depend on */
+  importTraefik: {
+    request: {
+      body: TraefikImport;
+    };
+    response: Traefik;
   };
   /** Get the gateway's settings */
   getGateway: {
@@ -1199,6 +1263,9 @@ export const routes = {
   getAcme: ['GET', '/enxame/v1/gateway/acme'],
   setAcme: ['PUT', '/enxame/v1/gateway/acme'],
   getGatewayCa: ['GET', '/enxame/v1/gateway/ca'],
+  getTraefik: ['GET', '/enxame/v1/gateway/traefik'],
+  updateTraefik: ['PATCH', '/enxame/v1/gateway/traefik'],
+  importTraefik: ['PUT', '/enxame/v1/gateway/traefik'],
   getGateway: ['GET', '/enxame/v1/gateway'],
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
   createLoginLink: ['POST', '/enxame/v1/login-links'],

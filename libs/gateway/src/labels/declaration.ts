@@ -4,10 +4,31 @@ import type { Parsed } from '../rules/values.js';
 
 export type TargetOptions = Omit<Target, 'serviceId' | 'holds' | 'splits'>;
 
-export type Step = Middleware | { kind: 'chain'; names: string[] };
+export type Labels = Readonly<Record<string, string>>;
+
+/** A middleware, or something that the route table turns into middlewares. */
+export type Step =
+  | Middleware
+  | { kind: 'chain'; names: string[] }
+  | { kind: 'allowed-hosts'; hosts: string[] };
+
+/** The place of a service in the cluster, which decides what the names in its labels refer to. */
+export interface Origin {
+  name: string;
+  stack?: string;
+  /** The DNS aliases that the service has on each of its networks. */
+  networks: { id: string; aliases: string[] }[];
+}
 
 export interface DeclaredRoute extends Omit<Route, 'middlewares' | 'target' | 'isClosed'> {
+  /** A request passes these three lists in this order. */
+  steps?: Step[];
+  entryPointMiddlewares?: string[];
   middlewares: string[];
+  /** Traefik also served this HTTP route over HTTPS if its entry point had TLS, which is unknown. */
+  mayServeHttps?: true;
+  /** The error is about something that may restrict access. */
+  hasBrokenGuard?: true;
   /** This service itself, or the name of a Traefik service. Absent: `noop@internal`. */
   target?: TargetOptions | string;
   /** Why it cannot be served. */

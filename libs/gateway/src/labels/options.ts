@@ -4,6 +4,8 @@ import { attempt, flag, quoted } from '../rules/values.js';
 
 interface Option {
   label: string;
+  /** What messages call it. */
+  noun: string;
   /** What follows the prefix, as it was written. */
   name: string;
   value: string;
@@ -18,11 +20,12 @@ export class Options {
     this.#all = all;
   }
 
-  static of(labels: Readonly<Record<string, string>>): Options {
+  static of(labels: Readonly<Record<string, string>>, noun = 'label'): Options {
     const entries = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1));
     return new Options(
       entries.map(([label, value]) => ({
         label,
+        noun,
         name: label,
         value: value.trim(),
         state: { isRead: false },
@@ -40,6 +43,11 @@ export class Options {
       `${name.toLowerCase()}.`.startsWith(`${prefix.toLowerCase()}.`),
     );
     return new Options(inside.map((option) => ({ ...option, name: option.name.slice(prefix.length + 1) })));
+  }
+
+  /** The options with a matching name, except those that are switched off. */
+  matching(pattern: RegExp): Options {
+    return new Options(this.#all.filter(({ name, value }) => pattern.test(name) && value !== 'false'));
   }
 
   /** By the next part of their names, which the user chose: each router, say. */
@@ -79,7 +87,9 @@ export class Options {
   /** All options, also those with empty values. */
   each<T>(parse: (name: string, value: string) => T): T[] {
     this.ignore();
-    return this.#all.map((option) => parsed(option, () => parse(option.name, option.value)));
+    return this.#all
+      .filter(({ name, value }) => name || value)
+      .map((option) => parsed(option, () => parse(option.name, option.value)));
   }
 
   /** Accepts options that need no effect here. Without names: all of them. */
@@ -89,7 +99,9 @@ export class Options {
   }
 
   unreadLabels(): string[] {
-    return this.#all.filter(({ state }) => !state.isRead).map(({ label }) => shownLabel(label));
+    return this.#all
+      .filter(({ state, value }) => !state.isRead && value !== '')
+      .map(({ label }) => shownLabel(label));
   }
 }
 
@@ -97,8 +109,8 @@ function shownLabel(label: string): string {
   return /^[!-~]{1,200}$/.test(label) ? label : quoted(label);
 }
 
-function parsed<T>({ label }: Option, parse: () => T): T {
+function parsed<T>({ label, noun }: Option, parse: () => T): T {
   const { value, error } = attempt(parse);
-  if (error !== undefined) throw invalidArgument(`invalid label ${shownLabel(label)}: ${error}`);
+  if (error !== undefined) throw invalidArgument(`invalid ${noun} ${shownLabel(label)}: ${error}`);
   return value;
 }

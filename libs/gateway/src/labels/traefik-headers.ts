@@ -58,7 +58,12 @@ export function parseHeaders(options: Options): Step[] {
   options.ignore('sslProxyHeaders', 'hostsProxyHeaders');
   const isTemporary = options.isOn('sslTemporaryRedirect');
   const redirect: Step = { kind: 'redirect-scheme', scheme: 'https', isPermanent: !isTemporary };
+  const hosts = options.get(
+    'allowedHosts',
+    listOf((host) => host.toLowerCase()),
+  );
   return [
+    ...(hosts ? [{ kind: 'allowed-hosts' as const, hosts }] : []),
     ...(options.isOn('sslRedirect') || isTemporary ? [redirect] : []),
     ...cors(options),
     {

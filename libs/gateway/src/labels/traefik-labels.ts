@@ -1,6 +1,6 @@
 /** Traefik's labels for Swarm services. Nothing here refuses a spec: a mistake disables one router, with the reason. */
 import { invalidArgument } from '#libs/model';
-import type { HealthCheck, Scheme, StickyCookie } from '../contract.js';
+import type { HealthCheck, StickyCookie } from '../contract.js';
 import { digest } from '../haproxy/text.js';
 import { hostsOf } from '../rules/match.js';
 import { parseRule } from '../rules/rule-parser.js';
@@ -19,33 +19,53 @@ import {
   simpleName,
   type Parsed,
 } from '../rules/values.js';
-import { longTimeoutMs, type Declaration, type DeclaredRoute, type TargetOptions } from './declaration.js';
+import {
+  longTimeoutMs,
+  type Declaration,
+  type DeclaredRoute,
+  type Labels,
+  type TargetOptions,
+} from './declaration.js';
 import { Options } from './options.js';
-import { parseMiddleware, reference } from './traefik-middlewares.js';
+import { bindingsOf, routerPriority, type Binding } from './traefik-entry-points.js';
+import { parseMiddleware, reference, requireNoUnreadGuard } from './traefik-middlewares.js';
+import {
+  defaultRuleOf,
+  meetsConstraints,
+  normalizedName,
+  requireOpenTls,
+  type TraefikSetup,
+} from './traefik-setup.js';
 
-/** Entry points are defined in Traefik's own configuration, so only the customary names can be understood. */
-const entryPoints: Record<Scheme, RegExp> = {
-  http: /^(?:web|http|web-?insecure|insecure|web-http)$/i,
-  https: /^(?:web-?secured?|https|secure|web-https)$/i,
-};
+/** Unsupported or misspelled options of a router that may decide who gets in. */
+const routerGuards = /^(?:mid|entry|parentRefs|tls\.(?:option|client))|auth|allow|whitelist/i;
+const version1Guards = /^(?:[^.]+\.)?frontend\.(?:auth|whitelist)/i;
 const defaultTarget: TargetOptions = { protocol: 'http', timeoutMs: longTimeoutMs };
 
 export function hasTraefikLabels(labels: Readonly<Record<string, string>>): boolean {
   return Object.keys(labels).some((label) => /^traefik\./i.test(label));
 }
 
-export function traefikDeclaration(
-  serviceName: string,
-  labels: Readonly<Record<string, string>>,
-): Declaration {
+export function traefikDeclaration(serviceName: string, labels: Labels, setup: TraefikSetup): Declaration {
   const all = Options.of(labels).below('traefik');
   const declaration: Declaration = { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
   const { warnings } = declaration;
-  if (attempt(() => all.isOn('enable')).value !== true) {
+  const isImplied = setup.isExposedByDefault && !all.below('http').isEmpty;
+  if (attempt(() => all.get('enable', flag) ?? isImplied).value !== true) {
     if (!/^false$/i.test(all.get('enable', String) ?? '') && !all.below('http').isEmpty)
       warnings.push(
         'the Traefik labels are ignored because the service does not have the label traefik.enable=true',
       );
+    return declaration;
+  }
+  const selection = attempt(() => meetsConstraints(setup, labels));
+  if (selection.value === false) {
+    declaration.routes.push(
+      brokenRoute(
+        `${normalizedName(serviceName)}@swarm`,
+        `the service does not meet Traefik's constraints ${quoted(setup.constraints ?? '')}`,
+      ),
+    );
     return declaration;
   }
   // The gateway reaches every task directly, on any network.
@@ -59,22 +79,31 @@ export function traefikDeclaration(
   for (const [name, options] of all.below('http.middlewares').groups())
     declaration.middlewares.set(
       name,
-      read(options, () => parseMiddleware(options)),
+      read(options, () => parseMiddleware(options, setup.usersFiles)),
     );
   for (const [name, options] of all.below('http.services').groups())
     declaration.services.set(
       name,
       read(options, () => parseService(name, options, serviceName)),
     );
-  const defaultName = serviceName.replace(/[^a-z0-9]+/gi, '-');
   const routers = all.below('http.routers').groups();
   const isForHttp = declaration.services.size > 0 || (all.below('tcp').isEmpty && all.below('udp').isEmpty);
-  if (routers.length === 0 && isForHttp && declaration.services.size <= 1)
-    routers.push([defaultName, Options.of({})]);
+  const context: RouterContext = {
+    setup,
+    defaultRule: () => defaultRuleOf(setup, serviceName, labels),
+    services: [...declaration.services.keys()],
+    warnings,
+    guardError: selection.error,
+  };
+  if (routers.length === 0 && isForHttp && declaration.services.size <= 1) {
+    routers.push([normalizedName(serviceName), Options.of({})]);
+    context.guardError ??= attempt(() => requireNoUnreadGuard(all, version1Guards)).error;
+  }
   for (const [name, options] of routers) {
-    const context = { defaultName, services: [...declaration.services.keys()], warnings };
     const { value, error } = read(options, () => parseRouter(name, options, context));
-    declaration.routes.push(value ?? brokenRoute(`${quoted(name).slice(1, -1)}@swarm`, error as string));
+    declaration.routes.push(
+      ...(value ?? [brokenRoute(`${quoted(name).slice(1, -1)}@swarm`, error as string)]),
+    );
   }
   warnings.push(
     ...all.unreadLabels().map((label) => `label ${label} is ignored: the gateway does not support it`),
@@ -87,18 +116,23 @@ export function brokenRoute(name: string, error: string): DeclaredRoute {
 }
 
 interface RouterContext {
-  defaultName: string;
+  setup: TraefikSetup;
+  defaultRule(): string;
+  /** Closes all routers of the service. */
+  guardError: string | undefined;
   /** The Traefik services in the same labels. */
   services: readonly string[];
   warnings: string[];
 }
 
-function parseRouter(name: string, options: Options, context: RouterContext): DeclaredRoute {
+function parseRouter(name: string, options: Options, context: RouterContext): DeclaredRoute[] {
+  const { setup } = context;
   if (!/^[\w-]{1,128}$/.test(name))
     throw invalidArgument('a router\'s name may contain only letters, digits, "-" and "_"');
-  const isVersion2 = options.get('ruleSyntax', oneOf('v2', 'v3', 'default')) === 'v2';
+  const syntax = options.get('ruleSyntax', oneOf('v2', 'v3', 'default'));
+  const isVersion2 = syntax ? syntax === 'v2' : setup.isVersion2;
   const parse = (text: string) => ({ text, match: parseRule(text, { isVersion2 }) });
-  const { text, match } = options.get('rule', parse) ?? parse(`Host(\`${context.defaultName}\`)`);
+  const { text, match } = options.get('rule', parse) ?? parse(context.defaultRule());
   // From here on, a mistake leaves the rule in place, so that a route with a password can be closed instead of dropped.
   const mistakes: string[] = [];
   const lenient = <T>(read: () => T): T | undefined => {
@@ -106,14 +140,13 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
     if (error !== undefined) mistakes.push(error);
     return value;
   };
-  const priority =
-    lenient(() => options.get('priority', integer(-(2 ** 63), 2 ** 63))) || Buffer.byteLength(text);
+  const priority = lenient(() => options.get('priority', routerPriority)) || Buffer.byteLength(text);
   const tls = options.below('tls');
-  const schemes = schemesOf(
-    options.get('entryPoints', listOf(String)),
-    lenient(() => tls.isPresent()) ?? true,
-    context.warnings,
-  );
+  const entryPoints = options.get('entryPoints', listOf(String));
+  const hasTls = lenient(() => tls.isPresent()) ?? true;
+  const bindings: Binding[] = setup.ignoresEntryPoints
+    ? [{ schemes: ['http', 'https'] }]
+    : bindingsOf({ entryPoints, hasTls, priority }, setup.entryPoints, context.warnings);
   const domains = tls.groups().filter(([group]) => /^domains\[\d+\]$/i.test(group));
   const more = domains.flatMap(([, domain]) =>
     ['main', 'sans'].flatMap((key) => lenient(() => domain.get(key, listOf(hostName))) ?? []),
@@ -125,35 +158,25 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
     mistakes.push(
       `the labels define several Traefik services; choose one with the label traefik.http.routers.${name}.service`,
     );
-  return {
-    name: `${name}@swarm`,
-    rules: [{ text: text.replace(/\s+/g, ' '), match, priority }],
-    schemes,
-    certificateNames: schemes.includes('https') ? [...new Set([...hostsOf(match), ...more])] : [],
-    middlewares: options.get('middlewares', listOf(reference)) ?? [],
-    ...(service !== 'noop@internal' && { target: service ?? context.services[0] ?? defaultTarget }),
-    ...(mistakes.length > 0 && { error: mistakes[0] }),
-  };
-}
-
-/** A router with `tls` answers only HTTPS. An entry point such as `websecure` is taken to have TLS by itself. */
-function schemesOf(names: string[] | undefined, hasTls: boolean, warnings: string[]): Scheme[] {
-  if (names === undefined) return [hasTls ? 'https' : 'http'];
-  const schemes = (['http', 'https'] as const).filter(
-    (scheme) => names.some((name) => entryPoints[scheme].test(name)) && (scheme === 'https' || !hasTls),
-  );
-  const unknown = names
-    .filter((name) => !entryPoints.http.test(name) && !entryPoints.https.test(name))
-    .map(quoted);
-  const known = 'the gateway has the entry points "web" (port 80) and "websecure" (port 443)';
-  if (schemes.length === 0)
-    throw invalidArgument(
-      unknown.length > 0
-        ? `unknown entry point ${unknown[0]}: ${known}`
-        : 'a router with TLS needs the entry point "websecure"',
-    );
-  warnings.push(...unknown.map((name) => `entry point ${name} is ignored: ${known}`));
-  return schemes;
+  const middlewares = options.get('middlewares', listOf(reference)) ?? [];
+  const ownTlsOptions = tls.get('options', String);
+  return bindings.map(({ prefix = '', tlsOptions, ...binding }) => {
+    const isSecure = binding.schemes.includes('https') || binding.mayServeHttps;
+    const { error: guardError = context.guardError } = attempt(() => {
+      requireNoUnreadGuard(options, routerGuards);
+      if (isSecure) requireOpenTls(setup, ownTlsOptions ?? tlsOptions);
+    });
+    return {
+      name: `${prefix}${name}@swarm`,
+      rules: [{ text: text.replace(/\s+/g, ' '), match, priority }],
+      ...binding,
+      certificateNames: isSecure ? [...new Set([...hostsOf(match), ...more])] : [],
+      middlewares,
+      ...(service !== 'noop@internal' && { target: service ?? context.services[0] ?? defaultTarget }),
+      ...(mistakes.length > 0 && { error: mistakes[0] }),
+      ...(guardError !== undefined && { error: guardError, hasBrokenGuard: true }),
+    };
+  });
 }
 
 function parseService(name: string, service: Options, serviceName: string): TargetOptions {

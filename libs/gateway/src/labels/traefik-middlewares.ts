@@ -4,6 +4,7 @@ import type { BasicAuth, ClientSource, ForwardAuth } from '../contract.js';
 import { compilePattern, compileReplacement, escapePattern } from '../rules/pattern.js';
 import {
   addressRange,
+  attempt,
   duration,
   integer,
   listOf,
@@ -46,7 +47,16 @@ const compressedTypes = [
 const urlPath = (text: string): string => percentEncoded(routePath(text.startsWith('/') ? text : `/${text}`));
 const byteCount = integer(0, Number.MAX_SAFE_INTEGER);
 
-const parsers: Record<string, (options: Options) => Step | Step[]> = {
+/** Unsupported options that may decide who gets in, by the type of middleware. */
+const guardOptions: Record<string, RegExp> = {
+  forwardauth: /\.(?:forwardBody|preserveRequestMethod|headerField|authResponse\w*)$/i,
+  ipallowlist: /./,
+  ipwhitelist: /./,
+};
+
+type UsersFiles = ReadonlyMap<string, string>;
+
+const parsers: Record<string, (options: Options, usersFiles: UsersFiles) => Step | Step[]> = {
   addprefix: (options) => ({ kind: 'add-prefix', prefix: options.require('prefix', urlPath) }),
   basicauth: basicAuth,
   buffering(options) {
@@ -59,7 +69,7 @@ const parsers: Record<string, (options: Options) => Step | Step[]> = {
       ...(responseBytesMax && { responseBytesMax }),
     };
   },
-  chain: (options) => ({ kind: 'chain', names: options.require('middlewares', listOf(reference)) }),
+  chain: (options) => ({ kind: 'chain', names: options.require('middlewares', listOf(plainText)) }),
   compress(options) {
     const types = listOf((type) => plainText(type).toLowerCase());
     const excluded = options.get('excludedContentTypes', types) ?? [];
@@ -105,7 +115,7 @@ export function reference(text: string): string {
   return plainText(text).replace(/@(?:swarm|docker)$/, '');
 }
 
-export function parseMiddleware(options: Options): Step[] {
+export function parseMiddleware(options: Options, usersFiles: UsersFiles): Step[] {
   const types = [...new Set(options.groups().map(([type]) => type.toLowerCase()))];
   const [type = ''] = types;
   if (types.length > 1)
@@ -114,7 +124,14 @@ export function parseMiddleware(options: Options): Step[] {
     );
   if (skippedTypes.includes(type)) return [];
   if (!Object.hasOwn(parsers, type)) throw invalidArgument(`the type ${quoted(type)} is not supported`);
-  return [parsers[type]?.(options.below(type)) ?? []].flat();
+  const steps = [parsers[type]?.(options.below(type), usersFiles) ?? []].flat();
+  requireNoUnreadGuard(options, guardOptions[type]);
+  return steps;
+}
+
+export function requireNoUnreadGuard(options: Options, pattern: RegExp | undefined): void {
+  const [label] = pattern ? options.matching(pattern).unreadLabels() : [];
+  if (label !== undefined) throw invalidArgument(`${label} is not supported, and may restrict access`);
 }
 
 function stripPrefix(sources: string[]): Step {
@@ -126,26 +143,48 @@ function replacementOf(options: Options, encode: (text: string) => string) {
   return options.require('regex', (source) => compileReplacement(source, template, encode));
 }
 
-function basicAuth(options: Options): BasicAuth {
-  if (options.get('usersFile', String))
-    throw invalidArgument('usersfile is not supported; list the users in the "users" option');
+function basicAuth(options: Options, usersFiles: UsersFiles): BasicAuth {
+  const inFile = options.get('usersFile', (path) => {
+    // A file that was given on the command line is known only by its base name.
+    const users = usersFiles.get(path) ?? usersFiles.get(path.replace(/^.*\//, ''));
+    if (users !== undefined) return parseUsers(users);
+    throw invalidArgument('the file is unknown. Read it with "enxame gateway enable --traefik-config PATH"');
+  });
   const userHeader = options.get('headerField', headerName);
   return {
     kind: 'basic-auth',
-    users: options.require('users', listOf(parseUser)),
+    users: inFile
+      ? [...inFile, ...(options.get('users', parseUsers) ?? [])]
+      : options.require('users', parseUsers),
     realm: options.get('realm', (realm) => plainText(realm.slice(0, 200))) ?? 'traefik',
     removesHeader: options.isOn('removeHeader'),
     ...(userHeader && { userHeader }),
   };
 }
 
+const parseUsers = listOf(parseUser);
+
+/** The users in an htpasswd file. Errors never repeat the file's text. */
+export function parseHtpasswd(text: string): BasicAuth['users'] {
+  const users = text.split('\n').flatMap((written, index) => {
+    const line = written.trim();
+    if (line === '' || line.startsWith('#')) return [];
+    const { value } = attempt(() => parseUser(line));
+    if (value) return value;
+    throw invalidArgument(`line ${index + 1} ${userForm}`);
+  });
+  if (users.length === 0) throw invalidArgument('the file lists no users');
+  return users;
+}
+
+const userForm =
+  'must have the form NAME:HASH, as printed by "htpasswd -nB NAME". The hash must be bcrypt (cost 15 or less), MD5 or SHA1';
+
 /** The message never repeats the value, which may be a password. */
 function parseUser(text: string): BasicAuth['users'][number] {
   const [, name, hash = ''] = /^([^:\p{Cc}]+):(.*)$/u.exec(text) ?? [];
   if (name !== undefined && passwordHash.test(hash)) return { name, hash };
-  throw invalidArgument(
-    'each user must have the form NAME:HASH, as printed by "htpasswd -nB NAME". The hash must be bcrypt (cost 15 or less), MD5 or SHA1. Write each $ as $$ in a Compose file, but nowhere else',
-  );
+  throw invalidArgument(`each user ${userForm}. Write each $ as $$ in a Compose file, but nowhere else`);
 }
 
 function forwardAuth(options: Options): ForwardAuth {

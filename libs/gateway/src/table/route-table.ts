@@ -2,8 +2,16 @@
 import { extended, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Route } from '../contract.js';
+import { unknownSetup } from '../labels/traefik-setup.js';
 import { offersOf, resolveService, type ServiceRoutes } from './resolve.js';
-import { claimedAtMs, claimsOf, factsOf, type RoutedService, type ServiceFacts } from './service-facts.js';
+import {
+  claimedAtMs,
+  claimsOf,
+  factsOf,
+  type Reading,
+  type RoutedService,
+  type ServiceFacts,
+} from './service-facts.js';
 
 class Groups {
   readonly #members = new Map<string, Set<ServiceId>>();
@@ -34,7 +42,7 @@ function reachedBy(routes: readonly Route[]): ServiceId[] {
 }
 
 export class RouteTable {
-  readonly readsTraefikLabels: boolean;
+  readonly reading: Reading;
   readonly #services = new Map<ServiceId, { source: RoutedService; facts: ServiceFacts }>();
   readonly #offers = new Groups();
   readonly #claimants = new Groups();
@@ -47,8 +55,8 @@ export class RouteTable {
   readonly #stale = new Set<ServiceId>();
   #servedCount = 0;
 
-  constructor({ readsTraefikLabels }: { readsTraefikLabels: boolean }) {
-    this.readsTraefikLabels = readsTraefikLabels;
+  constructor(reading: Reading) {
+    this.reading = reading;
   }
 
   /** Whether any route is served. */
@@ -92,7 +100,7 @@ export class RouteTable {
   set(id: ServiceId, service: RoutedService | undefined): void {
     const known = this.#services.get(id);
     if (known && service && isSameSource(known.source, service)) return;
-    const facts = service && factsOf(service, this.readsTraefikLabels);
+    const facts = service && factsOf(service, this.reading);
     if (known && service && isDeepStrictEqual(known.facts, facts)) {
       known.source = service;
       return;
@@ -129,6 +137,7 @@ export class RouteTable {
     if (service === undefined || service.routes.length === 0) return undefined;
     const keys: string[] = [];
     const resolved = resolveService(service, {
+      traefik: this.reading.traefik ?? unknownSetup,
       holderOf: (claim) => {
         keys.push(claim);
         return this.#facts(this.#holders.get(claim) ?? id);

@@ -2,30 +2,34 @@
 import { canScaleToZero, extended, type Service, type ServiceId, type ServiceSpec } from '#libs/model';
 import type { Rule, Scheme } from '../contract.js';
 import { digest } from '../haproxy/text.js';
-import type { Declaration, DeclaredRoute } from '../labels/declaration.js';
+import type { Declaration, DeclaredRoute, Origin } from '../labels/declaration.js';
 import { httpLabel, isOwnRoute, ownRoute, ownRouteName } from '../labels/own-labels.js';
 import { brokenRoute, hasTraefikLabels, traefikDeclaration } from '../labels/traefik-labels.js';
+import { unknownSetup, type TraefikSetup } from '../labels/traefik-setup.js';
 import { attempt } from '../rules/values.js';
 
 export type RoutedService = Pick<Service, 'id' | 'spec' | 'createdAtMs' | 'traffic' | 'routeClaims'>;
 
-export interface ServiceFacts extends Declaration, Pick<Service, 'createdAtMs' | 'routeClaims'> {
+/** The settings of the cluster that decide what labels mean. */
+export interface Reading {
+  readsTraefikLabels: boolean;
+  /** Absent: Traefik's configuration is unknown. */
+  traefik?: TraefikSetup;
+}
+
+export interface ServiceFacts extends Declaration, Origin, Pick<Service, 'createdAtMs' | 'routeClaims'> {
   id: ServiceId;
-  name: string;
-  stack: string | undefined;
-  /** The DNS aliases that it has on each of its networks. */
-  networks: { id: string; aliases: string[] }[];
   holds: boolean;
   splits: boolean;
 }
 
 export function declarationOf(
   { Name: name, Labels: labels = {} }: ServiceSpec,
-  readsTraefikLabels: boolean,
+  { readsTraefikLabels, traefik = unknownSetup }: Reading,
 ): Declaration {
   const declaration: Declaration =
     readsTraefikLabels && hasTraefikLabels(labels)
-      ? traefikDeclaration(name, labels)
+      ? traefikDeclaration(name, labels, traefik)
       : { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
   if (labels[httpLabel] === undefined) return declaration;
   // An earlier version may have stored a value that this one would refuse.
@@ -34,18 +38,24 @@ export function declarationOf(
   return declaration;
 }
 
-export function factsOf(service: RoutedService, readsTraefikLabels: boolean): ServiceFacts {
-  const { id, spec, createdAtMs, routeClaims, traffic } = service;
-  return extended(declarationOf(spec, readsTraefikLabels), {
-    id,
+export function originOf(spec: ServiceSpec): Origin {
+  return {
     name: spec.Name,
     stack: spec.Labels?.['com.docker.stack.namespace'],
-    createdAtMs,
-    routeClaims,
     networks: (spec.TaskTemplate.Networks ?? []).map(({ Target = '', Aliases }) => ({
       id: Target,
       aliases: Aliases ?? [],
     })),
+  };
+}
+
+export function factsOf(service: RoutedService, reading: Reading): ServiceFacts {
+  const { id, spec, createdAtMs, routeClaims, traffic } = service;
+  return extended(declarationOf(spec, reading), {
+    id,
+    ...originOf(spec),
+    createdAtMs,
+    routeClaims,
     holds: canScaleToZero(spec),
     // By the label too, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || spec.Labels?.['enxame.rollout'] !== undefined,
@@ -79,10 +89,10 @@ export function claimedAtMs({ routeClaims, createdAtMs }: ServiceFacts, claim: s
 export function routeClaimsAfter(
   service: RoutedService,
   spec: ServiceSpec,
-  { readsTraefikLabels, nowMs }: { readsTraefikLabels: boolean; nowMs: number },
+  reading: Reading,
+  nowMs: number,
 ): Service['routeClaims'] {
-  const keysOf = (each: ServiceSpec): string[] =>
-    claimsOf(declarationOf(each, readsTraefikLabels)).map(digest);
+  const keysOf = (each: ServiceSpec): string[] => claimsOf(declarationOf(each, reading)).map(digest);
   const before = new Set(keysOf(service.spec));
   const entries = [
     ...Object.entries(service.routeClaims ?? {}).filter(([key]) => before.has(key)),

@@ -164,7 +164,7 @@ export const ruleCases: Case[] = [
       ...routed('private', 'Host(`d.test`)', {}, { entrypoints: 'internal' }),
     },
     requests: [
-      ['https://a.test/', '404'],
+      ['https://a.test/', 'plain /'],
       ['http://b.test/', '404'],
       [
         'https://b.test/',
@@ -209,7 +209,6 @@ export const middlewareCases: Case[] = [
       ['http://a.test/api/api/a%2Fb', 'web /api/a%2Fb'],
       ['http://a.test/api../x', 'web /x'],
       ['http://a.test/a%20b/x', 'web /x'],
-      ['https://a.test/v1/x', '404'],
       ['http://a.test/v1/x', 'web /x', { forwarded: { 'x-forwarded-prefix': '/v1/' } }],
       [
         'http://a.test/v1',

@@ -1,0 +1,60 @@
+/** What becomes of each Traefik router once Traefik's own service is removed. Pure. */
+import {
+  declarationOf,
+  hasTraefikLabels,
+  isOwnRoute,
+  RouteTable,
+  traefikSetup,
+  type TraefikConfig,
+} from '#libs/gateway';
+import type { Service } from '#libs/model';
+import { catchAllRedirects } from './kept-config.js';
+import type { TraefikRouterDto } from './traefik.dto.js';
+
+export function moveReport(
+  services: readonly Pick<Service, 'id' | 'spec' | 'createdAtMs' | 'routeClaims'>[],
+  config: TraefikConfig,
+): { routers: TraefikRouterDto[]; warnings: string[] } {
+  const reading = { readsTraefikLabels: true, traefik: traefikSetup(config) };
+  const traefik = services.find(({ spec }) => spec.Name === config.service?.name);
+  const table = new RouteTable(reading);
+  for (const service of services) if (service !== traefik) table.set(service.id, service);
+  table.settle();
+  const routers = [...table.all()].flatMap(({ service, statuses, routes }) =>
+    statuses
+      .filter((status) => !isOwnRoute(status))
+      .map(({ name, rule, schemes, error }): TraefikRouterDto => {
+        const redirects = routes
+          .find((route) => route.name === name)
+          ?.middlewares.some((each) => each.kind === 'redirect-scheme' && each.scheme === 'https');
+        const served = schemes.filter((scheme) => error === undefined && (scheme === 'https' || !redirects));
+        return { name, rule, service: service.name, schemes: served, error };
+      }),
+  );
+  if (traefik) {
+    const own = declarationOf(traefik.spec, reading).routes;
+    const kept = catchAllRedirects(config, own).map(({ router }) => router);
+    for (const { name, rules } of own)
+      routers.push({
+        name,
+        rule: rules[0]?.text ?? '',
+        service: traefik.spec.Name,
+        schemes: [],
+        error: kept.includes(name) ? undefined : "it is defined in the labels of Traefik's own service",
+      });
+  }
+  const warnings = services.flatMap(({ id, spec }) => {
+    const isMisplaced =
+      !table.get(id) && id !== traefik?.id && hasTraefikLabels(spec.TaskTemplate.ContainerSpec?.Labels ?? {});
+    return [
+      ...(table.factsOf(id)?.warnings ?? []),
+      ...(isMisplaced
+        ? ['the gateway does not read the Traefik labels on its containers. Move them to deploy.labels']
+        : []),
+    ].map((warning) => `service ${spec.Name}: ${warning}`);
+  });
+  return {
+    routers: routers.sort((a, b) => a.service.localeCompare(b.service, 'en', { numeric: true })),
+    warnings: [...reading.traefik.warnings, ...warnings],
+  };
+}

@@ -1,0 +1,161 @@
+/** Looks up the Traefik middlewares and services that a route names. */
+import { invalidArgument } from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+import type { ForwardAuth, Middleware } from '../contract.js';
+import type { Declaration, DeclaredRoute, Origin, Step, TargetOptions } from '../labels/declaration.js';
+import { reference } from '../labels/traefik-middlewares.js';
+import { importAdvice, type TraefikSetup } from '../labels/traefik-setup.js';
+import { hostsOf, requires } from '../rules/match.js';
+import { quoted, type Parsed } from '../rules/values.js';
+import type { ServiceFacts } from './service-facts.js';
+
+const stepsPerRouteMax = 50;
+
+/** The rest of the cluster. The table notes each question, to know whom a change affects. */
+export interface Others {
+  traefik: TraefikSetup;
+  holderOf(claim: string): ServiceFacts;
+  /** Services that offer a key of `offersOf`. */
+  offering(key: string): readonly ServiceFacts[];
+}
+
+/** Whose labels a name or a definition comes from. Undefined: Traefik's own configuration. */
+type Owner = ServiceFacts | undefined;
+
+/** In the order that a request passes them, with chains expanded. */
+export function middlewaresOf(route: DeclaredRoute, service: ServiceFacts, others: Others): Middleware[] {
+  // Counting across all levels also ends a chain that contains itself.
+  let count = 0;
+  const named = (names: readonly string[], user: Owner): Middleware[] =>
+    names.map(reference).flatMap((name) => {
+      if (++count > stepsPerRouteMax)
+        throw invalidArgument(
+          `the router has more than ${stepsPerRouteMax} middlewares, or a "chain" middleware includes itself`,
+        );
+      const { owner, value } = middlewareNamed(name, user, others);
+      return value.flatMap((step) => expand(step, owner));
+    });
+  const expand = (step: Step, owner: Owner): Middleware[] => {
+    switch (step.kind) {
+      case 'chain':
+        return named(step.names, owner);
+      case 'forward-auth':
+        return [withService(step, owner ?? others.traefik.service ?? { networks: service.networks }, others)];
+      case 'allowed-hosts':
+        requireHostsIn(step.hosts, route);
+        return [];
+      default:
+        return [step];
+    }
+  };
+  return [
+    ...(route.steps ?? []).flatMap((step) => expand(step, service)),
+    ...named(route.entryPointMiddlewares ?? [], undefined),
+    ...named(route.middlewares, service),
+  ];
+}
+
+export function traefikServiceNamed(
+  name: string,
+  user: ServiceFacts,
+  others: Others,
+): { owner: ServiceFacts; value: TargetOptions } {
+  if (name.endsWith('@internal'))
+    throw invalidArgument(`service ${quoted(name)} is part of Traefik itself, and goes away with it`);
+  if (name.endsWith('@file'))
+    throw invalidArgument(
+      `service ${quoted(name)} is not supported: Traefik services must be defined in labels`,
+    );
+  const all = user.services.has(name) ? [user] : others.offering(`service ${name}`);
+  const near = nearTo(user, all);
+  return agreed(`service ${quoted(name)}`, near.length > 0 ? near : all, ({ services }) =>
+    services.get(name),
+  );
+}
+
+/** The service's own definition comes first, then its stack's, then Traefik's, then any other: no stack can replace another's. */
+function middlewareNamed(name: string, user: Owner, others: Others): { owner: Owner; value: Step[] } {
+  const subject = `middleware ${quoted(name)}`;
+  const from = (owners: readonly ServiceFacts[]) =>
+    agreed(subject, owners, (each) => each.middlewares.get(name));
+  const all = user?.middlewares.has(name) ? [user] : others.offering(`middleware ${name}`);
+  const near = nearTo(user, all);
+  if (near.length > 0) return from(near);
+  // While Traefik's service exists, its labels may be newer than the cluster's copy.
+  const live = all.filter((each) => each.name === others.traefik.service?.name);
+  if (live.length > 0) return from(live);
+  const kept = others.traefik.middlewares.get(name);
+  if (kept) return { owner: undefined, value: checked(subject, kept) };
+  if (all.length === 0 && name.endsWith('@file'))
+    throw invalidArgument(`${subject} does not exist. ${importAdvice}`);
+  const nearTraefik = user ? [] : nearTo(others.traefik.service, all);
+  return from(nearTraefik.length > 0 ? nearTraefik : all);
+}
+
+function nearTo(user: Origin | undefined, all: readonly ServiceFacts[]): ServiceFacts[] {
+  return all.filter((each) => each === user || (each.stack !== undefined && each.stack === user?.stack));
+}
+
+/** The definition that all these services share. */
+function agreed<T>(
+  subject: string,
+  [owner, ...rest]: readonly ServiceFacts[],
+  definitionIn: (service: ServiceFacts) => Parsed<T> | undefined,
+): { owner: ServiceFacts; value: T } {
+  const parsed = owner && definitionIn(owner);
+  if (owner === undefined || parsed === undefined) throw invalidArgument(`${subject} does not exist`);
+  const rival = rest.find((each) => !isDeepStrictEqual(definitionIn(each), parsed));
+  if (rival)
+    throw invalidArgument(
+      `${subject} is defined differently by the services ${owner.name} and ${rival.name}`,
+    );
+  return { owner, value: checked(subject, parsed) };
+}
+
+function checked<T>(subject: string, { value, error }: Parsed<T>): T {
+  if (error !== undefined) throw invalidArgument(`${subject}: ${error}`);
+  return value;
+}
+
+function requireHostsIn(allowed: readonly string[], { rules }: DeclaredRoute): void {
+  for (const { match } of rules)
+    if (!requires(match, ['host']) || hostsOf(match).some((host) => !allowed.includes(host)))
+      throw invalidArgument(
+        "headers.allowedHosts is supported only if it lists every host of the router's rule",
+      );
+}
+
+/** The service that a URL names, if its host has no dots, as in `http://auth:9091`. Such a name is never left to DNS. */
+export function serviceNameIn(address: string): string | undefined {
+  const name = new URL(address).hostname.replace(/^tasks\.(?=[^.]+$)/, '');
+  return /^[\w-]+$/.test(name) && name !== 'localhost' ? name : undefined;
+}
+
+function withService(auth: ForwardAuth, owner: Omit<Origin, 'name'>, others: Others): ForwardAuth {
+  const name = serviceNameIn(auth.address);
+  if (name === undefined) return auth;
+  const keys = [
+    ...(owner.stack === undefined ? [] : [`host ${owner.stack.toLowerCase()}_${name}`]),
+    `host ${name}`,
+    ...owner.networks.map(({ id }) => `alias ${id} ${name}`),
+  ];
+  for (const key of keys) {
+    const [first, second] = others.offering(key);
+    if (first && second)
+      throw invalidArgument(
+        `the host name ${name} in the forwardauth address is ambiguous: it matches the services ${first.name} and ${second.name}`,
+      );
+    if (first) return { ...auth, serviceId: first.id };
+  }
+  throw invalidArgument(`the forwardauth address refers to service ${name}, which does not exist`);
+}
+
+/** The middlewares that a service's labels use without defining them. */
+export function borrowedMiddlewares({ routes, middlewares }: Declaration): string[] {
+  const steps = [...middlewares.values()].flatMap(({ value = [] }) => value);
+  const names = [
+    ...routes.flatMap((route) => route.middlewares),
+    ...steps.flatMap((step) => (step.kind === 'chain' ? step.names : [])),
+  ];
+  return [...new Set(names.map(reference))].filter((name) => !middlewares.has(name));
+}
