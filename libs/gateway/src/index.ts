@@ -4,7 +4,7 @@ export { parseLogLine } from './haproxy/log-line.js';
 export { gatewayFiles, routeOfBackend, taskOfServer } from './haproxy/names.js';
 export { filesOf, renderGateway } from './haproxy/render.js';
 export type { Declaration, DeclaredRoute } from './labels/declaration.js';
-export { gatewayLabels, httpLabel, isOwnRoute, portLabel } from './labels/own-labels.js';
+export { isOwnRoute } from './labels/own-labels.js';
 export { publicPortOf } from './labels/traefik-entry-points.js';
 export { parseHtpasswd } from './labels/traefik-middlewares.js';
 export { isKeptOption, traefikSetup, widestSetup, type TraefikConfig } from './labels/traefik-setup.js';

@@ -2,22 +2,12 @@
 import type { FeatureItem } from './assignment.js';
 import type { ServiceSpec } from './docker-spec.js';
 import type { ServiceId, TaskId } from './ids.js';
+import { settingsOf, type ScaleRange } from './labels/index.js';
 import type { Service } from './objects.js';
-
-export const scaleLabel = 'enxame.scale';
-
-export interface ScaleRange {
-  min: number;
-  max: number;
-}
 
 /** Undefined for a service that is not autoscaled. */
 export function scaleRangeOf(spec: ServiceSpec): ScaleRange | undefined {
-  const text = spec.Labels?.[scaleLabel];
-  if (text === undefined || spec.Mode?.Replicated === undefined) return undefined;
-  const match = /^(\d{1,9}) *\.\. *(\d{1,9})$/.exec(text.trim());
-  const [min, max] = [Number(match?.[1]), Number(match?.[2])];
-  return min <= max && max > 0 ? { min, max } : undefined;
+  return spec.Mode?.Replicated && settingsOf(spec).scale.range;
 }
 
 /** True if gateways must hold the service's requests while it has no task. */

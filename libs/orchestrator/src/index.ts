@@ -8,6 +8,6 @@ export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';
 export { TemplateComparison } from './template.js';
-export { dependenciesOf, dependencyLabels, findDependency } from './dependencies/label.js';
+export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
 export * from './scaling/index.js';
 export * from './volumes/index.js';

@@ -2,5 +2,5 @@
 export { awaitsPlacement, fitsInPlaceOf, schedule, type Schedule, type TaskPlacement } from './schedule.js';
 export { NodeLoads } from './node-loads.js';
 export { whyNodeRefuses, whyTaskIsMisplaced } from './explain-node.js';
-export { placementLabels, placementRules } from './labels.js';
+export { placementLabelRule, placementRules } from './labels.js';
 export { findMoves, type Movable, type Move } from './rebalance.js';

@@ -1,17 +1,16 @@
 /** The service labels that the scheduler reads. */
 import {
-  invalidLabel,
-  serviceNamePattern,
+  serviceLabels,
+  settingsOf,
+  stackLabel,
   type ClusterView,
-  type LabelGroup,
+  type Objections,
+  type RuleInput,
   type Service,
   type ServiceSpec,
 } from '#libs/model';
 
-const placementLabel = 'enxame.placement';
-const nearLabel = 'enxame.near';
-const apartLabel = 'enxame.apart';
-const namesMax = 20;
+const labels = serviceLabels.placement;
 
 /** A service that a label names. */
 export interface Neighbour {
@@ -29,94 +28,47 @@ export interface PlacementRules {
 const none: readonly Neighbour[] = [];
 
 export function placementRules(view: ClusterView, spec: ServiceSpec): PlacementRules {
+  const { strategy, near, apart } = settingsOf(spec).placement;
   return {
-    packs: spec.Labels?.[placementLabel]?.trim() === 'pack',
-    near: neighboursOf(view, spec, nearLabel),
-    apart: neighboursOf(view, spec, apartLabel),
+    packs: strategy === 'pack',
+    near: neighboursOf(view, spec, near),
+    apart: neighboursOf(view, spec, apart),
   };
 }
 
 /** In a stack, `db` means the stack's own service of that name if there is one. */
-function neighboursOf(
-  view: ClusterView,
-  { Labels: labels }: ServiceSpec,
-  label: string,
-): readonly Neighbour[] {
-  const value = labels?.[label];
-  if (value === undefined) return none;
-  const stack = labels?.['com.docker.stack.namespace'];
-  return namesIn(value).map((name) => {
+function neighboursOf(view: ClusterView, spec: ServiceSpec, names?: readonly string[]): readonly Neighbour[] {
+  if (names === undefined) return none;
+  const stack = spec.Labels?.[stackLabel];
+  return names.map((name) => {
     const service = (stack && view.serviceByName(`${stack}_${name}`)) || view.serviceByName(name);
     return service === undefined ? { name } : { name: service.spec.Name, service };
   });
 }
 
-function namesIn(value: string): string[] {
-  return value.split(/[\s,]+/).filter(Boolean);
-}
-
-function checkNames(label: string, value: string | undefined): void {
-  if (value === undefined) return;
-  const names = namesIn(value);
-  if (names.length === 0 || names.length > namesMax || !names.every((name) => serviceNamePattern.test(name)))
-    throw invalidLabel(label, value, `it must list 1 to ${namesMax} service names, separated by commas`);
-}
-
-export const placementLabels: LabelGroup = {
-  title: 'Placement',
-  page: 'placement.md',
-  feature: 'placement',
-  labels: [
-    {
-      name: placementLabel,
-      summary:
-        '`spread` distributes the tasks evenly across the nodes. `pack` puts each task on the fullest node that still has room for it.',
-      example: 'pack',
-      default: 'spread',
-    },
-    {
-      name: nearLabel,
-      summary: 'Place tasks only on nodes that have a task from every listed service.',
-      example: 'cache',
-    },
-    {
-      name: apartLabel,
-      summary: 'Never place tasks on a node that has a task from any of the listed services.',
-      example: 'db,search',
-    },
-  ],
-  check(spec, view) {
-    const { Labels: labels = {}, Mode: mode } = spec;
-    const strategy = labels[placementLabel];
-    if (strategy !== undefined && !['spread', 'pack'].includes(strategy.trim()))
-      throw invalidLabel(placementLabel, strategy, 'it must be "spread" or "pack"');
-    for (const label of [nearLabel, apartLabel]) checkNames(label, labels[label]);
-    const used = [placementLabel, nearLabel, apartLabel].find((label) => labels[label] !== undefined);
-    if (used !== undefined && (mode?.Global ?? mode?.GlobalJob) !== undefined)
-      throw invalidLabel(
-        used,
-        labels[used]!,
-        'this label cannot be used on a global service, which runs on every node. Use a constraint to exclude nodes',
-      );
-    const { near, apart } = placementRules(view, spec);
-    const ownNames = [spec.Name, spec.Name.replace(`${labels['com.docker.stack.namespace']}_`, '')];
-    if (near.some(({ name, service }) => (service ? name === spec.Name : ownNames.includes(name))))
-      throw invalidLabel(
-        nearLabel,
-        labels[nearLabel]!,
-        `a service cannot list itself in this label. To put its tasks on fewer nodes, use ${placementLabel}=pack`,
-      );
-    const both = near.find(({ name }) => apart.some((other) => other.name === name));
-    if (both !== undefined)
-      throw invalidLabel(apartLabel, labels[apartLabel]!, `${both.name} is also listed in ${nearLabel}`);
-  },
-  warnings(spec, view) {
-    // A stack's services are created in any order.
-    if (spec.Labels?.['com.docker.stack.namespace'] !== undefined) return [];
-    return [nearLabel, apartLabel].flatMap((label) =>
-      neighboursOf(view, spec, label)
-        .filter(({ name, service }) => service === undefined && name !== spec.Name)
-        .map(({ name }) => `label ${label} refers to service ${name}, which does not exist`),
+export function* placementLabelRule({ view, spec }: RuleInput): Objections {
+  const used = Object.values(labels).find((label) => label.isSetOn(spec));
+  if (used === undefined) return;
+  if ((spec.Mode?.Global ?? spec.Mode?.GlobalJob) !== undefined)
+    yield used.invalid(
+      spec,
+      'this label cannot be used on a global service, which runs on every node. Use a constraint to exclude nodes',
     );
-  },
-};
+  const rules = placementRules(view, spec);
+  const stack = spec.Labels?.[stackLabel];
+  const ownNames = [spec.Name, spec.Name.replace(`${stack}_`, '')];
+  if (rules.near.some(({ name, service }) => (service ? name === spec.Name : ownNames.includes(name))))
+    yield labels.near.invalid(
+      spec,
+      `a service cannot list itself in this label. To put its tasks on fewer nodes, use ${labels.strategy.name}=pack`,
+    );
+  const both = rules.near.find(({ name }) => rules.apart.some((other) => other.name === name));
+  if (both !== undefined)
+    yield labels.apart.invalid(spec, `${both.name} is also listed in ${labels.near.name}`);
+  // A stack's services are created in any order.
+  if (stack !== undefined) return;
+  for (const key of ['near', 'apart'] as const)
+    for (const { name, service } of rules[key])
+      if (service === undefined && name !== spec.Name)
+        yield `label ${labels[key].name} refers to service ${name}, which does not exist`;
+}

@@ -7,7 +7,7 @@ import {
   type ClusterView,
   type Service,
 } from '#libs/model';
-import { scaleMetrics, validSettingsOf } from '#libs/orchestrator';
+import { scaleMetrics, scaleSettingsOf } from '#libs/orchestrator';
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { storeToken } from '../api/edge/providers.js';
 import { LeaderClient } from '../api/engine/leader-client.js';
@@ -62,7 +62,7 @@ export class AutoscalingController {
   #present(view: ClusterView, service: Readonly<Service>): AutoscalingDto {
     const { id, spec, scaleDecisions = [] } = service;
     const verdict = this.loop.verdictOf(id);
-    const settings = validSettingsOf(spec);
+    const settings = scaleSettingsOf(spec);
     const waiting = settings
       ? 'waiting for the first measurements'
       : "not scaling: one of the service's autoscaling labels is invalid";

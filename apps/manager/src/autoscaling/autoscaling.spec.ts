@@ -105,7 +105,7 @@ describe('autoscaling in the API', () => {
     ['enxame.scale.url', 'http://queue.example/length', 'Leave out the host name'],
     ['enxame.scale.url', 'http://localhost:80@queue.example/', 'Leave out the host name'],
     ['enxame.scale.url', ':80/a b', 'a port and a path'],
-    ['enxame.scale.down-after', '5', 'a duration'],
+    ['enxame.scale.down-after', 'soon', 'a duration'],
     ['enxame.scale.idle', '0', 'at least 1s'],
     ['enxame.depends-on', 'db:ready', 'started, healthy or completed'],
     ['enxame.depends-on', 'db cache', 'separated by commas'],

@@ -1,6 +1,6 @@
 /** Tells the nodes which services' tasks to measure. */
-import { scaleLabel, type LoadRequestItem } from '#libs/model';
-import { validSettingsOf } from '#libs/orchestrator';
+import type { LoadRequestItem } from '#libs/model';
+import { scaleSettingsOf } from '#libs/orchestrator';
 import type { ItemKind } from '../sessions/index.js';
 
 export const loadRequests: ItemKind = {
@@ -8,8 +8,7 @@ export const loadRequests: ItemKind = {
   ids: (view) => Array.from(view.services.all(), ({ id }) => id),
   build(view, id): LoadRequestItem | undefined {
     const service = view.services.get(id);
-    const settings =
-      service?.spec.Labels?.[scaleLabel] === undefined ? undefined : validSettingsOf(service.spec);
+    const settings = service && scaleSettingsOf(service.spec);
     if (service === undefined || settings === undefined) return undefined;
     const { targets, url } = settings;
     if ((targets.cpu ?? targets.memory ?? url) === undefined) return undefined;

@@ -1,25 +1,24 @@
-/** The label that names a service's own certificate, and reading that from its secrets. */
+/** Reads a service's own certificate from the secrets that its label names. */
 import {
   describeError,
-  invalidLabel,
   remembered,
+  serviceLabels,
+  settingsOf,
+  stackLabel,
   type ClusterView,
-  type LabelGroup,
+  type Objections,
+  type RuleInput,
   type Secret,
   type ServiceSpec,
 } from '#libs/model';
 import { readSiteCertificate, type SiteCertificate } from '#libs/pki';
-import { stackLabel } from '../api/routing/index.js';
-
-const label = 'enxame.http.certificate';
-const secretsMax = 3;
 
 /** `source` names the secrets, for messages. */
 export type OwnCertificate = { source: string } & ({ certificate: SiteCertificate } | { error: string });
 
 /** Empty without the label. */
-export function certificateSecretsOf(spec: ServiceSpec): string[] {
-  return spec.Labels?.[label]?.split(/[\s,]+/).filter(Boolean) ?? [];
+export function certificateSecretsOf(spec: ServiceSpec): readonly string[] {
+  return settingsOf(spec).certificate.secrets ?? [];
 }
 
 /** Parsing takes milliseconds, and the certificate loop asks after every change of a service. */
@@ -53,44 +52,10 @@ function missingSecret(view: ClusterView, spec: ServiceSpec, name: string): stri
   const advice = view.secretByName(inStack)
     ? `Use the secret's full name, which includes the stack prefix: ${inStack}`
     : `Create it with: cat CHAIN_FILE KEY_FILE | docker secret create ${name} -`;
-  return `secret ${name} in the label ${label} does not exist. ${advice}`;
+  return `secret ${name} in the label ${serviceLabels.certificate.secrets.name} does not exist. ${advice}`;
 }
 
-export const certificateLabels: LabelGroup = {
-  title: 'Certificates',
-  page: 'https.md',
-  feature: 'certificates',
-  labels: [
-    {
-      name: label,
-      summary:
-        "The name of the secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, give both names, separated by a comma.",
-      example: 'shop_tls',
-    },
-  ],
-  check(spec) {
-    const value = spec.Labels?.[label];
-    if (value === undefined) return;
-    const names = certificateSecretsOf(spec);
-    if (value.includes('-----BEGIN'))
-      throw invalidLabel(
-        label,
-        '...',
-        'store the certificate in a secret, and set this label to the name of the secret',
-      );
-    if (
-      names.length === 0 ||
-      names.length > secretsMax ||
-      !names.every((name) => /^[\w.-]{1,64}$/.test(name))
-    )
-      throw invalidLabel(
-        label,
-        value,
-        `must be the names of 1 to ${secretsMax} secrets, separated by commas`,
-      );
-  },
-  warnings(spec, view) {
-    const own = ownCertificateOf(view, spec);
-    return own !== undefined && 'error' in own ? [own.error] : [];
-  },
-};
+export function* certificateRule({ view, spec }: RuleInput): Objections {
+  const own = ownCertificateOf(view, spec);
+  if (own !== undefined && 'error' in own) yield own.error;
+}

@@ -1,4 +1,5 @@
-import { overlapPolicies, runStates, runTriggers, timesListedMax } from '#libs/orchestrator';
+import { overlapPolicies } from '#libs/model';
+import { runStates, runTriggers, timesListedMax } from '#libs/orchestrator';
 import { Field } from '../api/routing/index.js';
 
 export class CronRunDto {

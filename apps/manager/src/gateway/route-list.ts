@@ -2,12 +2,11 @@
 import {
   hasTraefikLabels,
   isOwnRoute,
-  portLabel,
   type RouteStatus,
   type ServiceRoutes,
   type Target,
 } from '#libs/gateway';
-import type { ClusterView, Service } from '#libs/model';
+import { serviceLabels, type ClusterView, type Service } from '#libs/model';
 import { certificateStatus } from '../certificates/certificate-status.js';
 import { routesIn } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
@@ -75,7 +74,9 @@ function reachOf(
   const tasks = endpoints.length - portless.length;
   if (portless[0] !== undefined) {
     const exposed = view.tasks.get(portless[0].taskId)?.status.container?.exposedPorts ?? [];
-    const label = isOwnRoute(status) ? portLabel : 'traefik.http.services.NAME.loadbalancer.server.port';
+    const label = isOwnRoute(status)
+      ? serviceLabels.http.port.name
+      : 'traefik.http.services.NAME.loadbalancer.server.port';
     const why =
       exposed.length === 0
         ? 'the tasks report no exposed port'

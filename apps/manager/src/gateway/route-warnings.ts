@@ -1,6 +1,6 @@
 /** What the docker CLI prints about a service's routes after it was created or updated. Pure. */
-import { hasTraefikLabels, httpLabel, isOwnRoute } from '#libs/gateway';
-import type { ClusterView, ServiceSpec } from '#libs/model';
+import { hasTraefikLabels, isOwnRoute } from '#libs/gateway';
+import { serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import { routesIn } from './cluster-routes.js';
 import { gatewaySettings, traefikConfig } from './gateway-settings.js';
 import { sharedMiddlewares } from './traefik/kept-config.js';
@@ -14,7 +14,8 @@ export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, 
     view.servicesOfPort(`${port}/tcp`).map((each) => ({ port, ...each })),
   );
   const published = publishers.filter(({ id }) => id === service?.id);
-  const hasLabels = labels[httpLabel] !== undefined || (readsTraefikLabels && hasTraefikLabels(labels));
+  const hasLabels =
+    serviceLabels.http.sites.isSetOn({ Labels: labels }) || (readsTraefikLabels && hasTraefikLabels(labels));
   if (service === undefined || (!hasLabels && published.length === 0)) return [];
   const table = routesIn(view);
   const { routes = [], statuses = [] } = table.get(service.id) ?? {};

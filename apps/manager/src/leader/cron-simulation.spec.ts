@@ -1,5 +1,5 @@
-import { isTerminal, type ServiceId, type ServiceMode } from '#libs/model';
-import { cronRuns, cronStarts, overlapPolicies, runsOf } from '#libs/orchestrator';
+import { isTerminal, overlapPolicies, type ServiceId, type ServiceMode } from '#libs/model';
+import { cronRuns, cronStarts, runsOf } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import { allCheckers } from './testing/checkers.js';

@@ -25,8 +25,6 @@ import { findPortConflict } from '#libs/network';
 import { dataPlacementOf, TemplateComparison } from '#libs/orchestrator';
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
-import { certificateLabels } from '../certificates/own-certificate.js';
-import { labelGroups } from '../services/label-groups.js';
 import { checkLabels } from '../services/label-rules.js';
 import { explainRefusals } from '../why/node-refusals.js';
 import type { FitDto, ServiceFitDto } from './fit.dto.js';
@@ -67,17 +65,15 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
   );
   const results = services.map((service) => {
     const refused = unplaced.find(({ task }) => task.serviceId === service.id);
-    const labelError = labelErrorOf(view, service.spec, input.view.services.get(service.id)?.spec);
+    const labelError = labelErrorOf(view, service.spec, input.view.services.get(service.id));
     return { ...presentFit(view, service, refused), ...(labelError !== undefined && { labelError }) };
   });
   return { fits: results.every(({ fits }) => fits), services: results };
 }
 
-function labelErrorOf(view: ClusterView, spec: ServiceSpec, current?: ServiceSpec): string | undefined {
-  // A certificate's secret may be created together with the service.
-  const groups = labelGroups.filter((group) => group !== certificateLabels);
+function labelErrorOf(view: ClusterView, spec: ServiceSpec, current?: Readonly<Service>): string | undefined {
   try {
-    checkLabels(view, spec, current, groups);
+    checkLabels(view, spec, current);
     return undefined;
   } catch (error) {
     if (isEnxameError(error)) return error.message;

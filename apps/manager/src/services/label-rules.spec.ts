@@ -1,8 +1,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { parseDurationMs, type ClusterView, type LabelGroup, type ServiceSpec } from '#libs/model';
+import {
+  labelGroups,
+  parseDurationMs,
+  type ClusterView,
+  type LabelGroup,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
 import { expect } from 'chai';
-import { labelGroups } from './label-groups.js';
-import { checkLabels, labelWarnings } from './label-rules.js';
+import { ignoredLabelRule, labelFeatureRule } from './admission/label-rules.js';
 
 function labelReference(groups: readonly LabelGroup[]): string {
   const code = (text: string | undefined): string => (text === undefined ? '' : `\`${text}\``);
@@ -13,8 +19,8 @@ function labelReference(groups: readonly LabelGroup[]): string {
     `See [the guide](${page}).`,
     [
       '| Label | Example | Default | Meaning |\n|---|---|---|---|',
-      ...labels.map((label) =>
-        row([code(label.name), code(label.example), code(label.default), label.summary]),
+      ...Object.values(labels).map((label) =>
+        row([code(label.name), code(label.samples[0]), code(label.default), label.summary]),
       ),
     ].join('\n'),
   ]);
@@ -27,15 +33,6 @@ function labelReference(groups: readonly LabelGroup[]): string {
 }
 
 describe('service labels', () => {
-  const groups: LabelGroup[] = [
-    {
-      title: 'Stats',
-      page: 'metrics.md',
-      feature: 'stats',
-      labels: ['enxame.zoo', 'enxame.zoo.size'].map((name) => ({ name, summary: '', example: '1' })),
-      check: () => undefined,
-    },
-  ];
   const view = { managers: () => [{ description: { hostname: 'm2' } }] } as unknown as ClusterView;
   const specWith = (labels: Record<string, string>, ofContainers = {}): ServiceSpec =>
     ({
@@ -45,20 +42,23 @@ describe('service labels', () => {
     }) as ServiceSpec;
 
   it('warns of unknown labels with the nearest known one, and of labels on containers', () => {
-    const spec = specWith({ 'enxame.zoo.sizes': '1', 'Enxame.Zoo': '1', other: '1' }, { 'enxame.zoo': '1' });
-    expect(labelWarnings(view, spec, groups)).to.deep.equal([
-      'unknown label enxame.zoo.sizes is ignored (did you mean enxame.zoo.size?)',
-      'unknown label Enxame.Zoo is ignored (did you mean enxame.zoo?)',
-      'label enxame.zoo is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file',
+    const spec = specWith(
+      { 'enxame.scale.cpus': '1', 'Enxame.Scale': '1', other: '1' },
+      { 'enxame.scale': '1' },
+    );
+    expect([...ignoredLabelRule({ view, spec })]).to.deep.equal([
+      'unknown label enxame.scale.cpus is ignored (did you mean enxame.scale.cpu?)',
+      'unknown label Enxame.Scale is ignored (did you mean enxame.scale?)',
+      'label enxame.scale is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file',
     ]);
   });
 
   it('refuses a new label while a manager is too old for it, but not one that the service has already', () => {
-    const spec = specWith({ 'enxame.zoo': '1' });
-    expect(() => checkLabels(view, spec, specWith({}), groups)).to.throw(
-      /^label enxame.zoo needs Enxame 0.3.0 or newer on every manager, and manager m2/,
+    const spec = specWith({ 'enxame.scale': '1' });
+    expect([...labelFeatureRule({ view, spec })].join()).to.match(
+      /: label enxame.scale needs Enxame 0.4.0 or newer on every manager, and manager m2/,
     );
-    expect(() => checkLabels(view, spec, spec, groups)).not.to.throw();
+    expect([...labelFeatureRule({ view, spec, before: { spec } as Service })]).to.deep.equal([]);
   });
 
   it('reads durations', () => {

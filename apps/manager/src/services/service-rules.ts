@@ -50,7 +50,7 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
   checkTask(spec.TaskTemplate);
   checkPayloadReferences(view, spec.TaskTemplate.ContainerSpec ?? {});
   checkEndpoint(spec);
-  checkLabels(view, spec, serviceId === undefined ? undefined : view.services.get(serviceId)?.spec);
+  checkLabels(view, spec, serviceId === undefined ? undefined : view.services.get(serviceId));
   if (isOnEveryNode(spec) && ingressNetwork(view) === undefined) {
     throw new EnxameError(
       'failed-precondition',

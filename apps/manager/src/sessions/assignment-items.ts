@@ -3,6 +3,16 @@
  * same for every node that needs them; tasks and their revisions are the node's own.
  */
 import {
+  canLink,
+  extended,
+  hostNetwork,
+  isNodeLocal,
+  isPublicAddress,
+  isWhollyEncrypted,
+  remembered,
+  settingsOf,
+  taskStateOrder,
+  trafficEncryptionOf,
   type AssignmentItem,
   type AssignmentKind,
   type AttachmentItem,
@@ -11,8 +21,6 @@ import {
   type Config,
   type DesiredState,
   type EndpointItem,
-  isNodeLocal,
-  labelAliasesOf,
   type Network,
   type NetworkId,
   type NetworkItem,
@@ -29,14 +37,6 @@ import {
   type SettingsItem,
   type Task,
   type TaskItem,
-  canLink,
-  extended,
-  hostNetwork,
-  isPublicAddress,
-  isWhollyEncrypted,
-  remembered,
-  taskStateOrder,
-  trafficEncryptionOf,
 } from '#libs/model';
 import { askedSubnets, subnetsOf } from '#libs/network';
 import { hostnamesOf } from './hostnames.js';
@@ -100,7 +100,7 @@ function aliasesOf(view: ClusterView, service: Readonly<Service>): Record<Networ
   const aliases: Record<NetworkId, string[]> = {};
   const attachments = service.spec.TaskTemplate.Networks ?? service.spec.Networks ?? [];
   for (const { Target, Aliases = [] } of attachments) {
-    const names = new Set([...Aliases, ...labelAliasesOf(service.spec)]);
+    const names = new Set([...Aliases, ...(settingsOf(service.spec).compose.aliases ?? [])]);
     if (!Target || names.size === 0) continue;
     const network = view.networks.get(Target) ?? view.networkByName(Target);
     if (network) aliases[network.id] = [...names].sort();

@@ -1,5 +1,5 @@
 /** What the leader grants of a node's claims for containers outside services. Pure. */
-import { labelAliasesOf, type AttachmentClaim, type ClusterView, type Network } from '#libs/model';
+import { settingsOf, type AttachmentClaim, type ClusterView, type Network } from '#libs/model';
 
 /** The `.SLOT.TASK` or `.NODE.TASK` of a task's name. */
 const taskSuffix = /\.[a-z0-9]+\.[a-z0-9]{25}$/;
@@ -26,7 +26,11 @@ function serviceNamesOn(view: ClusterView, { id, spec }: Readonly<Network>): Set
     const here = (service.TaskTemplate.Networks ?? service.Networks ?? []).filter(
       ({ Target }) => Target === id || Target === spec.Name,
     );
-    return [service.Name, ...labelAliasesOf(service), ...here.flatMap(({ Aliases }) => Aliases ?? [])];
+    return [
+      service.Name,
+      ...(settingsOf(service).compose.aliases ?? []),
+      ...here.flatMap(({ Aliases }) => Aliases ?? []),
+    ];
   });
   return new Set(names.map((name) => name.toLowerCase()));
 }

@@ -2,7 +2,7 @@
  * Converts a project to the specs of a stack. What `docker stack deploy` converts comes out the same. Our own additions
  * (dependencies, aliases, pinned volumes) are service labels, so that alternating the two commands replaces no task.
  */
-import { aliasesLabel, isJob, serviceNameLengthMax, type ServiceSpec } from '#libs/model';
+import { isJob, serviceLabels, serviceNameLengthMax, type ServiceSpec } from '#libs/model';
 import { ComposeError } from '../contract.js';
 import type { Project } from '../load/project.js';
 import { buildOf } from './build.js';
@@ -138,7 +138,7 @@ function labelsOf(
   const added = compact({
     'enxame.depends-on': required.map(({ key, condition }) => `${key}:${condition}`).join(',') || undefined,
     'enxame.volumes': isSingle && hasLocalVolume ? 'pinned' : undefined,
-    [aliasesLabel]: [...aliases].sort().join(',') || undefined,
+    [serviceLabels.compose.aliases.name]: [...aliases].sort().join(',') || undefined,
   });
   return { ...(added as Record<string, string>), ...own };
 }

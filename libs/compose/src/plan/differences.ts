@@ -1,7 +1,7 @@
 /** How a service would change, field by field, in the words of a Compose file. */
 import {
-  buildLabel,
   nanosecondsPerSecond,
+  serviceLabels,
   shownServiceSpec,
   specFields,
   type ServiceSpec,
@@ -58,7 +58,11 @@ export function differences(live: ServiceSpec, wanted: ServiceSpec, names: Names
   }
   // These follow the image.
   if (found.has('image'))
-    for (const field of [`label ${imageLabel}`, `label ${buildLabel}`, 'placement.platforms'])
+    for (const field of [
+      `label ${imageLabel}`,
+      `label ${serviceLabels.compose.build.name}`,
+      'placement.platforms',
+    ])
       found.delete(field);
   return [...found.values()].sort(byText(({ field }) => (field === 'image' ? '' : field)));
 }

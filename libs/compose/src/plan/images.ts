@@ -1,5 +1,5 @@
 /** Decides which image each service runs, pinned by digest where that is known. */
-import { buildLabel, type Placement } from '#libs/model';
+import { settingsOf, type Placement } from '#libs/model';
 import { imageNameOf } from '../convert/image.js';
 import type { Build, StackService } from '../convert/stack.js';
 import type { LiveService } from './cluster.js';
@@ -54,7 +54,7 @@ export function chooseImage(
     return { image: imageNameOf(live.Spec), platforms: platformsOf(live) };
   }
   for (const other of images.rebuilds ? [] : [live ?? [], others].flat()) {
-    const [builtFrom, digest] = other.Spec.Labels?.[buildLabel]?.split('@') ?? [];
+    const { sourceHash: builtFrom, digest } = settingsOf(other.Spec).compose.build ?? {};
     if (builtFrom === fingerprint && digest !== undefined && runsSameImage(service, other))
       return pinned({ digest, platforms: platformsOf(other) });
   }

@@ -1,6 +1,6 @@
 /** Compares a stack with the cluster. The same plan feeds `--dry-run`, the question to the user and the deployment. */
-import { bridgeNetwork, buildLabel, hostNetwork, isJob, plainVolumeLabel } from '#libs/model';
-import type { ContainerSpec, Mount, NetworkSpec, ServiceSpec } from '#libs/model';
+import { bridgeNetwork, hostNetwork, isJob, plainVolumeLabel, serviceLabels } from '#libs/model';
+import { type ContainerSpec, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { ComposeError, type Warning } from '../contract.js';
 import { compact } from '../convert/field.js';
@@ -105,7 +105,7 @@ function wantedSpec(
     spec.Labels?.['enxame.scale'] !== undefined && spec.Mode?.Replicated && live?.Mode?.Replicated;
   return {
     ...spec,
-    Labels: { ...spec.Labels, ...(label && { [buildLabel]: label }) },
+    Labels: { ...spec.Labels, ...(label && { [serviceLabels.compose.build.name]: label }) },
     Mode: isAutoscaled ? live.Mode : spec.Mode,
     TaskTemplate: {
       ...template,

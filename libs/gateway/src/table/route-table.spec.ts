@@ -1,7 +1,7 @@
 import type { ServiceId } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { gatewayLabels } from '../labels/own-labels.js';
+import { ownRoute } from '../labels/own-labels.js';
 import { tableOf, type Labels } from '../testing/test-gateway.js';
 import { routed } from '../testing/traefik-cases.js';
 import { RouteTable } from './route-table.js';
@@ -31,7 +31,7 @@ describe('the route table', () => {
   ];
   it('refuses a wrong value of its own labels, and names the label', () => {
     for (const [labels, reason] of refusals) {
-      const check = () => gatewayLabels.check(service('web', labels).spec, undefined as never);
+      const check = () => ownRoute('web', labels);
       expect(check).to.throw(`invalid label ${Object.entries(labels)[0]?.join('=')}: `);
       expect(check).to.throw(reason);
     }

@@ -1,9 +1,16 @@
 /** All that the route table needs to know of a service. While it stays equal, no route can change. */
-import { canScaleToZero, extended, type Service, type ServiceId, type ServiceSpec } from '#libs/model';
+import {
+  canScaleToZero,
+  extended,
+  serviceLabels,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
 import type { Rule, Scheme } from '../contract.js';
 import { digest } from '../haproxy/text.js';
 import type { Declaration, DeclaredRoute, Origin } from '../labels/declaration.js';
-import { httpLabel, isOwnRoute, ownRoute, ownRouteName } from '../labels/own-labels.js';
+import { isOwnRoute, ownRoute, ownRouteName } from '../labels/own-labels.js';
 import { brokenRoute, hasTraefikLabels, traefikDeclaration } from '../labels/traefik-labels.js';
 import { unknownSetup, type TraefikSetup } from '../labels/traefik-setup.js';
 import { attempt } from '../rules/values.js';
@@ -31,7 +38,7 @@ export function declarationOf(
     readsTraefikLabels && hasTraefikLabels(labels)
       ? traefikDeclaration(name, labels, traefik)
       : { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
-  if (labels[httpLabel] === undefined) return declaration;
+  if (!serviceLabels.http.sites.isSetOn({ Labels: labels })) return declaration;
   // An earlier version may have stored a value that this one would refuse.
   const { value, error } = attempt(() => ownRoute(name, labels));
   declaration.routes.unshift(value ?? brokenRoute(ownRouteName(name), error as string));
@@ -58,7 +65,7 @@ export function factsOf(service: RoutedService, reading: Reading): ServiceFacts 
     routeClaims,
     holds: canScaleToZero(spec),
     // By the label too, so that starting and ending a rollout needs no reload.
-    splits: traffic !== undefined || spec.Labels?.['enxame.rollout'] !== undefined,
+    splits: traffic !== undefined || serviceLabels.rollout.strategy.isSetOn(spec),
   });
 }
 

@@ -1,6 +1,6 @@
 /** Services that run on a schedule. */
 export { RunHistory } from './history.js';
-export { cronLabels, isScheduled, overlapPolicies, readCron, type CronJob } from './labels.js';
+export { cronRule, isScheduled, readCron, type CronJob } from './labels.js';
 export { nextRunAtMs } from './plan-cron.js';
 export * from './tables.js';
 export { TimeZone } from './time-zone.js';

@@ -1,8 +1,16 @@
 /** Holds the tasks of a service that starts from zero until its dependencies are met. It never stops a task. */
-import { canScaleToZero, isJob, isWanted, wantedReplicas, type Service, type Task } from '#libs/model';
+import {
+  canScaleToZero,
+  isJob,
+  isWanted,
+  wantedReplicas,
+  type Service,
+  type StartCondition,
+  type Task,
+} from '#libs/model';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { isAssigned, isLive } from '../task-predicates.js';
-import { dependenciesOf, findDependency, type Condition } from './label.js';
+import { dependenciesOf, findDependency } from './label.js';
 
 /** A node that has just reconnected may have rebooted. Within this time it reports the tasks that did not survive. */
 export const reconnectSettleMs = 5_000;
@@ -11,7 +19,7 @@ const startingPollMs = 250;
 const waitPrefix = 'waiting for service ';
 
 const verbs = { started: 'start', healthy: 'be healthy', completed: 'complete' } as const satisfies Record<
-  Condition,
+  StartCondition,
   string
 >;
 
@@ -64,7 +72,7 @@ export class DependencyGate {
     return undefined;
   }
 
-  #whyUnmet(service: Readonly<Service>, condition: Condition): string | undefined {
+  #whyUnmet(service: Readonly<Service>, condition: StartCondition): string | undefined {
     const { input } = this.#board;
     if (condition === 'completed') return whyIncomplete(new ServiceBoard(input, service));
     // A request starts a service that was scaled to zero, so it is as available as a running one.

@@ -10,6 +10,6 @@ export {
 } from './history.js';
 export { phaseText } from './progress-message.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
-export { rolloutLabels, rolloutSettings, rolloutsFeature } from './settings.js';
+export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export { specUpdate } from './spec-update.js';
 export { judge } from './verdict.js';

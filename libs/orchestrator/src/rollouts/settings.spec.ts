@@ -1,9 +1,12 @@
-import { isEnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
+import { isEnxameError, labelErrors, type ClusterView, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { rolloutLabels, rolloutSettings } from './settings.js';
+import { rolloutRule, rolloutSettings } from './settings.js';
 
-const view = {} as ClusterView;
+function requireValid(spec: ServiceSpec): void {
+  const [refusal] = [...labelErrors(spec), ...rolloutRule({ view: {} as ClusterView, spec })];
+  if (isEnxameError(refusal)) throw refusal;
+}
 
 function specWith(labels: Record<string, string>, more: Partial<ServiceSpec> = {}): ServiceSpec {
   const named = Object.entries(labels).map(([key, value]) => [`enxame.rollout.${key}`, value]);
@@ -33,7 +36,7 @@ describe('the rollout labels', () => {
   it('refuse wrong values by name, and ignore them in a spec that was stored earlier', () => {
     const wrong = {
       steps: ['', '0', '50,10', '10,10', '10,', '101', '2.5'],
-      'step-time': ['60', '0', '500ms'],
+      'step-time': ['60x', '0', '500ms'],
       'max-errors': ['0.05', '101%', '-1%'],
       promote: ['true'],
       deadline: ['never'],
@@ -41,9 +44,7 @@ describe('the rollout labels', () => {
     for (const [key, values] of Object.entries(wrong)) {
       for (const value of values) {
         const spec = specWith({ [key]: value });
-        expect(() => rolloutLabels.check(spec, view)).to.throw(
-          `invalid label enxame.rollout.${key}=${value}:`,
-        );
+        expect(() => requireValid(spec)).to.throw(`invalid label enxame.rollout.${key}=${value}:`);
         expect(rolloutSettings(spec).strategy).to.equal(undefined);
       }
     }
@@ -55,7 +56,7 @@ describe('the rollout labels', () => {
         ContainerSpec: { Image: 'db', Mounts: [{ Type: 'volume', Source: 'db', Target: '/db', ReadOnly }] },
       },
     });
-    const check = (more: Partial<ServiceSpec>) => () => rolloutLabels.check(specWith({}, more), view);
+    const check = (more: Partial<ServiceSpec>) => () => requireValid(specWith({}, more));
     expect(check(mounted(false))).to.throw('would write to the same mount');
     expect(check(mounted(true))).not.to.throw();
     expect(check({ ...mounted(false), UpdateConfig: { Order: 'start-first' } })).not.to.throw();
@@ -69,7 +70,7 @@ describe('the rollout labels', () => {
     const property = fc.property(fc.constantFrom('steps', 'step-time', 'max-errors'), text, (key, value) => {
       const spec = specWith({ [key]: value });
       try {
-        rolloutLabels.check(spec, view);
+        requireValid(spec);
       } catch (error) {
         return isEnxameError(error) && error.code === 'invalid-argument';
       }

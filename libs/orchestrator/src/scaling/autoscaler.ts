@@ -1,9 +1,9 @@
 /** Turns the nodes' measurements into changes of replica counts, for all autoscaled services. One lives as long as a leader's term. Pure. */
 import {
-  isEnxameError,
   isWanted,
   loadPeriodMs,
-  scaleLabel,
+  scaleRangeOf,
+  serviceLabels,
   trafficPeriodsMs,
   wantedReplicas,
   type Change,
@@ -51,7 +51,7 @@ export class Autoscaler {
   noteTraffic(view: ClusterView, report: TrafficReport, nowMs: number): Change[] {
     return Object.entries(report.services).flatMap(([id, { held }]) => {
       const service = view.services.get(id);
-      if (service?.spec.Labels?.[scaleLabel] === undefined) return [];
+      if (service === undefined || scaleRangeOf(service.spec) === undefined) return [];
       this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
       if (held === 0 || wantedReplicas(service) !== 0) return [];
       const reason = held === 1 ? 'a request is waiting' : `${held} requests are waiting`;
@@ -94,7 +94,7 @@ export class Autoscaler {
           scaleTo(
             service,
             replicas,
-            `the replica range changed to ${service.spec.Labels?.[scaleLabel]}`,
+            `the replica range changed to ${serviceLabels.scale.range.textIn(service.spec)}`,
             nowMs,
           ),
         );
@@ -113,22 +113,11 @@ export class Autoscaler {
     const before = this.#scaled;
     this.#scaled = new Map();
     for (const { id, spec } of services.all()) {
-      if (spec.Labels?.[scaleLabel] === undefined) continue;
       const known = before.get(id);
-      const settings = known?.spec === spec ? known.settings : validSettingsOf(spec);
+      const settings = known?.spec === spec ? known.settings : scaleSettingsOf(spec);
       if (settings === undefined) continue;
       this.#scaled.set(id, { scaler: new ServiceScaler(nowMs), ...known, spec, settings });
     }
-  }
-}
-
-/** Earlier versions stored any label unchecked. A service with a wrong one keeps its count. */
-export function validSettingsOf(spec: ServiceSpec): ScaleSettings | undefined {
-  try {
-    return scaleSettingsOf(spec);
-  } catch (error) {
-    if (isEnxameError(error)) return undefined;
-    throw error;
   }
 }
 

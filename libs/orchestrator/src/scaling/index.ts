@@ -1,4 +1,4 @@
-export { Autoscaler, scalePeriodMs, validSettingsOf } from './autoscaler.js';
+export { Autoscaler, scalePeriodMs } from './autoscaler.js';
 export { splitUpdate, withReplicas } from './replica-count.js';
 export type { Verdict } from './service-scaler.js';
-export { scaleLabels, scaleMetrics, type ScaleMetric } from './settings.js';
+export { scaleMetrics, scaleRule, scaleSettingsOf, type ScaleMetric } from './settings.js';

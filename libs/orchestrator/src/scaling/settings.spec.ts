@@ -1,8 +1,8 @@
-import { isEnxameError, type ServiceSpec } from '#libs/model';
+import { serviceLabels, settingsOf, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { parseDependencies } from '../dependencies/label.js';
-import { scaleLabels, scaleSettingsOf } from './settings.js';
+import { dependenciesOf } from '../dependencies/label.js';
+import { scaleSettingsOf } from './settings.js';
 
 function specOf(labels: Record<string, string>): ServiceSpec {
   return {
@@ -49,27 +49,25 @@ describe('the labels of autoscaling and start order', () => {
   });
 
   it('give usable settings for any text, or an error that names the label', () => {
-    const names = fc.constantFrom(...scaleLabels.labels.map(({ name }) => name));
+    const names = fc.constantFrom(...Object.values(serviceLabels.scale).map(({ name }) => name));
     const property = fc.property(names, texts, (name, text) => {
-      try {
-        const { range, targets, url, idleMs } = scaleSettingsOf(specOf({ [name]: text }))!;
-        const amounts = [
-          range.max - range.min + 1,
-          idleMs,
-          ...Object.values(targets).filter((each) => each !== undefined),
-        ];
-        return amounts.every((amount) => amount > 0 && amount < Infinity) && /^\/\S*$/.test(url?.path ?? '/');
-      } catch (error) {
-        return isEnxameError(error) && error.message.startsWith(`invalid label ${name}=`);
-      }
+      const { error } = settingsOf(specOf({ [name]: text })).scale;
+      if (error !== undefined) return error.startsWith(`invalid label ${name}=`);
+      const { range, targets, url, idleMs } = scaleSettingsOf(specOf({ [name]: text }))!;
+      const amounts = [
+        range.max - range.min + 1,
+        idleMs,
+        ...Object.values(targets).filter((each) => each !== undefined),
+      ];
+      return amounts.every((amount) => amount > 0 && amount < Infinity) && /^\/\S*$/.test(url?.path ?? '/');
     });
     fc.assert(property, { seed: 1, numRuns: 2_000 });
   });
 
   it('read dependencies the same after writing them out', () => {
+    const parseDependencies = (text: string) => dependenciesOf(specOf({ 'enxame.depends-on': text }));
     const property = fc.property(texts, (text) => {
       const parsed = parseDependencies(text);
-      if (typeof parsed === 'string') return;
       expect(
         parseDependencies(parsed.map(({ name, condition }) => `${name}:${condition}`).join()),
       ).to.deep.equal(parsed);

@@ -1,4 +1,3 @@
 export { planVolumeLocations } from './record-locations.js';
 export * from './tables.js';
 export * from './task-volumes.js';
-export { volumeLabels } from './labels.js';

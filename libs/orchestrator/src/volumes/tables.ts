@@ -3,9 +3,6 @@ import { FeatureTable, type ClusterView, type Node, type NodeId, type ObjectMeta
 
 export const volumesFeature = 'volume-locations';
 
-/** With the value `pinned`, a service's tasks wait for the node that has their volumes. */
-export const volumesLabel = 'enxame.volumes';
-
 /** The hostname outlives the node object, and finds a machine again that has left the cluster and rejoined with a new id. */
 export interface NodeReference {
   id: NodeId;

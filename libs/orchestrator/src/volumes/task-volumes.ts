@@ -2,6 +2,7 @@
 import {
   isWanted,
   satisfiesConstraints,
+  settingsOf,
   type ClusterView,
   type NodeId,
   type Revision,
@@ -16,7 +17,6 @@ import {
   resolveNode,
   volumeLocations,
   volumeMoves,
-  volumesLabel,
   type VolumeLocation,
   type VolumeMove,
 } from './tables.js';
@@ -144,7 +144,7 @@ export function dataPlacementOf(view: ClusterView, task: Readonly<Task>): DataPl
   const home = resolveNode(view, location.node);
   const waitsFor = `waiting for ${location.node.hostname}, which has volume ${volume}`;
   const nodeIds = home === undefined ? [] : [home.id];
-  if (view.services.get(task.serviceId)?.spec.Labels?.[volumesLabel] !== 'pinned') {
+  if (settingsOf(view.services.get(task.serviceId)?.spec ?? {}).volumes.policy !== 'pinned') {
     const standIn = own?.standIn && resolveNode(view, own.standIn);
     return { nodeIds: standIn === undefined ? nodeIds : [...nodeIds, standIn.id], waitsFor };
   }

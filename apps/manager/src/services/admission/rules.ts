@@ -1,0 +1,25 @@
+/**
+ * The features' rules for services. If the stored spec has the same fault, or is only scaled, restarted or sent again, a refusal
+ * becomes a warning. So a new rule never locks anybody out of a service that already runs.
+ */
+import { labelErrors, type ServiceRule } from '#libs/model';
+import { cronRule, dependencyRule, rolloutRule, scaleRule } from '#libs/orchestrator';
+import { placementLabelRule } from '#libs/scheduler';
+import { scaleRouteRule } from '../../autoscaling/label-rules.js';
+import { certificateRule } from '../../certificates/own-certificate.js';
+import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
+
+/** About one service and the features that it combines. These never refuse a rollback. */
+export const specRules: readonly ServiceRule[] = [
+  ({ spec }) => labelErrors(spec),
+  ignoredLabelRule,
+  certificateRule,
+  rolloutRule,
+  scaleRule,
+  scaleRouteRule,
+  cronRule,
+  placementLabelRule,
+];
+
+/** About what services share, such as ports, host names and volumes. These also refuse a rollback, because the cluster has changed since. */
+export const claimRules: readonly ServiceRule[] = [labelFeatureRule, dependencyRule];

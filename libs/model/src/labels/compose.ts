@@ -1,0 +1,33 @@
+import { label, type LabelGroup } from './label.js';
+import { names } from './values.js';
+
+/** `enxame deploy` writes these. They are labels so that changing them replaces no task. */
+export const compose = {
+  title: 'Compose projects',
+  page: 'deploy.md',
+  labels: {
+    aliases: label({
+      name: 'enxame.aliases',
+      summary:
+        'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links` in the Compose file.',
+      parse: names('host names', /^[\w.-]{1,253}$/, 1_000),
+      samples: ['postgres,database'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    build: label({
+      name: 'enxame.build',
+      summary:
+        'Set by `enxame deploy`. Records two values: a hash of the build sources, and the digest of the image that was built from them.',
+      parse: parseBuild,
+      samples: ['HASH@sha256:DIGEST'],
+      scope: 'revision',
+      role: 'deployer',
+    }),
+  },
+} satisfies LabelGroup;
+
+function parseBuild(text: string): { sourceHash: string; digest: string | undefined } {
+  const [sourceHash = '', digest] = text.split('@');
+  return { sourceHash, digest };
+}

@@ -1,0 +1,43 @@
+import { label, type LabelGroup } from './label.js';
+import { oneOf } from './values.js';
+
+export const overlapPolicies = ['skip', 'allow', 'replace'] as const;
+
+/** The schedule and its zone stay text here, because their meaning depends on a time zone database. `readCron` resolves them. */
+export const cron = {
+  title: 'Cron',
+  page: 'cron.md',
+  feature: 'cron',
+  labels: {
+    schedule: label({
+      name: 'enxame.cron',
+      summary:
+        'Run the service on this schedule instead of continuously. Accepts five cron fields, six fields (seconds first), or a shorthand such as `@daily` or `@every 90s`.',
+      parse: String,
+      samples: ['30 3 * * *', '@every 20s', '* * * * *'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    timezone: label({
+      name: 'enxame.cron.timezone',
+      summary: 'The time zone of the schedule.',
+      parse: String,
+      default: 'UTC',
+      samples: ['Europe/Lisbon', 'UTC'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.cron',
+    }),
+    overlap: label({
+      name: 'enxame.cron.overlap',
+      summary:
+        'What to do if the previous run is still in progress: `skip` the new run, `allow` both, or `replace` the previous run.',
+      parse: oneOf(...overlapPolicies),
+      default: 'skip',
+      samples: ['replace', 'skip', 'allow'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.cron',
+    }),
+  },
+} satisfies LabelGroup;

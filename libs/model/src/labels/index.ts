@@ -1,0 +1,11 @@
+/** Every `enxame.*` service label, declared once. Other code reads `settingsOf(spec)` and takes names from `serviceLabels`. */
+export { overlapPolicies } from './cron.js';
+export type { HttpSite } from './http.js';
+export { invalidLabel, type Label, type LabelGroup, type Labelled } from './label.js';
+export type { ScaleRange } from './scale.js';
+export * from './settings.js';
+export type { Dependency, StartCondition } from './start-order.js';
+export * as labelValues from './values.js';
+
+/** Docker's label for the stack that a service, network, secret or config belongs to. */
+export const stackLabel = 'com.docker.stack.namespace';

@@ -1,0 +1,74 @@
+/** How a service label is declared. The declaration feeds the typed settings, admission, the manual and the simulations. */
+import { invalidArgument, type EnxameError } from '../errors.js';
+import type { FeatureName } from '../features.js';
+
+/** A service spec, or `{ Labels: revision.serviceLabels }`. */
+export interface Labelled {
+  readonly Labels?: Readonly<Record<string, string>>;
+}
+
+/** Gets the text without surrounding spaces. Throws `invalidArgument` with what it expected. */
+export type Parser<Value> = (text: string) => Value;
+
+interface Declaration<Value> {
+  name: string;
+  /** One or two sentences for the manual, in Markdown. */
+  summary: string;
+  parse: Parser<Value>;
+  /** As a user would write it. Without a default, the setting is undefined unless the label is set. */
+  default?: string;
+  /** Valid values for tests and simulations to draw. The manual shows the first. */
+  samples: readonly [string, ...string[]];
+  /** A `revision` label describes one version of the program. A `service` label says how the service is operated. */
+  scope: 'service' | 'revision';
+  /** The lowest role that may set, change or remove the label. */
+  role: 'operator' | 'deployer' | 'admin';
+  /** The name of another label, without which this one has no effect. */
+  needs?: string;
+  /** For a label that is newer than its group's `feature`. */
+  feature?: FeatureName;
+  /** Messages leave the value out, because people may put a key or password there. */
+  isSensitive?: boolean;
+}
+
+export interface Label<Value = unknown> extends Readonly<Declaration<Value>> {
+  readonly defaultValue: Value;
+  /** The value as it was written, valid or not. */
+  textIn(spec: Labelled): string | undefined;
+  isSetOn(spec: Labelled): boolean;
+  /** A refusal of the value that `spec` has. */
+  invalid(spec: Labelled, reason: string): EnxameError;
+}
+
+export interface LabelGroup {
+  /** Heading in the manual: `Autoscaling`. */
+  title: string;
+  /** The guide in `docs/`: `scaling.md`. */
+  page: string;
+  /** A service cannot get one of these labels until all managers support the feature, because an older leader would ignore it. */
+  feature?: FeatureName;
+  /** By the name of the setting. */
+  labels: Readonly<Record<string, Label>>;
+}
+
+export function label<Value>(declaration: Declaration<Value> & { default: string }): Label<Value>;
+export function label<Value>(declaration: Declaration<Value>): Label<Value | undefined>;
+export function label<Value>(declaration: Declaration<Value>): Label<Value | undefined> {
+  const { name, parse, default: defaultText, isSensitive } = declaration;
+  const textIn = (spec: Labelled): string | undefined => spec.Labels?.[name];
+  return {
+    ...declaration,
+    defaultValue: defaultText === undefined ? undefined : parse(defaultText),
+    textIn,
+    isSetOn: (spec) => textIn(spec) !== undefined,
+    invalid: (spec, reason) => invalidLabel(name, isSensitive ? '...' : (textIn(spec) ?? ''), reason),
+  };
+}
+
+const shownValueLengthMax = 200;
+
+/** A 400 that names the label: `invalid label enxame.scale=ten: REASON`. */
+export function invalidLabel(name: string, value: string, reason: string): EnxameError {
+  const shown = value.length > shownValueLengthMax ? `${value.slice(0, shownValueLengthMax)}...` : value;
+  return invalidArgument(`invalid label ${name}=${shown}: ${reason}`);
+}

@@ -1,0 +1,88 @@
+/** Turns a service's labels into typed settings. */
+import { isEnxameError, type EnxameError } from '../errors.js';
+import { remembered } from '../remembered.js';
+import type { Label, LabelGroup, Labelled } from './label.js';
+import { certificate } from './certificate.js';
+import { compose } from './compose.js';
+import { cron } from './cron.js';
+import { http } from './http.js';
+import { placement } from './placement.js';
+import { rollout } from './rollout.js';
+import { scale } from './scale.js';
+import { startOrder } from './start-order.js';
+import { volumes } from './volumes.js';
+
+/** In the order of `docs/labels.md`. */
+const groups = {
+  http,
+  certificate,
+  rollout,
+  scale,
+  startOrder,
+  cron,
+  placement,
+  volumes,
+  compose,
+};
+
+type Labels = { readonly [Group in keyof typeof groups]: (typeof groups)[Group]['labels'] };
+type ValuesOf<Group> = {
+  readonly [Key in keyof Group]: Group[Key] extends Label<infer Value> ? Value : never;
+};
+
+/** An invalid label reads as its default, and its group's `error` says what is wrong. Earlier versions stored labels unchecked. */
+export type ServiceSettings = {
+  readonly [Group in keyof Labels]: ValuesOf<Labels[Group]> & { readonly error?: string };
+};
+
+export const labelGroups: readonly LabelGroup[] = Object.values(groups);
+
+/** The declarations, in the same shape as the settings: `serviceLabels.scale.range.name`. */
+export const serviceLabels = Object.fromEntries(
+  Object.entries(groups).map(([key, { labels }]) => [key, labels]),
+) as Labels;
+
+export const declaredLabels: readonly Label[] = labelGroups.flatMap(({ labels }) => Object.values(labels));
+
+const defaults = Object.fromEntries(
+  Object.entries(groups).map(([key, group]) => [key, readGroup(group, {})]),
+) as ServiceSettings;
+
+/** Never throws. Each set of labels is parsed once, so it must not be changed afterwards. */
+export function settingsOf({ Labels }: Labelled): ServiceSettings {
+  return Labels ? settingsOfLabels(Labels) : defaults;
+}
+
+/** One refusal for each label whose value is invalid. */
+export function labelErrors(spec: Labelled): EnxameError[] {
+  return declaredLabels.flatMap((label) => readLabel(label, spec).error ?? []);
+}
+
+// Most services use few groups or none, and share the defaults of the rest.
+const settingsOfLabels = remembered((Labels: Readonly<Record<string, string>>): ServiceSettings => {
+  let settings = defaults;
+  for (const [key, group] of Object.entries<LabelGroup>(groups))
+    if (Object.values(group.labels).some(({ name }) => name in Labels))
+      settings = { ...settings, [key]: readGroup(group, { Labels }) };
+  return settings;
+});
+
+function readGroup({ labels }: LabelGroup, spec: Labelled): object {
+  const values: Record<string, unknown> = {};
+  for (const [key, label] of Object.entries(labels)) {
+    const { value, error } = readLabel(label, spec);
+    values[key] = value;
+    if (error !== undefined) values['error'] ??= error.message;
+  }
+  return values;
+}
+
+function readLabel(label: Label, spec: Labelled): { value: unknown; error?: EnxameError } {
+  const text = label.textIn(spec);
+  try {
+    return { value: typeof text === 'string' ? label.parse(text.trim()) : label.defaultValue };
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return { value: label.defaultValue, error: label.invalid(spec, error.message) };
+  }
+}

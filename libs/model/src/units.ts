@@ -1,0 +1,14 @@
+/** Durations and sizes, as people write and read them. */
+
+const unitsMs: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** `90s`, `1h30m`, `0.5s` or `0` in milliseconds. Undefined for anything else, including other numbers without a unit. */
+export function parseDurationMs(text: string): number | undefined {
+  const trimmed = text.trim();
+  if (trimmed === '0') return 0;
+  if (trimmed.length > 40 || !/^(?:\d+(?:\.\d+)?(?:ms|[smhd]))+$/.test(trimmed)) return undefined;
+  let sum = 0;
+  for (const [, count, unit] of trimmed.matchAll(/([\d.]+)(ms|[smhd])/g))
+    sum += Number(count) * unitsMs[unit!]!;
+  return Math.round(sum);
+}
