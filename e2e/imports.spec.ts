@@ -16,23 +16,26 @@ interface Rule {
 
 /** The longest path that a file is in counts. Folders that are not named here may import `#libs/model` alone. */
 const rules: Readonly<Record<string, Rule>> = {
+  'libs/acme': { libraries: ['http'] },
   // Also runs in a browser.
   'libs/api-client': { isPure: true },
   // Only for the parser of image names.
   'libs/compose': { libraries: ['images'], isPure: true },
-  'libs/images': { libraries: ['concurrency', 'files'] },
+  'libs/docker-api': { libraries: ['http'] },
+  'libs/images': { libraries: ['concurrency', 'files', 'http'] },
   'libs/model': { isPure: true },
   'libs/network': { libraries: ['balancer', 'files'] },
   'libs/orchestrator': { libraries: ['template'], isPure: true },
-  'libs/pki': { libraries: ['files'] },
+  'libs/pki': { libraries: ['files', 'http'] },
   'libs/raft/src/core': { isPure: true },
   'libs/raft/src/transport': { libraries: ['rpc'] },
-  'libs/runtime': { libraries: ['concurrency', 'files'] },
+  'libs/runtime': { libraries: ['concurrency', 'files', 'http'] },
   'libs/scheduler': { isPure: true },
   'libs/sim': { libraries: ['raft'], isPure: true },
   // Takes arguments and prints.
   'libs/sim/src/main.ts': { libraries: ['raft'] },
   'libs/status': { libraries: ['api-client'], isPure: true },
+  'libs/telemetry': { libraries: ['http'] },
   'libs/template': { isPure: true },
 };
 
@@ -135,6 +138,21 @@ describe('imports', () => {
       }),
     );
     expect(found).to.deep.equal([]);
+  });
+
+  it('leave outgoing HTTP requests to libs/http', () => {
+    const client =
+      /import (\{[^}]*\b(request|get)\b[^}]*\}|\* as \w+|\w+) from '(node:)?https?'|'undici'|(?<![\w.#]|async )fetch\(/;
+    const clients = files
+      .filter((file) => !forTests.test(file) && !file.startsWith('apps/dashboard/'))
+      .filter((file) => client.test(readFileSync(join(root, file), 'utf8')));
+    expect(clients).to.deep.equal([
+      'libs/http/src/request.ts',
+      // The registry client streams layers through undici, with the proxy rules and CAs of libs/http.
+      'libs/images/src/outbound/exchange.ts',
+      'libs/images/src/outbound/outbound.ts',
+      'libs/images/src/registry/endpoint.ts',
+    ]);
   });
 
   it('form no cycles between files', () => {

@@ -1,7 +1,8 @@
 /** Makes the agent's other parts. Imported after the launcher has started: forking it is cheap only from a small process. */
 import 'reflect-metadata';
+import { proxySettings, useProxies } from '#libs/http';
 import { productName, productVersion } from '#libs/configuration';
-import { createImageStore, Outbound, proxySettings } from '#libs/images';
+import { createImageStore, Outbound } from '#libs/images';
 import type { ProcessFaults } from '#libs/faults';
 import { sharedBy, type NodeConfig } from '#libs/model';
 import { createNodeNetwork } from '#libs/network';
@@ -34,6 +35,7 @@ export interface AgentParts {
 
 export function createAgent(parts: AgentParts): NodeAgent {
   const { config, runtime, plugins, log, faults } = parts;
+  useProxies(config.proxies);
   // The whole node depends on these: a fault in them restarts the agent.
   const shared = <Part extends object>(part: Part): Part => sharedBy(faults, part);
   const fraction = (): number => Math.random();

@@ -1,5 +1,6 @@
 /** `node manager.js --config <file>`: the manager process of one node. The node's agent starts and restarts it. */
 import 'reflect-metadata';
+import { useProxies } from '#libs/http';
 import { ProcessFaults } from '#libs/faults';
 import { createLog } from '#libs/log';
 import {
@@ -39,6 +40,7 @@ function leaveFailure(config: NodeConfig, error: unknown): void {
 
 async function main(): Promise<void> {
   const config = readConfig();
+  useProxies(config.proxies);
   const log = createLog('manager', config);
   const fail = (error: unknown): void => {
     log('error', 'fatal error; the manager is exiting', { error });

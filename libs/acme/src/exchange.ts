@@ -1,7 +1,6 @@
 /** One HTTPS request to a CA, limited in time and size. */
-import { once } from 'node:events';
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { request } from 'node:https';
+import { readText, sendOutside } from '#libs/http';
+import type { IncomingHttpHeaders } from 'node:http';
 
 export interface Answer {
   status: number;
@@ -12,7 +11,7 @@ export interface Answer {
 export interface Exchange {
   method: 'GET' | 'HEAD' | 'POST';
   body?: string;
-  /** Trusted instead of Node's roots. */
+  /** Trusted in addition to the machine's CAs. */
   caPem: string | undefined;
   signal: AbortSignal;
 }
@@ -22,21 +21,9 @@ const answerBytesMax = 1024 * 1024;
 
 export async function exchange(url: string, { method, body, caPem, signal }: Exchange): Promise<Answer> {
   const headers = { 'User-Agent': 'enxame', ...(body && { 'Content-Type': 'application/jose+json' }) };
-  const call = request(url, { method, headers, signal, ...(caPem && { ca: caPem }) });
-  const timer = setTimeout(
-    () => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)),
-    timeoutMs,
-  );
-  // After the head of the response, its body reports the same errors.
-  call.on('error', () => undefined);
   try {
-    const [response] = (await once(call.end(body), 'response')) as [IncomingMessage];
-    let text = '';
-    for await (const chunk of response.setEncoding('utf8')) {
-      text += chunk;
-      if (text.length > answerBytesMax)
-        throw new Error(`the response is larger than ${answerBytesMax} bytes`);
-    }
+    const response = await sendOutside(new URL(url), { method, headers, body, signal, timeoutMs, ca: caPem });
+    const text = await readText(response, answerBytesMax);
     return { status: response.statusCode ?? 0, headers: response.headers, text };
   } catch (cause) {
     const isUntrusted = /UNABLE_TO_(VERIFY|GET_ISSUER)|SELF_SIGNED/.test(
@@ -44,8 +31,6 @@ export async function exchange(url: string, { method, body, caPem, signal }: Exc
     );
     const hint = isUntrusted ? " (pass the CA's root certificate with --ca)" : '';
     throw new Error(`cannot reach the CA at ${new URL(url).host}${hint}`, { cause });
-  } finally {
-    clearTimeout(timer);
   }
 }
 

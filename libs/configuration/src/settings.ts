@@ -225,7 +225,7 @@ export const settings = {
     reloads,
   ),
   'registry-mirrors': works(urls, 'Mirrors to try before Docker Hub', reloads),
-  proxies: works(proxies, 'Proxies for reaching registries'),
+  proxies: works(proxies, 'Proxies for reaching registries and other servers outside the cluster'),
   'metrics-addr': works(
     rule('ADDRESS:PORT', (value) => isText(value) && /^(\[[\da-f:]+\]|[\w.-]*):\d{1,5}$/i.test(value)),
     'Address that serves `/metrics` for Prometheus. Default: none',

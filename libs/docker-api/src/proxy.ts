@@ -3,8 +3,9 @@
  * pipes with each direction ending on its own. The agent uses it towards its manager, the manager towards the engine
  * port of any node.
  */
+import { openRequest } from '#libs/http';
 import { EnxameError } from '#libs/model';
-import { type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http';
+import type { ClientRequest, IncomingMessage } from 'node:http';
 import { connect as netConnect, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as tlsConnect, createSecureContext, type SecureContext } from 'node:tls';
@@ -53,11 +54,11 @@ export async function proxyTo(
   options: ProxyOptions = {},
 ): Promise<void> {
   const connection = await connectTo(target, options.connectWaitMs ?? connectWaitMsDefault);
-  const upstream = httpRequest({
+  const upstream = openRequest({
     method: exchange.request.method,
     path: options.path ?? exchange.request.url,
     headers: { ...requestHeaders(exchange), ...options.headers },
-    createConnection: () => connection,
+    connection,
     setHost: false,
   });
   const stop = (): void => void upstream.destroy();

@@ -95,7 +95,6 @@ export {
 export { platformOf } from './content/platform-words.js';
 export { exchange } from './outbound/exchange.js';
 export { Outbound, type OutboundOptions } from './outbound/outbound.js';
-export { proxySettings, proxyVariables, withoutCredentials } from './outbound/proxy-rules.js';
 export * from './contract.js';
 export { insecureEntry, loopbackRanges } from './registry/endpoint.js';
 export { originHeader, privateHeader } from './registry/client.js';

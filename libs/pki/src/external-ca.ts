@@ -1,9 +1,10 @@
 /**
  * External CAs (`--external-ca`): signers beside the cluster that hold the key of its root. As in SwarmKit, they are
- * asked over mutual TLS, each other's certificates being of that root, and they go before a key that managers have.
+ * asked over mutual TLS, and take precedence over a key that the managers have. A signer's TLS certificate may come from
+ * that root or from a CA that the machine trusts.
  */
+import { readText, sendOutside } from '#libs/http';
 import { describeError, EnxameError, type Cluster, type ExternalCa } from '#libs/model';
-import { request as httpsRequest } from 'node:https';
 import { certificateInAnswer, type SigningRequest } from './cfssl.js';
 import { certificateDer, type RootCa } from './root-ca.js';
 
@@ -54,7 +55,7 @@ export class ExternalSigner {
     });
   }
 
-  /** Resolves when one of them, showing a certificate of this root, answers to ours: whatever it says to no request. */
+  /** Resolves when one of them accepts our certificate and answers an empty request, with any status. */
   async reach(cas: readonly ExternalCa[], root: RootCa): Promise<void> {
     await this.#first(cas, 'has responded', (url, waitMs) => this.#post(url, root, '{}', waitMs));
   }
@@ -82,21 +83,16 @@ export class ExternalSigner {
   }
 
   async #post(url: URL, root: RootCa, body: string, waitMs: number): Promise<Answer> {
-    const deadline = AbortSignal.timeout(waitMs);
-    try {
-      return await new Promise<Answer>((resolve, reject) => {
-        const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
-        const options = { ...this.#tls(root), method: 'POST', headers, agent: false, signal: deadline };
-        const sent = httpsRequest(url, options, (answer) => {
-          textOf(answer).then((text) => resolve({ status: answer.statusCode ?? 0, text }), reject);
-        });
-        sent.on('error', reject);
-        sent.end(body);
-      });
-    } catch (error) {
-      if (deadline.aborted) throw new EnxameError('unavailable', `no answer within ${waitMs} ms`);
-      throw error;
-    }
+    // Each request gets a new connection, so that the signer's present certificate is checked.
+    const headers = { 'content-type': 'application/json', connection: 'close' };
+    const answer = await sendOutside(url, {
+      ...this.#tls(root),
+      method: 'POST',
+      headers,
+      body,
+      timeoutMs: waitMs,
+    });
+    return { status: answer.statusCode ?? 0, text: await readText(answer, answerBytesMax) };
   }
 }
 
@@ -104,23 +100,10 @@ function wordsOf(error: unknown): string {
   const { code = '', reason = '' } = error as { code?: string; reason?: string };
   if (/ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(code))
     return `the external CA rejects this manager's certificate, which is signed by the cluster's current root CA (${reason})`;
-  // Node tells of a name with several addresses by its code alone.
-  return describeError(error) || code;
+  return describeError(error);
 }
 
 interface Answer {
   status: number;
   text: string;
-}
-
-async function textOf(answer: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of answer) {
-    length += chunk.length;
-    if (length > answerBytesMax)
-      throw new EnxameError('unavailable', `its response is larger than ${answerBytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString('utf8');
 }

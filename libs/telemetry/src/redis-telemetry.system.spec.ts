@@ -1,6 +1,10 @@
+import { joinCompanyNetwork, listenOnLoopback } from '#libs/http/testing';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { pipeline } from 'node:stream';
+import { createServer } from 'node:tls';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -86,6 +90,26 @@ describe('telemetry: Redis', function () {
     for (const telemetry of opened.splice(0)) await telemetry.close();
     await endServer();
     rmSync(dir, { recursive: true, force: true });
+  });
+
+  it("reaches rediss:// with the machine's CAs and proxy, also after the proxy has refused", async () => {
+    const network = await joinCompanyNetwork();
+    const front = createServer(network.certificate, (client) =>
+      pipeline(client, connect(socket), client, () => undefined),
+    );
+    const url = `rediss://server.test:${await listenOnLoopback(front)}`;
+    const telemetry = createTelemetry({ url, limits: { redisTimeoutMs: 10_000 } });
+    try {
+      network.useLogin('ana:wrong');
+      await telemetry.start();
+      await until('the reason', () => /proxy.*rejected/.test(telemetry.health().problem ?? ''));
+      network.useLogin('ana:p%40ss');
+      await until('connected', () => telemetry.health().connected);
+    } finally {
+      await telemetry.close();
+      front.close();
+      network.leave();
+    }
   });
 
   it('keeps history for a process that comes later', async () => {

@@ -1,7 +1,9 @@
+import { joinCompanyNetwork, listenOnLoopback } from '#libs/http/testing';
 import type { ForwardAuth } from '#libs/gateway';
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { ForwardAuthClient } from './forward-auth.js';
 import { endpointsOf, webId } from './testing/example-items.js';
@@ -13,7 +15,12 @@ describe('forward auth', () => {
     const headers = { 'X-User': 'ana', 'Remote-Group': 'admins', 'Set-Cookie': ['a=1', 'b=2'] };
     response.writeHead(request.url === '/deny' ? 302 : 204, headers).end();
   });
-  const client = new ForwardAuthClient({ source: '127.0.0.1', endpointsOf: () => endpointsOf(['a']) });
+  const client = new ForwardAuthClient({
+    source: '127.0.0.1',
+    endpointsOf: () => endpointsOf(['a']),
+    lookup: async (address) =>
+      address.endsWith('.test') ? Promise.reject(new Error('no such host')) : { address, family: 4 },
+  });
   const ask = (address: string, more: Partial<ForwardAuth>) => {
     const { port } = server.address() as AddressInfo;
     const headers = Object.entries({
@@ -59,6 +66,22 @@ describe('forward auth', () => {
       ['set-cookie', 'b=2'],
     ]);
     expect(asked[0]).to.not.have.property('cookie');
+  });
+
+  it("trusts the machine's CAs, and uses its proxy only for servers outside the cluster", async () => {
+    const network = await joinCompanyNetwork();
+    const secure = createTlsServer(network.certificate, (_request, response) => response.end());
+    try {
+      const address = `https://server.test:${await listenOnLoopback(secure)}/`;
+      expect([(await ask(address, { serviceId: webId })).isAllowed, network.tunnels]).to.deep.equal([
+        true,
+        [],
+      ]);
+      expect([(await ask(address, {})).isAllowed, network.tunnels]).to.deep.equal([true, ['server.test']]);
+    } finally {
+      secure.close().closeAllConnections();
+      network.leave();
+    }
   });
 
   it("does not ask programs on the node's loopback", async () => {

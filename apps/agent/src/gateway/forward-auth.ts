@@ -1,10 +1,11 @@
 /** Asks another server whether a request may pass, the way Traefik's `forwardAuth` middleware does. */
+import { proxyFor, readBytes, send, sendOutside, TlsAgent, type HttpRequest } from '#libs/http';
 import type { EndpointsItem, ForwardAuth, GatewayEndpoint, Question, Verdict } from '#libs/gateway';
 import { EnxameError } from '#libs/model';
 import { lookup } from 'node:dns/promises';
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http';
-import { Agent as HttpsAgent, request as httpsRequest, type RequestOptions } from 'node:https';
+import { Agent as HttpAgent, type IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
+import { urlToHttpOptions } from 'node:url';
 
 type Check = Extract<Question, { kind: 'check' }>;
 
@@ -28,13 +29,15 @@ export interface ForwardAuthOptions {
   /** The source address that reaches tasks. */
   source: string;
   endpointsOf(serviceId: NonNullable<ForwardAuth['serviceId']>): EndpointsItem | undefined;
+  /** Replaces the machine's resolver. */
+  lookup?(name: string): Promise<{ address: string; family: number }>;
 }
 
 export class ForwardAuthClient {
   readonly #options: ForwardAuthOptions;
   // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
   readonly #http = new HttpAgent({ keepAlive: true, timeout: 1_000 });
-  readonly #https = new HttpsAgent({ keepAlive: true, timeout: 1_000 });
+  readonly #https = new TlsAgent({ usesProxy: false });
   #turn = 0;
 
   constructor(options: ForwardAuthOptions) {
@@ -46,7 +49,7 @@ export class ForwardAuthClient {
     const signal = AbortSignal.timeout(answerMsMax);
     // The second try goes to the next task, in case the first is stopping.
     const response = await this.#send(auth, check, signal).catch(() => this.#send(auth, check, signal));
-    const body = await readBody(response);
+    const body = await readBytes(response, bodyBytesMax);
     const status = response.statusCode ?? 500;
     const headers = Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
       values.map((value): [string, string] => [name, value]),
@@ -74,27 +77,32 @@ export class ForwardAuthClient {
     const headers: Record<string, string[] | string> = Object.create(null);
     for (const [header, value] of check.headers)
       if (isSent(header)) headers[header] = [...(headers[header] ?? []), value];
-    const options: RequestOptions = {
-      ...(await this.#destination(auth, name)),
+    const options = {
       headers: {
         ...headers,
         host: url.host,
         'x-forwarded-method': check.method,
         'x-forwarded-uri': check.target,
       },
-      agent: isTls ? this.#https : this.#http,
       servername: isIP(name) === 0 ? name : '',
       rejectUnauthorized: !auth.skipsTlsVerification,
       signal,
     };
-    return new Promise((resolve, reject) => {
-      (isTls ? httpsRequest : httpRequest)(url, options, resolve).on('error', reject).end();
-    });
+    // Plain HTTP never goes to a proxy, which would see the visitors' cookies.
+    if (isTls && auth.serviceId === undefined && proxyFor(url) !== undefined) {
+      // The proxy may run on this node, so forbidden addresses stay forbidden. A name that only the proxy can resolve is fine.
+      await this.#destination(auth, name).catch((error: unknown) => {
+        if (error instanceof EnxameError) throw error;
+      });
+      return sendOutside(url, options);
+    }
+    const agent = isTls ? this.#https : this.#http;
+    return send({ ...urlToHttpOptions(url), ...(await this.#destination(auth, name)), ...options, agent });
   }
 
-  async #destination({ serviceId }: ForwardAuth, name: string): Promise<RequestOptions> {
+  async #destination({ serviceId }: ForwardAuth, name: string): Promise<HttpRequest> {
     if (serviceId === undefined) {
-      const { address, family } = await lookup(name);
+      const { address, family } = await (this.#options.lookup ?? lookup)(name);
       if (nodeOnly.check(address, family === 6 ? 'ipv6' : 'ipv4'))
         throw new EnxameError(
           'forbidden',
@@ -112,14 +120,4 @@ export class ForwardAuthClient {
 /** A task on the host network is reached like any other machine. */
 export function sourceFor({ isOnHost }: GatewayEndpoint, source: string): string | undefined {
   return isOnHost ? undefined : source;
-}
-
-/** Undefined if it is too long. */
-async function readBody(response: IncomingMessage): Promise<Buffer | undefined> {
-  let body = Buffer.alloc(0);
-  for await (const chunk of response) {
-    body = Buffer.concat([body, chunk as Buffer]);
-    if (body.length > bodyBytesMax) return undefined;
-  }
-  return body;
 }

@@ -3,6 +3,7 @@
  * container never waits for a server, `docker logs` reads what was sent as well, and what a server misses longer than the
  * file keeps is lost.
  */
+import { machineCas } from '#libs/http';
 import { Backoff } from '#libs/concurrency';
 import type { LogDestination } from '#libs/docker-api';
 import type { ContainerId, FaultDomains } from '#libs/model';
@@ -196,7 +197,7 @@ function tlsOf(destination: LogDestination): ConnectionOptions {
   if (destination.driver !== 'syslog') return {};
   const { ca, cert, key, skipVerify } = destination.tls;
   return {
-    ...(ca === undefined ? {} : { ca: readFileSync(ca) }),
+    ca: ca === undefined ? machineCas() : readFileSync(ca),
     ...(cert === undefined ? {} : { cert: readFileSync(cert) }),
     ...(key === undefined ? {} : { key: readFileSync(key) }),
     rejectUnauthorized: !skipVerify,

@@ -1,7 +1,7 @@
 /** Calls to the manager process beside this agent, over its private socket. */
+import { readText, send } from '#libs/http';
 import { EnxameError, managerFailureFile, type ManagerFailure, type NodeConfig } from '#libs/model';
 import { readFileSync } from 'node:fs';
-import { request } from 'node:http';
 import { connect } from 'node:net';
 
 const probeWaitMs = 10_000;
@@ -22,49 +22,23 @@ export interface ManagerAnswer {
 }
 
 /** Sends and reads JSON. Rejects with `unavailable` when nobody listens or the answer is none; any status resolves. */
-export function callManager(socketPath: string, call: ManagerCall): Promise<ManagerAnswer> {
-  return new Promise((resolve, reject) => {
-    const fail = (error: Error): void =>
-      reject(
-        new EnxameError('unavailable', `cannot reach ${socketPath}: ${error.message}`, { cause: error }),
-      );
-    const payload = call.body === undefined ? undefined : JSON.stringify(call.body);
-    const sent = request(
-      {
-        socketPath,
-        path: call.path,
-        method: call.method,
-        agent: false,
-        timeout: call.waitMs,
-        headers: payload === undefined ? {} : { 'content-type': 'application/json' },
-      },
-      (answer) => {
-        const chunks: Buffer[] = [];
-        let bytes = 0;
-        answer.on('data', (chunk: Buffer) => {
-          bytes += chunk.length;
-          if (bytes > answerBytesMax)
-            answer.destroy(new Error(`the manager's response is larger than ${answerBytesMax} bytes`));
-          else chunks.push(chunk);
-        });
-        answer.on('error', fail);
-        answer.on('end', () => {
-          const text = Buffer.concat(chunks).toString('utf8');
-          try {
-            resolve({
-              status: answer.statusCode ?? 500,
-              body: text === '' ? undefined : (JSON.parse(text) as unknown),
-            });
-          } catch (error) {
-            fail(error instanceof Error ? error : new Error(String(error)));
-          }
-        });
-      },
-    );
-    sent.on('timeout', () => sent.destroy(new Error(`the manager did not answer within ${call.waitMs} ms`)));
-    sent.on('error', fail);
-    sent.end(payload);
-  });
+export async function callManager(
+  socketPath: string,
+  { method, path, body, waitMs }: ManagerCall,
+): Promise<ManagerAnswer> {
+  const content = body !== undefined && {
+    body: JSON.stringify(body),
+    headers: { 'content-type': 'application/json' },
+  };
+  try {
+    const answer = await send({ socketPath, method, path, timeoutMs: waitMs, ...content });
+    const text = await readText(answer, answerBytesMax);
+    return { status: answer.statusCode ?? 500, body: text === '' ? undefined : JSON.parse(text) };
+  } catch (cause) {
+    throw new EnxameError('unavailable', `cannot reach ${socketPath}: ${(cause as Error).message}`, {
+      cause,
+    });
+  }
 }
 
 /** Why the manager could not go on. Undefined when it left no word, or is just writing it. */

@@ -2,8 +2,8 @@
  * Fetches the number that a task reports for `enxame.scale.url`. Whoever may deploy chooses the port and the path, so the request
  * must reach nothing but the task: the address is the container's own, and redirects are not followed.
  */
+import { readBytes, send } from '#libs/http';
 import type { ContainerNetwork } from '#libs/runtime';
-import { get } from 'node:http';
 
 export interface NumberQuestion {
   host: string;
@@ -30,28 +30,19 @@ export function taskAddressOf(
 }
 
 /** Errors never quote the answer, because viewers can read them. */
-export function fetchNumber({ timeoutMs = 2_000, ...target }: NumberQuestion): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const fail = (reason: string): void => {
-      reject(new Error(reason));
-      request.destroy();
-    };
-    const request = get({ ...target, agent: false }, (response) => {
-      if (response.statusCode !== 200) return fail(`status ${response.statusCode}`);
-      let text = '';
-      response.setEncoding('utf8').on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > answerBytesMax) fail('the answer is too long to be a number');
-      });
-      response.on('error', () => fail('the connection was closed'));
-      response.on('end', () => {
-        const value = /^\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text.trim()) ? Number(text.trim()) : Number.NaN;
-        if (Number.isFinite(value)) resolve(value);
-        else fail('the answer must be a plain number, 0 or more');
-      });
-    });
-    const timer = setTimeout(() => fail(`no answer within ${timeoutMs / 1000} s`), timeoutMs);
-    request.on('error', (error: NodeJS.ErrnoException) => fail(error.code ?? error.message));
-    request.on('close', () => clearTimeout(timer));
+export async function fetchNumber({ timeoutMs = 2_000, ...target }: NumberQuestion): Promise<number> {
+  const response = await send({ ...target, timeoutMs }).catch((error: NodeJS.ErrnoException) => {
+    throw new Error(error.code ?? error.message);
   });
+  if (response.statusCode !== 200) {
+    response.destroy();
+    throw new Error(`status ${response.statusCode}`);
+  }
+  const bytes = await readBytes(response, answerBytesMax).catch((error: NodeJS.ErrnoException) => {
+    throw error.code === undefined ? error : new Error('the connection was closed');
+  });
+  if (bytes === undefined) throw new Error('the answer is too long to be a number');
+  const text = bytes.toString().trim();
+  if (/^\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text) && Number.isFinite(Number(text))) return Number(text);
+  throw new Error('the answer must be a plain number, 0 or more');
 }

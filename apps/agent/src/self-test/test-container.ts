@@ -1,7 +1,6 @@
 /** The image, network and container of one self-test. They are created through the node's own API, exactly like a user's. */
+import { send } from '#libs/http';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
-import { request, type IncomingMessage } from 'node:http';
 import { basename, dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -112,18 +111,14 @@ export class TestContainer {
 
   async #call(method: string, path: string, body?: Buffer | object): Promise<string> {
     const isArchive = Buffer.isBuffer(body);
-    const call = request({
+    const response = await send({
       socketPath: this.#socket,
       method,
       path,
-      agent: false,
-      signal: AbortSignal.timeout(callTimeoutMs),
+      timeoutMs: callTimeoutMs,
+      body: isArchive || body === undefined ? body : JSON.stringify(body),
       headers: { 'content-type': isArchive ? 'application/x-tar' : 'application/json' },
     });
-    call.end(isArchive || body === undefined ? body : JSON.stringify(body));
-    const [response] = (await once(call, 'response')) as [IncomingMessage];
-    // From here on, the response reports errors.
-    call.on('error', () => undefined);
     const answer = await text(response);
     if ((response.statusCode ?? 500) < 400) return answer;
     const { message } = JSON.parse(answer) as { message: string };

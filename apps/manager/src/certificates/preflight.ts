@@ -1,8 +1,9 @@
 /** Checks before the CA is asked, because failed validations count against its rate limits. */
+import { readText, send } from '#libs/http';
 import { httpChallengePath, tlsChallengeProtocol, type Challenge, type ClusterView } from '#libs/model';
 import { X509Certificate } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
-import { get } from 'node:http';
+import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { gatewayNodes } from '../gateway/gateway-nodes.js';
@@ -48,57 +49,35 @@ export async function untilAnswered(
 ): Promise<void> {
   const deadlineMs = performance.now() + gatewayWaitMsMax;
   const wait = async (address: string): Promise<void> => {
-    while (!(await answers(address, name, challenge)) && performance.now() < deadlineMs)
+    while (!(await answers(address, name, challenge).catch(() => false)) && performance.now() < deadlineMs)
       await delay(200, undefined, { signal });
   };
   await Promise.all(addresses.slice(0, probedGatewaysMax).map(wait));
 }
 
-function answers(host: string, name: string, challenge: Challenge): Promise<boolean> {
-  return new Promise((resolve) => {
-    const end = (isRight: boolean): void => {
-      clearTimeout(timer);
-      probe.destroy();
-      resolve(isRight);
-    };
-    const timer = setTimeout(end, probeMsMax, false);
-    const probe =
-      challenge.type === 'http-01' ? askHttp(host, name, challenge, end) : askTls(host, name, challenge, end);
-    probe.on('error', () => end(false));
-  });
-}
-
-type Probe = NodeJS.EventEmitter & { destroy(): void };
-
-function askHttp(
-  host: string,
-  name: string,
-  { token, keyAuthorization }: Challenge & { type: 'http-01' },
-  end: (isRight: boolean) => void,
-): Probe {
-  return get({ host, path: httpChallengePath + token, headers: { host: name }, agent: false }, (response) =>
-    response
-      .on('error', () => end(false))
-      .once('data', (body: Buffer) => end(body.toString() === keyAuthorization)),
-  );
-}
-
-function askTls(
-  host: string,
-  name: string,
-  { pem }: { pem: string },
-  end: (isRight: boolean) => void,
-): Probe {
+async function answers(host: string, name: string, challenge: Challenge): Promise<boolean> {
+  if (challenge.type === 'http-01') {
+    const { token, keyAuthorization } = challenge;
+    const response = await send({
+      host,
+      path: httpChallengePath + token,
+      headers: { host: name },
+      timeoutMs: probeMsMax,
+    });
+    return (await readText(response, keyAuthorization.length)) === keyAuthorization;
+  }
   // The certificate is self-signed, so it is compared instead of verified.
-  const options = {
+  const socket = connect({
     host,
     port: 443,
     servername: name,
     ALPNProtocols: [tlsChallengeProtocol],
     rejectUnauthorized: false,
-  };
-  const socket = connect(options, () =>
-    end(socket.getPeerX509Certificate()?.raw.equals(new X509Certificate(pem).raw) === true),
-  );
-  return socket;
+  });
+  try {
+    await once(socket, 'secureConnect', { signal: AbortSignal.timeout(probeMsMax) });
+    return socket.getPeerX509Certificate()?.raw.equals(new X509Certificate(challenge.pem).raw) === true;
+  } finally {
+    socket.on('error', () => undefined).destroy();
+  }
 }

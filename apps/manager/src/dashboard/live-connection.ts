@@ -1,4 +1,5 @@
 /** One client's WebSocket and its channels. The messages are described in libs/api-client/src/live.ts. */
+import { openRequest } from '#libs/http';
 import {
   liveFrame,
   liveHeartbeatMs,
@@ -9,8 +10,7 @@ import {
 import { validateBody } from '#libs/docker-api';
 import { describeError, type ClusterStore } from '#libs/model';
 import { Matches } from 'class-validator';
-import { request, type IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
+import type { IncomingMessage } from 'node:http';
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -168,9 +168,8 @@ export class LiveConnection {
       ...(body !== undefined && { 'content-type': 'application/json' }),
       ...(upgrade && { connection: 'Upgrade', upgrade: 'tcp' }),
     };
-    const createConnection = (): Socket => this.#options.connect() as Socket;
     return new Promise((resolve, reject) => {
-      request({ method, path, headers, signal, createConnection })
+      openRequest({ method, path, headers, signal, connection: this.#options.connect() })
         .on('response', (output) => resolve({ status: output.statusCode ?? 502, output }))
         .on('upgrade', (_response, output, head) => {
           if (head.length > 0) output.unshift(head);

@@ -1,8 +1,8 @@
 /** What `enxame status` shows, for clients that cannot run it. Both read the same routes and run the same checks. */
+import { send } from '#libs/http';
 import { clusterHealth, EnxameError, type ClusterHealth, type NodeConfig } from '#libs/model';
 import { findingsOf, readCluster, type ClusterFacts, type Finding, type Info } from '#libs/status';
 import { Controller, Get, Inject } from '@nestjs/common';
-import { get, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { configToken } from '../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access, type Role } from '../api/routing/index.js';
@@ -51,16 +51,8 @@ export class StatusController {
       if (performance.now() - this.#checkedAtMs < checkIntervalMs) return undefined;
       this.#checkedAtMs = performance.now();
     }
-    const options = {
-      socketPath: this.config.apiSocket,
-      path,
-      agent: false,
-      signal: AbortSignal.timeout(answerWaitMs),
-    };
     try {
-      const answer = await new Promise<IncomingMessage>((resolve, reject) =>
-        get(options, resolve).on('error', reject),
-      );
+      const answer = await send({ socketPath: this.config.apiSocket, path, timeoutMs: answerWaitMs });
       const body = await json(answer);
       return answer.statusCode === 200 ? (body as T) : undefined;
     } catch {

@@ -1,4 +1,5 @@
 /** Calls the volume routes of other nodes. Errors begin with the node's hostname. */
+import { send as sendRequest } from '#libs/http';
 import { connectTo } from '#libs/docker-api';
 import {
   describeError,
@@ -10,7 +11,7 @@ import {
 } from '#libs/model';
 import type { NodeReference } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
-import { request, type ClientRequest, type IncomingMessage } from 'node:http';
+import type { ClientRequest, IncomingMessage } from 'node:http';
 import { EngineClient } from '../api/engine/engine-client.js';
 
 const connectWaitMs = 5_000;
@@ -117,11 +118,12 @@ export class NodeVolumes {
       connection.setTimeout(silenceMsMax, () =>
         connection.destroy(new Error(`no response for ${silenceMsMax / 1_000} s`)),
       );
-      const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        const options = { method, path: nodeVolumes + path, signal, createConnection: () => connection };
-        const call = request(options, resolve).on('error', reject);
-        if (send === undefined) call.end();
-        else send(call);
+      const response = await sendRequest({
+        connection,
+        method,
+        path: nodeVolumes + path,
+        signal,
+        body: send,
       });
       if (response.statusCode === 200) return response;
       throw new Error((JSON.parse(await readLine(response)) as { message: string }).message);

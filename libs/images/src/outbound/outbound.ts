@@ -2,13 +2,12 @@
  * HTTP client of this node for registries and other servers: proxies by address, and the certificates that the node
  * trusts.
  */
+import { ProxyRules, Trust } from '#libs/http';
 import type { ProxySettings } from '#libs/model';
 import { release } from 'node:os';
 import type { SecureContext } from 'node:tls';
 import { Agent, ProxyAgent, type Dispatcher } from 'undici';
 import { hostPlatform } from '../content/platform.js';
-import { ProxyRules } from './proxy-rules.js';
-import { Trust } from './trust.js';
 
 /** As Go's transport has it, which Docker uses: some registries sign addresses that are longer than Node's limit. */
 export const headerBytesMax = 10 * 1024 * 1024;
@@ -63,7 +62,7 @@ export class Outbound {
     this.userAgent = userAgentOf(options.product ?? 'enxame');
     this.#rules = new ProxyRules(this.proxies);
     this.#trust = new Trust({
-      certsDir: options.certsDir ?? '/etc/docker/certs.d',
+      certsDir: options.certsDir,
       environment: options.environment ?? {},
     });
     this.#connectTimeoutMs = options.connectTimeoutMs ?? defaultConnectTimeoutMs;

@@ -1,7 +1,7 @@
 /** A request that got no answer, in Go's words, since scripts look for them. */
+import { withoutCredentials } from '#libs/http';
 import { EnxameError } from '#libs/model';
 import { errnoOf } from '../content/disk.js';
-import { withoutCredentials } from './proxy-rules.js';
 
 /** Below an error that says it all: what is left of Node's own error is its code. */
 class NoAnswer extends Error {

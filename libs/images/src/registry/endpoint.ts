@@ -1,10 +1,10 @@
 /** Where an image comes from: a registry, or another node that serves its own images by the same protocol. */
+import { rangeOf } from '#libs/http';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { Agent } from 'undici';
 import { exchange } from '../outbound/exchange.js';
 import { headerBytesMax, type Outbound, type Route } from '../outbound/outbound.js';
-import { rangeOf } from '../outbound/proxy-rules.js';
 import { isSilence } from '../outbound/transport-error.js';
 import type { PeerSource } from '../contract.js';
 import { defaultDomain, repositoryOf, type Reference } from '../reference/reference.js';

@@ -3,11 +3,11 @@
  * it, with a socket in `/run/docker/plugins`, or where a file of the administrator says. Source:
  * docs.docker.com/engine/extend/plugin_api.
  */
+import { machineCas, send } from '#libs/http';
 import { describeError, EnxameError } from '#libs/model';
 import { readFileSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { request as httpRequest } from 'node:http';
-import { request as httpsRequest, type RequestOptions } from 'node:https';
+import type { RequestOptions } from 'node:https';
 import { join, parse } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { ManagedPlugins } from './managed-plugins.js';
@@ -190,34 +190,28 @@ async function ask(
   return answer;
 }
 
-function post(
+async function post(
   place: RequestOptions,
   method: string,
   body: string,
   patienceMs: number,
 ): Promise<[number, PluginAnswer]> {
-  const send = place.protocol === 'https:' ? httpsRequest : httpRequest;
-  return new Promise((resolve, reject) => {
-    const headers = {
-      Accept: 'application/vnd.docker.plugins.v1.2+json',
-      'Content-Type': 'application/vnd.docker.plugins.v1.2+json',
-      'Content-Length': Buffer.byteLength(body),
-    };
-    const signal = AbortSignal.timeout(patienceMs);
-    const call = send({ ...place, method: 'POST', path: `/${method}`, headers, agent: false, signal });
-    call.on('error', reject).on('response', (response) => {
-      if (response.statusCode === unknownMethod) {
-        response.resume();
-        return resolve([unknownMethod, {}]);
-      }
-      // Go writes an answer that says nothing as `null`.
-      json(response).then(
-        (value) => resolve([response.statusCode ?? 0, (value ?? {}) as PluginAnswer]),
-        reject,
-      );
-    });
-    call.end(body);
+  const type = 'application/vnd.docker.plugins.v1.2+json';
+  const response = await send({
+    ...(place.protocol === 'https:' && { ca: machineCas() }),
+    ...place,
+    method: 'POST',
+    path: `/${method}`,
+    headers: { Accept: type, 'Content-Type': type },
+    body,
+    timeoutMs: patienceMs,
   });
+  if (response.statusCode === unknownMethod) {
+    response.resume();
+    return [unknownMethod, {}];
+  }
+  // Go writes an empty answer as `null`.
+  return [response.statusCode ?? 0, ((await json(response)) ?? {}) as PluginAnswer];
 }
 
 function notFound(plugin: string): EnxameError {

@@ -1,5 +1,6 @@
 /** Files from git: a build context by `URL#REF:FOLDER`, and `ADD` of one. The node's own `git` fetches them. */
-import { proxyVariables, type ImageWork, type Outbound, type SourceTree } from '#libs/images';
+import { proxyVariables } from '#libs/http';
+import { type ImageWork, type Outbound, type SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

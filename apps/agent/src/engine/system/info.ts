@@ -1,5 +1,6 @@
 /** Docker's `GET /info`: this node, and what its manager says of the cluster. */
-import { insecureEntry, loopbackRanges, proxySettings, withoutCredentials } from '#libs/images';
+import { proxySettings, withoutCredentials } from '#libs/http';
+import { insecureEntry, loopbackRanges } from '#libs/images';
 import { drivers, parseGenericResources, shownGenericResources, type NodeConfig } from '#libs/model';
 import { externalRuntimes, hasAppArmor } from '#libs/runtime';
 import type { Machine } from './machine.js';

@@ -1,7 +1,8 @@
 /** Calls of another node's engine port, with this manager's certificate. */
+import { readText, send } from '#libs/http';
 import { connectTo, type ProxyTarget } from '#libs/docker-api';
 import { EnxameError, type NodeId } from '#libs/model';
-import { request as httpRequest, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { EngineDirectory } from '../edge/providers.js';
 
 const connectWaitMs = 3_000;
@@ -41,7 +42,7 @@ export class EngineClient {
     waitMs = answerWaitMs,
   ): Promise<{ status: number; body: unknown }> {
     const answer = await this.#send(nodeId, method, path, body, signal, waitMs);
-    const text = await readAll(answer);
+    const text = await readText(answer, answerBytesMax).catch(failureOf(nodeId));
     try {
       return { status: answer.statusCode ?? 500, body: text === '' ? undefined : JSON.parse(text) };
     } catch (error) {
@@ -61,41 +62,18 @@ export class EngineClient {
   ): Promise<IncomingMessage> {
     const connection = await connectTo(this.target(nodeId), connectWaitMs);
     const payload = body === undefined ? undefined : Buffer.from(JSON.stringify(body));
-    return new Promise((resolve, reject) => {
-      const call = httpRequest({
-        method,
-        path,
-        createConnection: () => connection,
-        signal,
-        headers: {
-          host: 'api.moby.localhost',
-          ...(payload === undefined
-            ? {}
-            : { 'content-type': 'application/json', 'content-length': payload.length }),
-        },
-      });
-      const deadline = setTimeout(() => call.destroy(new Error(`no answer within ${waitMs} ms`)), waitMs);
-      call.once('response', (answer) => {
-        clearTimeout(deadline);
-        resolve(answer);
-      });
-      call.on('error', (error) => {
-        clearTimeout(deadline);
-        reject(new EnxameError('unavailable', `node ${nodeId}: ${error.message}`, { cause: error }));
-      });
-      call.end(payload);
-    });
+    const headers = {
+      host: 'api.moby.localhost',
+      ...(payload && { 'content-type': 'application/json', 'content-length': payload.length }),
+    };
+    return send({ connection, method, path, headers, body: payload, signal, headTimeoutMs: waitMs }).catch(
+      failureOf(nodeId),
+    );
   }
 }
 
-async function readAll(answer: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > answerBytesMax)
-      throw new EnxameError('unavailable', `the response is larger than ${answerBytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString('utf8');
+function failureOf(nodeId: NodeId): (cause: Error) => never {
+  return (cause) => {
+    throw new EnxameError('unavailable', `node ${nodeId}: ${cause.message}`, { cause });
+  };
 }

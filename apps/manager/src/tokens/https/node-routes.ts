@@ -2,6 +2,7 @@
  * The routes of a node's own engine that tokens below `admin` may call. This is an allowlist: a route that the agent has
  * and this table lacks is for admins only. Such tokens reach only the containers of services, on any node.
  */
+import { send } from '#libs/http';
 import { createRouteTable, proxyTo, readJson, responseOf, type Exchange, type Route } from '#libs/docker-api';
 import {
   clusterHealth,
@@ -16,7 +17,6 @@ import {
   type Task,
 } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
-import { get, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { configToken, storeToken } from '../../api/edge/providers.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
@@ -194,16 +194,11 @@ export class NodeRoutes {
       socketPath: this.config.apiSocket,
       path: urlOf(exchange),
       signal: exchange.signal,
-      agent: false,
     };
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      get(options, resolve).on('error', (cause) =>
-        reject(
-          new EnxameError('unavailable', `cannot reach this node's agent: ${describeError(cause)}`, {
-            cause,
-          }),
-        ),
-      );
+    const answer = await send(options).catch((cause: unknown) => {
+      throw new EnxameError('unavailable', `cannot reach this node's agent: ${describeError(cause)}`, {
+        cause,
+      });
     });
     const { statusCode = 502 } = answer;
     const body = await json(answer);

@@ -20,12 +20,12 @@ const systemFiles = [
 const systemFolders = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
 
 export interface TrustOptions {
-  /** `/etc/docker/certs.d`. */
-  certsDir: string;
+  /** `/etc/docker/certs.d` by default. */
+  certsDir?: string | undefined;
   environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** Content of a registry's own folder, as PEM. */
+/** Certificates for one server, as PEM. */
 interface HostCertificates {
   authorities: string[];
   client: { cert: string; key: string }[];
@@ -46,6 +46,14 @@ export class Trust {
    */
   contextFor({ host, insecure }: { host?: string | undefined; insecure: boolean }): SecureContext {
     const own = host === undefined ? { authorities: [], client: [] } : this.#certificatesOf(host);
+    return this.contextWith(own, insecure);
+  }
+
+  authorities(): string[] {
+    return [...rootCertificates, ...this.#systemAuthorities().authorities];
+  }
+
+  contextWith(own: HostCertificates, insecure: boolean): SecureContext {
     const system = insecure ? { changedAt: '', authorities: [] } : this.#systemAuthorities();
     const key = createHash('sha256')
       .update(JSON.stringify([insecure, system.changedAt, own]))
@@ -65,7 +73,7 @@ export class Trust {
   }
 
   #certificatesOf(host: string): HostCertificates {
-    const folder = join(this.#options.certsDir, host);
+    const folder = join(this.#options.certsDir ?? '/etc/docker/certs.d', host);
     // A host's name has no slash, but one made of dots would lead out of the folder.
     const names = /^\.+$/.test(host) ? [] : namesIn(folder);
     const read = (name: string): string => readFileSync(join(folder, name), 'utf8');

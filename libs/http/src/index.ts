@@ -1,0 +1,13 @@
+/** Outgoing HTTP and TLS. `send` is for the cluster's own traffic, and `sendOutside` for other people's servers. */
+export {
+  connectOutside,
+  machineCas,
+  outsideVariables,
+  proxyFor,
+  sendOutside,
+  TlsAgent,
+  useProxies,
+} from './outside.js';
+export { ProxyRules, proxySettings, proxyVariables, rangeOf, withoutCredentials } from './proxy-rules.js';
+export { openRequest, readBytes, readText, send, type HttpRequest } from './request.js';
+export { Trust } from './trust.js';

@@ -1,0 +1,31 @@
+/** Connects ioredis to a `rediss://` server with the machine's CAs and proxies. */
+import { connectOutside } from '#libs/http';
+import { AbstractConnector } from 'ioredis';
+import { Socket } from 'node:net';
+
+interface Options {
+  host: string;
+  port: number;
+  connectTimeout: number;
+  disconnectTimeout: number;
+}
+
+export class TlsConnector extends AbstractConnector {
+  readonly #options: Options;
+
+  constructor(options: unknown) {
+    super((options as Options).disconnectTimeout);
+    this.#options = options as Options;
+  }
+
+  async connect(): Promise<Socket> {
+    const { host, port, connectTimeout } = this.#options;
+    this.connecting = true;
+    this.stream = await connectOutside({ host, port }, connectTimeout).catch((error: Error) => {
+      // After a rejection ioredis would stop for good. Given a closed socket, it reports `firstError` and tries again.
+      this.firstError = error;
+      return new Socket().destroy();
+    });
+    return this.connecting ? this.stream : this.stream.destroy();
+  }
+}
