@@ -1,4 +1,4 @@
-/** `enxame why`, scheduled services, placement labels and rebalancing on a real cluster, with the stock CLI. */
+/** `enxame why`, scheduled services, placement labels, volumes and rebalancing on a real cluster, with the stock CLI. */
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 import { LoadClient } from '../harness/load.js';
+import { volumeHomeTests } from './volume-homes.js';
 
 const waitMs = 60_000;
 const webPort = 18_461;
@@ -161,6 +162,8 @@ describe('placement and scheduled services', function () {
     expect(await nodesOf('apart', 3)).to.not.include(home);
     await cluster.docker(['service', 'rm', 'near', 'db', 'apart']);
   });
+
+  describe('volumes', () => volumeHomeTests(cluster));
 
   it('rebalances without failing a request, and a second run moves nothing', async () => {
     const setWorkers = async (availability: string): Promise<void> => {

@@ -32,6 +32,7 @@ import { agentRoutes } from './agent-routes.js';
 import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
+import { volumeItemKinds } from './volumes/volume-items.js';
 import { loadRequests } from './autoscaling/load-requests.js';
 import { certificateItemKinds } from './certificates/certificate-items.js';
 import { EventPublisher } from './events/event-publisher.js';
@@ -209,7 +210,13 @@ export class Manager {
       membership: this.#membership,
       leaders: this.#leaders,
       telemetry: this.#telemetry,
-      featureKinds: [this.#stats.itemKind, loadRequests, ...gatewayItemKinds(), ...certificateItemKinds],
+      featureKinds: [
+        this.#stats.itemKind,
+        loadRequests,
+        ...gatewayItemKinds(),
+        ...certificateItemKinds,
+        ...volumeItemKinds,
+      ],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
       clock: steadyClock,

@@ -2,6 +2,7 @@
  * Assignments of a node: a keyed set of items that the leader sends whole once per session and then as deltas. Every
  * message carries a generation that only grows; a node refuses an older one and acknowledges the newest it has applied.
  */
+import type { GuardedVolume } from './node-volumes.js';
 import type { NetworkSpec, TaskSpec } from './docker-spec.js';
 import type { GenericResources } from './generic-resources.js';
 import type {
@@ -26,6 +27,9 @@ export interface TaskItem {
   slot: number;
   networks: TaskNetwork[];
   genericResources?: GenericResources;
+  guardedVolumes?: GuardedVolume[];
+  /** The task belongs to a job or a scheduled run, so it gets anonymous volumes of its own. */
+  isOneOff?: true;
   /** Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
   desiredState: DesiredState;

@@ -16,6 +16,7 @@ export const features = {
   // Stores nothing. It tells the leader which nodes can wake a service.
   waking: '0.5.0',
   'volume-locations': '0.3.0',
+  'volume-homes': '0.5.0',
   stats: '0.3.0',
   cron: '0.4.0',
   placement: '0.4.0',

@@ -1,4 +1,5 @@
-/** What a manager and a node exchange to list volumes and to copy one to another node. */
+/** What a manager and a node exchange to list and guard volumes, and to copy one to another node. */
+import type { NodeId } from './ids.js';
 
 /** Root of the routes, on the engine port. Only managers may call them. */
 export const nodeVolumes = '/node-volumes';
@@ -33,8 +34,41 @@ export interface TransferFacts {
     isEmpty: boolean;
     /** The move that brought it here. */
     moveId?: string;
+    /** Set for the old copy of a pinned volume: the host name of the node that it was moved to. */
+    movedTo?: string;
   };
 }
 
 /** The last line of a slow response. Empty lines before it show that the node is still working. */
 export type SlowAnswer<T> = { result: T } | { error: string };
+
+/** A pinned volume of a task. The task must not use a copy that a move has left behind. */
+export interface GuardedVolume {
+  name: string;
+  /** The volume has held data on this node, so the node must not create it. */
+  mustExist: boolean;
+}
+
+/** Why a node holds back a task: the volume is missing, or it is an old copy. */
+export interface VolumeFault {
+  volume: string;
+  /** For an old copy, the host name of the node that the volume was moved to. */
+  movedTo?: string;
+}
+
+export interface PinnedVolumeItem {
+  kind: 'volume-homes/volume';
+  /** The volume's name. */
+  id: string;
+  /** A service mounts the volume, whether or not that service has tasks. */
+  isMounted: boolean;
+  /** The volume's last move. `to` is a host name. */
+  move?: { id: string; from: NodeId; to: string };
+}
+
+/** A service whose replicas have anonymous volumes. */
+export interface VolumeOwnerItem {
+  kind: 'volume-homes/owner';
+  /** The service's ID. */
+  id: string;
+}

@@ -24,6 +24,7 @@ import type {
   ServiceId,
   TaskId,
 } from './ids.js';
+import type { VolumeFault } from './node-volumes.js';
 import type { Release, RolloutProgress } from './rollout.js';
 import type { DesiredState, TaskState } from './task-state.js';
 
@@ -273,6 +274,8 @@ export interface TaskStatus {
   atMs: number;
   message: string;
   error?: string;
+  /** Set while the task waits in the state `preparing` for a pinned volume. */
+  volumeFault?: VolumeFault;
   container?: {
     id: ContainerId;
     pid: number;
@@ -280,6 +283,8 @@ export interface TaskStatus {
     oomKilled?: boolean;
     /** Its volumes that are not on the node's own disk. Only the node knows that of a volume that was created beforehand. */
     sharedVolumes?: string[];
+    /** Includes the `VOLUME` directories of its image. */
+    hasAnonymousVolumes?: true;
     /** The first few TCP ports that its image exposes. The gateway uses the only one. */
     exposedPorts?: number[];
   };
@@ -430,4 +435,13 @@ const coreTables = new Set<string>(coreTableNames);
 
 export function isCoreTable(table: string): table is CoreTableName {
   return coreTables.has(table);
+}
+
+/** True if a status says something new about the task's volumes. That can happen without a change of state. */
+export function hasVolumeNews(before: Readonly<TaskStatus>, after: Readonly<TaskStatus>): boolean {
+  return (
+    before.volumeFault?.volume !== after.volumeFault?.volume ||
+    before.volumeFault?.movedTo !== after.volumeFault?.movedTo ||
+    (after.container?.hasAnonymousVolumes === true && before.container?.hasAnonymousVolumes !== true)
+  );
 }

@@ -4,6 +4,7 @@ import { nodeAvailability } from './node-availability.js';
 import { isAssigned, hasEnded, isPast } from './task-predicates.js';
 import { restartVerdict } from './restart-verdict.js';
 import type { ServiceBoard } from './service-board.js';
+import { mustFollowVolume } from './volumes/task-volumes.js';
 
 export function planGlobal(board: ServiceBoard): void {
   const { view } = board.input;
@@ -16,7 +17,8 @@ export function planGlobal(board: ServiceBoard): void {
       const outOfPlace =
         nodeAvailability(view, node.id) === 'drained' ||
         (node.status.state === 'ready' && !board.allowsNode(node)) ||
-        board.isCutOff(task);
+        board.isCutOff(task) ||
+        mustFollowVolume(view, task);
       if (outOfPlace) board.desire(task, 'shutdown');
     }
   }

@@ -19,6 +19,7 @@ import { rollBack } from './rollouts/roll-back.js';
 import { rolloutSettings } from './rollouts/settings.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
+import { holdsExclusiveVolumes } from './volumes/pins.js';
 
 export function planRollout(board: ServiceBoard): void {
   if (!isRolloutActive(board.service) && !begin(board)) return;
@@ -178,7 +179,9 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const serving = outgoing.findLast((task) => board.isRunning(task));
   // Even a task that does not serve must be out of its node before its successor starts there.
   const stopping = slot.tasks.findLast((task) => isAssigned(task) && !hasEnded(task) && !isLost(view, task));
-  const awaited = serving === undefined ? stopping : order === 'stop-first' ? serving : undefined;
+  const stopsFirst =
+    order === 'stop-first' || (serving !== undefined && holdsExclusiveVolumes(board.service.spec, serving));
+  const awaited = serving === undefined ? stopping : stopsFirst ? serving : undefined;
   board.create({
     slot: example.slot,
     ...(board.isGlobal && example.nodeId !== undefined ? { nodeId: example.nodeId } : {}),

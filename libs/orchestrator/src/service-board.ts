@@ -25,7 +25,7 @@ import { nodeAvailability } from './node-availability.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
-import { moveHolding } from './volumes/task-volumes.js';
+import { mustFollowVolume } from './volumes/task-volumes.js';
 
 /** Slot number of a replicated service, node id of a global one. */
 export type SlotKey = string;
@@ -44,7 +44,7 @@ export interface NewTask {
   nodeId?: NodeId;
   cause: Task['cause'];
   revisionId: RevisionId;
-  /** With a gate the task is prepared and waits. Without one it starts as soon as it can, unless it is a single writer or has dependencies. */
+  /** With a gate the task is prepared and waits. Without one it starts as soon as it can, unless it writes data or has dependencies. */
   startGate?: Task['startGate'];
 }
 
@@ -207,7 +207,7 @@ export class ServiceBoard {
     const availability = nodeAvailability(this.input.view, task.nodeId);
     if (availability === 'drained') return true;
     if (availability !== 'usable') return false;
-    if (this.isCutOff(task) || moveHolding(this.input.view, task) !== undefined) return true;
+    if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
     if (!this.isCurrent(task)) return false;
     const node = this.input.view.nodes.get(task.nodeId);
     // Only nodes in good order are judged: facts about the others may be old.
@@ -281,7 +281,8 @@ export class ServiceBoard {
     if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
     if (this.run !== undefined) draft.run = this.run.number;
     if (made.startGate !== undefined) draft.startGate = made.startGate;
-    if (this.isSingleWriter(draft) || this.hasDependencies) draft.desiredState = 'ready';
+    if (this.isSingleWriter(draft) || isWriter(this.input.view, draft) || this.hasDependencies)
+      draft.desiredState = 'ready';
     this.#taskChanges.push({ op: 'put', table: 'tasks', object: draft });
     const task: Task = extended(draft, { version: 0, createdAtMs: nowMs, updatedAtMs: nowMs });
     this.slotFor(task).tasks.push(task);

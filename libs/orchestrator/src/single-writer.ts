@@ -4,7 +4,8 @@
  * start gate releases it. So the rule holds on every path by which one task follows another.
  *
  * A task's predecessors are the other writers of its slot, and stopping writers of the same data that no task of their own slot takes
- * over from: those of a removed service, of a slot that was scaled away, or of a node that a global service has left.
+ * over from: those of a removed service, of a slot that was scaled away, or of a node that a global service has left. Start-first
+ * lets a task overlap only with tasks of its own service.
  */
 import { isWanted, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
@@ -59,12 +60,15 @@ export function findPredecessor(
   departures: () => readonly Departure[],
 ): Readonly<Task> | undefined {
   const { view } = board.input;
+  if (!isWriter(view, task)) return undefined;
+  const mayOverlap = !board.isSingleWriter(task);
   const inSlot = slot.tasks.find(
-    (other) => other.id !== task.id && mayWrite(board, other, task) && isWriter(view, other),
+    (other) => !mayOverlap && other.id !== task.id && mayWrite(board, other, task) && isWriter(view, other),
   );
   if (inSlot !== undefined) return inSlot;
   const own = dataMountsOf(view, task);
   return departures().find(({ task: other, slotTasks }) => {
+    if (mayOverlap && other.serviceId === task.serviceId) return false;
     const shared = dataMountsOf(view, other).filter((mount) => writeSameData([mount], own));
     if (shared.length === 0 || !mayWrite(board, other, task)) return false;
     // That wait ends when the task is placed. Skipping the search keeps many lost tasks cheap.

@@ -19,7 +19,7 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
       if (!isLive(task) || task.desiredState !== 'ready') continue;
       if (dependencies.holds(slot, task) || !gateIsOpen(board, slot, task)) continue;
       if (board.input.view.revisions.get(task.revisionId) === undefined) continue;
-      const writer = board.isSingleWriter(task) ? findPredecessor(board, slot, task, departures) : undefined;
+      const writer = findPredecessor(board, slot, task, departures);
       if (writer !== undefined) waitFor(board, task, writer);
       else if (task.waitsFor === undefined) board.desire(task, board.goal);
       else board.patchTask(task, { desiredState: board.goal, waitsFor: undefined });

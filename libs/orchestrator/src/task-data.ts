@@ -41,6 +41,21 @@ export function hasWritableData(template: Readonly<TaskSpec>): boolean {
   return mountsOf(template).some((mount) => describe(mount, String).some(({ isWritable }) => isWritable));
 }
 
+/** The local volumes whose names have no template, each with whether the template writes to it. */
+export const fixedVolumesOf = remembered((template: Readonly<TaskSpec>): ReadonlyMap<string, boolean> => {
+  const volumes = new Map<string, boolean>();
+  for (const { localVolume: name, isWritable } of mountsOf(template).flatMap((mount) =>
+    describe(mount, String),
+  ))
+    if (name !== undefined && !name.includes('{{'))
+      volumes.set(name, isWritable || volumes.get(name) === true);
+  return volumes;
+});
+
+export function hasTemplatedMounts(template: Readonly<TaskSpec>): boolean {
+  return mountsOf(template).some(({ Source }) => Source?.includes('{{'));
+}
+
 const dataOfRevision = remembered((revision: Readonly<Revision>): RevisionData => {
   const mounts = mountsOf(revision.taskTemplate);
   const sources = mounts.map((mount) => `${mount.Source} ${deviceOf(mount)}`).join();

@@ -36,3 +36,10 @@ export function isLost(view: ClusterView, task: Readonly<Task>): boolean {
 export function isPast(view: ClusterView, task: Readonly<Task>): boolean {
   return !isWanted(task) && (hasEnded(task) || !isAssigned(task) || isLost(view, task));
 }
+
+/** True once the task's node has created its container, and with it its volumes. */
+export function wasPrepared({ status }: Readonly<Task>): boolean {
+  return (
+    status.container !== undefined || ['ready', 'starting', 'running', 'complete'].includes(status.state)
+  );
+}

@@ -12,6 +12,8 @@ export interface DataPlacement {
   waitsFor: string;
   /** If set, the task may not go to any other node, and this ends the explanation. */
   wayOut?: string;
+  /** The task's node becomes the home of its data. If possible, that node satisfies these constraints too. */
+  newHome?: { constraints: readonly string[] };
 }
 
 export type DataChoice = { load: NodeLoad } | { explanation: string } | 'anywhere';

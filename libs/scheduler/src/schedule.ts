@@ -40,7 +40,7 @@ interface Group {
 const refusalsKeptMax = 256;
 
 /** Run over the waiting tasks. */
-interface Run {
+interface Run extends Pick<ScheduleOptions, 'dataOf' | 'onPlaced'> {
   view: ClusterView;
   nowMs: number;
   loads: NodeLoads;
@@ -62,9 +62,11 @@ export interface ScheduleOptions {
   loads?: NodeLoads | undefined;
   /** Where a task's data is. Undefined for a task that may run anywhere. */
   dataOf?(task: Readonly<Task>): DataPlacement | undefined;
+  /** Called for each placement right away, because it may change what `dataOf` says about the next task. */
+  onPlaced?(task: Readonly<Task>, nodeId: NodeId): void;
 }
 
-export function schedule(view: ClusterView, { nowMs, loads, dataOf }: ScheduleOptions): Schedule {
+export function schedule(view: ClusterView, { nowMs, loads, ...data }: ScheduleOptions): Schedule {
   const result: Schedule = { placements: [], unplaced: [] };
   const preassigned: Readonly<Task>[] = [];
   const groups = new Map<string, Group>();
@@ -77,6 +79,7 @@ export function schedule(view: ClusterView, { nowMs, loads, dataOf }: ScheduleOp
   if (preassigned.length === 0 && groups.size === 0) return result;
 
   const run: Run = {
+    ...data,
     view,
     nowMs,
     loads: loads ?? NodeLoads.measure(view),
@@ -86,12 +89,24 @@ export function schedule(view: ClusterView, { nowMs, loads, dataOf }: ScheduleOp
   };
   try {
     countTasksOnTheirWayOut(run, groups.values());
-    for (const task of preassigned) placePreassigned(run, task);
+    const homeless = new Set(preassigned.filter((task) => run.dataOf?.(task)?.newHome !== undefined));
+    for (const task of preassigned) if (!homeless.has(task)) placePreassigned(run, task);
     const ordered = neighboursFirst([...groups.values()].sort(oldestFirst));
     // Tasks with data go first: the others can run elsewhere.
-    for (const group of ordered)
-      group.tasks = group.tasks.filter((task) => !placeWithData(run, group.demand, task, dataOf?.(task)));
-    for (const group of ordered) if (group.tasks.length > 0) placeGroup(run, group);
+    for (const group of ordered) {
+      group.tasks = group.tasks.filter((task) => {
+        const placement = run.dataOf?.(task);
+        if (placement?.newHome !== undefined) homeless.add(task);
+        return !placeWithData(run, group.demand, task, placement);
+      });
+    }
+    for (const group of ordered) {
+      // One by one, because the first task decides for all others with the same data.
+      group.tasks = group.tasks.filter((task) => !homeless.has(task) || !placeAtNewHome(run, group, task));
+      if (group.tasks.length > 0) placeGroup(run, group);
+    }
+    // These have no choice of node, so they leave the choice of a home to the others.
+    for (const task of preassigned) if (homeless.has(task)) placePreassigned(run, task);
   } finally {
     for (const takeBack of run.undo) takeBack();
   }
@@ -168,13 +183,16 @@ function place(run: Run, load: NodeLoad, demand: Demand, task: Readonly<Task>): 
     placement.genericResources = claim;
   }
   run.result.placements.push(placement);
+  run.onPlaced?.(task, load.node.id);
 }
 
 function placePreassigned(run: Run, task: Readonly<Task>): void {
   const demand = demandOf(run.view, task);
   const load = task.nodeId === undefined ? undefined : run.loads.byNode.get(task.nodeId);
   if (demand === undefined || load === undefined) return;
-  if (refusingFilter(demand, load) === undefined) place(run, load, demand, task);
+  const data = run.dataOf?.(task);
+  if (data?.wayOut !== undefined) placeWithData(run, demand, task, data);
+  else if (refusingFilter(demand, load) === undefined) place(run, load, demand, task);
   else run.result.unplaced.push({ task, explanation: explainRefusals(demand, [load]) });
 }
 
@@ -191,6 +209,15 @@ function placeWithData(
   if ('load' in choice) place(run, choice.load, demand, task);
   else run.result.unplaced.push({ task, explanation: choice.explanation });
   return true;
+}
+
+/** Places a task whose data had no home when the run began. False if no node takes it. */
+function placeAtNewHome(run: Run, group: Group, task: Readonly<Task>): boolean {
+  const { demand } = group;
+  const data = run.dataOf?.(task);
+  if (placeWithData(run, demand, task, data)) return true;
+  const shared = { ...demand, constraints: [...demand.constraints, ...(data?.newHome?.constraints ?? [])] };
+  return [shared, demand].some((each) => placeWhatFits(run, { ...group, demand: each, tasks: [task] }) > 0);
 }
 
 function placeGroup(run: Run, group: Group): void {

@@ -9,6 +9,7 @@ import type {
   TrafficEncryption,
 } from '#libs/model';
 
+export type VolumeHomes = Operations['listVolumeHomes']['response'];
 export type VolumeLocations = Operations['listVolumeLocations']['response'];
 export type Routes = Operations['listRoutes']['response'];
 
@@ -19,6 +20,7 @@ export interface ClusterFacts {
   services: ServiceFacts[];
   /** Absent if the manager runs an earlier version. */
   volumeLocations?: VolumeLocations['locations'];
+  volumeHomes?: VolumeHomes['homes'];
   /** The routes that have errors. Absent if the manager runs an earlier version. */
   routes?: Routes;
   /** Why nothing can be changed now; the nodes' states are those of before. */

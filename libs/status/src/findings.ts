@@ -9,7 +9,7 @@ import { blockedPorts, encryption } from './findings/network.js';
 import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
 import { portConflicts } from './findings/ports.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
-import { displacedVolumes } from './findings/volumes.js';
+import { displacedVolumes, splitVolumes, unusableVolumes } from './findings/volumes.js';
 
 /** On a manager. */
 const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
@@ -24,6 +24,8 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   versions,
   serviceStates,
   gateway,
+  unusableVolumes,
+  splitVolumes,
   displacedVolumes,
   replicasOnOneNode,
   rootCertificate,

@@ -8,7 +8,15 @@ import {
   type ServiceHealth,
 } from '#libs/model';
 import { blockedWays } from './blocked-ways.js';
-import type { BlockedWay, ClusterFacts, NodeFacts, Routes, ServiceFacts, VolumeLocations } from './facts.js';
+import type {
+  BlockedWay,
+  ClusterFacts,
+  NodeFacts,
+  Routes,
+  ServiceFacts,
+  VolumeHomes,
+  VolumeLocations,
+} from './facts.js';
 
 /** Answered by the leader, which is the manager that writes to Redis. */
 const statsPath = '/enxame/v1/stats?of=nodes&limit=1';
@@ -57,6 +65,7 @@ export async function readCluster(
   const nodes = hasLeader ? await ask<DockerNode[]>('/nodes') : undefined;
   const services = hasLeader ? await ask<ShownService[]>('/services?status=true') : undefined;
   const volumes = hasLeader ? await ask<VolumeLocations>('/enxame/v1/volume-locations') : undefined;
+  const homes = hasLeader ? await ask<VolumeHomes>('/enxame/v1/volume-homes') : undefined;
   const routes = hasLeader ? await ask<Routes>('/enxame/v1/routes?failing=true') : undefined;
   const stats = hasLeader ? await ask<{ redisProblem?: string }>(statsPath) : undefined;
   const isUp = new Set((nodes ?? []).flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
@@ -78,6 +87,7 @@ export async function readCluster(
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the last known leader is not responding' } : {}),
     ...(volumes && { volumeLocations: volumes.locations }),
+    ...(homes && { volumeHomes: homes.homes }),
     ...(routes && { routes }),
     certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,

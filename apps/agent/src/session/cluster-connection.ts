@@ -13,10 +13,12 @@ import {
   type MachineStop,
   type NodeConfig,
   type NodeDescription,
+  type PinnedVolumeItem,
   type StatsRequestItem,
+  type VolumeOwnerItem,
 } from '#libs/model';
 import { readServerSockets, type NodeNetwork } from '#libs/network';
-import type { ContainerRuntime, NodePlugins } from '#libs/runtime';
+import type { ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
 import type { Gateway } from '../gateway/gateway.js';
@@ -31,6 +33,7 @@ import type { KnownManagers } from './known-managers.js';
 import { PluginWatch } from '../node/plugin-watch.js';
 import { StartHealth } from '../node/start-health.js';
 import type { TaskDependencies } from '../tasks/dependencies.js';
+import { ServiceVolumes } from '../tasks/service-volumes.js';
 import { TaskRecords } from '../tasks/task-records.js';
 import { TaskWorker } from '../tasks/task-worker.js';
 import { availableParallelism } from 'node:os';
@@ -56,6 +59,7 @@ export interface ClusterConnectionOptions {
   description: NodeDescription;
   runtime: ContainerRuntime;
   images: ImageStore;
+  volumes: VolumeStore;
   network: NodeNetwork;
   containers: TaskDependencies['containers'];
   plugins: Pick<NodePlugins, 'volumes'>;
@@ -80,6 +84,7 @@ export class ClusterConnection {
   readonly #set = new AssignmentSet();
   readonly #consumers: Consumers;
   readonly #worker: TaskWorker;
+  readonly #volumes: ServiceVolumes;
   readonly #starts: StartHealth;
   readonly #plugins: PluginWatch;
   readonly #session: SessionClient;
@@ -103,6 +108,13 @@ export class ClusterConnection {
       names: () => options.plugins.volumes.names(),
       changed: () => this.#session.descriptionChanged(),
     });
+    this.#volumes = new ServiceVolumes({
+      nodeId,
+      volumes: options.volumes,
+      runtime,
+      nowMs: () => options.nowMs(),
+      log,
+    });
     this.#worker = new TaskWorker({
       node: {
         id: nodeId,
@@ -114,6 +126,7 @@ export class ClusterConnection {
       images,
       network,
       containers: options.containers,
+      volumes: this.#volumes,
       plugins: options.servicePlugins,
       serverSockets: readServerSockets,
       cluster: options.cluster,
@@ -177,6 +190,16 @@ export class ClusterConnection {
         apply: ({ tables }) => options.attachments.take(tables.attachment, networkSettled()),
       },
       {
+        name: 'volumes',
+        kinds: ['task', 'volume-homes/volume', 'volume-homes/owner'],
+        apply: (set) =>
+          this.#volumes.follow({
+            tasks: set.tables.task,
+            pinned: set.items<PinnedVolumeItem>('volume-homes/volume'),
+            owners: set.items<VolumeOwnerItem>('volume-homes/owner'),
+          }),
+      },
+      {
         name: 'tasks',
         kinds: ['task', 'revision'],
         apply: ({ tables }) => this.#worker.assign({ tasks: tables.task, revisions: tables.revision }),
@@ -228,6 +251,7 @@ export class ClusterConnection {
   start(): void {
     const { cluster, images, events, gateway, network } = this.#options;
     cluster.session = this.#session;
+    this.#volumes.start();
     this.#worker.start();
     this.#stops = [
       gateway.watch({
@@ -296,6 +320,7 @@ export class ClusterConnection {
     this.#session.stop();
     clearInterval(this.#keysTimer);
     this.#worker.close();
+    this.#volumes.stop();
     this.#consumers.close();
   }
 }

@@ -9,6 +9,7 @@ import type { ContainerEngine } from '../engine/containers/index.js';
 import type { ServicePlugins } from '../engine/plugins/index.js';
 import type { TaskNode } from './create-request.js';
 import type { FindPayload } from './payload-files.js';
+import type { ServiceVolumes } from './service-volumes.js';
 import type { TaskRecord } from './task-records.js';
 
 export interface TaskDependencies {
@@ -16,6 +17,7 @@ export interface TaskDependencies {
   runtime: Pick<ContainerRuntime, 'run' | 'stop' | 'get'>;
   containers: Pick<ContainerEngine, 'check' | 'create' | 'remove'>;
   plugins: Pick<ServicePlugins, 'install' | 'enable' | 'isEnabled' | 'keepOnly' | 'watch'>;
+  volumes: Pick<ServiceVolumes, 'findFault' | 'inheritedBy' | 'claim' | 'hasAnonymous' | 'taskRemoved'>;
   images: Pick<ImageStore, 'pull'>;
   network: Pick<
     NodeNetwork,

@@ -1,6 +1,7 @@
 /** Makes the container of an accepted task, which then only needs to be started. */
-import type { ContainerId, RevisionItem, TaskItem } from '#libs/model';
+import type { ContainerId, RevisionItem, TaskItem, VolumeFault } from '#libs/model';
 import type { ContainerFile } from '#libs/runtime';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ContainerCreateDto } from '../engine/containers/request/create-body.dto.js';
 import { containerSpecOf, contextOf, createRequestOf } from './create-request.js';
 import { nodeLocalPlacesOf, placesOf } from './network-places.js';
@@ -12,7 +13,11 @@ export interface Preparation {
   revision: RevisionItem;
   containerId: ContainerId;
   signal: AbortSignal;
+  /** Called after each check that finds a pinned volume unusable. */
+  waitsFor(fault: VolumeFault): void;
 }
+
+const volumeCheckIntervalMs = 1_000;
 
 /** Makes the task's container, unless it is there. Rejects with words for the task's status. */
 export async function prepareContainer(deps: TaskDependencies, work: Preparation): Promise<void> {
@@ -26,15 +31,31 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
   filesOf(deps, work);
   for (const reference of [containerSpecOf(revision).Image, ...mountedImagesOf(body)])
     await images.pull(reference, { auth: revision.registryAuth, cluster, forTask: true, signal });
+  const inheritedVolumes = await deps.volumes.inheritedBy(task);
+  await untilVolumesAreUsable(deps, work);
   signal.throwIfAborted();
   await containers.create(body, {
     id: containerId,
+    inheritedVolumes,
     name: contextOf(place).task.name,
     places: {
       interfaces: placesOf(network, { containerId, task, revision }),
       nodeLocal: nodeLocalPlacesOf(revision, task),
     },
   });
+  await deps.volumes.claim(task);
+}
+
+async function untilVolumesAreUsable(
+  { volumes }: TaskDependencies,
+  { task, signal, waitsFor }: Preparation,
+): Promise<void> {
+  let fault = await volumes.findFault(task, undefined);
+  while (fault !== undefined) {
+    waitsFor(fault);
+    await sleep(volumeCheckIntervalMs, undefined, { signal });
+    fault = await volumes.findFault(task, fault);
+  }
 }
 
 /** The task's secrets and configs. They are handed over with its start, and written down nowhere. */

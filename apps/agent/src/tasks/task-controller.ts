@@ -17,6 +17,7 @@ import {
   type TaskState,
   type TaskStatus,
   type TaskStatusReport,
+  type VolumeFault,
 } from '#libs/model';
 import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
@@ -26,6 +27,7 @@ import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { filesOf, prepareContainer } from './preparation.js';
+import { describeFault } from './volume-guard.js';
 import { sharedVolumesOf } from './writable-data.js';
 
 /** Result of a step: go on with the next, or wait for a kick. */
@@ -201,6 +203,7 @@ export class TaskController {
         revision: this.#revision,
         containerId: this.#containerId,
         signal: this.#abort.signal,
+        waitsFor: (fault) => this.#reportFault(fault),
       });
     } catch (error) {
       if (this.#closed) return 'wait';
@@ -361,13 +364,21 @@ export class TaskController {
       message,
       ...(more.error ? { error: more.error } : {}),
       ...(container && taskStateOrder[state] >= taskStateOrder.ready
-        ? { container: containerStatusOf(container) }
+        ? { container: containerStatusOf(this.#deps, container) }
         : {}),
     };
     this.#deps.records.save({ taskId: this.#task.id, status: this.#status });
     const report = { taskId: this.#task.id, status: this.#status };
     this.#deps.report(report, more.isStep ?? steps.has(state));
     return 'again';
+  }
+
+  /** The task stays in `preparing`, so the wait uses up no restart attempt. */
+  #reportFault(volumeFault: VolumeFault): void {
+    const error = describeFault(volumeFault, this.#deps.node.hostname);
+    if (this.#closed || error === this.#status.error) return;
+    this.#status = { ...this.#status, error, volumeFault };
+    this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
   }
 
   /** The state of a task that has no record: judged by its container. */
@@ -378,7 +389,10 @@ export class TaskController {
   }
 }
 
-function containerStatusOf(container: ContainerState): NonNullable<TaskStatus['container']> {
+function containerStatusOf(
+  { volumes }: TaskDependencies,
+  container: ContainerState,
+): NonNullable<TaskStatus['container']> {
   const sharedVolumes = sharedVolumesOf(container);
   const shown = container.config.inspect?.config as { ExposedPorts?: object } | undefined;
   const exposedPorts = Object.keys(shown?.ExposedPorts ?? {}).flatMap(
@@ -389,6 +403,7 @@ function containerStatusOf(container: ContainerState): NonNullable<TaskStatus['c
     pid: container.pid,
     ...(exposedPorts.length > 0 ? { exposedPorts } : {}),
     ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
+    ...(volumes.hasAnonymous(container) ? { hasAnonymousVolumes: true } : {}),
     ...(container.exit ? { exitCode: container.exit.exitCode } : {}),
     ...(container.exit?.oomKilled ? { oomKilled: true } : {}),
   };

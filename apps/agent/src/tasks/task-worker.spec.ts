@@ -91,6 +91,13 @@ describe('tasks of a node', () => {
         },
         remove: (id) => runtime.remove(id),
       },
+      volumes: {
+        findFault: async () => undefined,
+        inheritedBy: async () => new Map(),
+        claim: async () => undefined,
+        hasAnonymous: () => false,
+        taskRemoved: () => undefined,
+      },
       plugins: {
         install: async (serviceId, { remote }) => {
           if (remote === 'broken') throw new EnxameError('not-found', 'no such plugin');

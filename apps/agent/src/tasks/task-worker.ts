@@ -58,8 +58,13 @@ export class TaskWorker {
 
   /** The runtime has started and knows its containers. */
   start(): void {
-    for (const { taskId, status } of this.#options.records.load()) this.#known.set(taskId, status);
-    const { runtime, plugins } = this.#options;
+    const { runtime, plugins, records, volumes } = this.#options;
+    for (const { taskId, status } of records.load()) {
+      // Versions before 0.5.0 did not record anonymous volumes.
+      if (status.container && volumes.hasAnonymous(runtime.get(containerIdOf(taskId))))
+        status.container.hasAnonymousVolumes = true;
+      this.#known.set(taskId, status);
+    }
     this.#unwatch.push(
       runtime.watch((event) => this.#byContainer.get(event.id)?.kick('container')),
       plugins.watch(() => {
@@ -218,6 +223,7 @@ export class TaskWorker {
   }
 
   #gone(taskId: TaskId): void {
+    this.#options.volumes.taskRemoved();
     const blocked = [...this.#blocked];
     this.#blocked.clear();
     for (const id of blocked) this.#byContainer.get(id)?.kick('an earlier task is gone');

@@ -1,5 +1,5 @@
 /** Commands for volumes across nodes. */
-import { cancelMove, forgetVolume, listVolumes, moveVolumes } from '../volumes/volumes.js';
+import { cancelMove, forgetVolume, listVolumes, moveVolumes, useVolume } from '../volumes/volumes.js';
 import type { CliCommand } from './command.js';
 
 export function addVolumeCommands(program: CliCommand): void {
@@ -34,6 +34,14 @@ export function addVolumeCommands(program: CliCommand): void {
     .argument('<volume>', 'Volume that is being moved')
     .example('enxame volume cancel shop_db')
     .action(cancelMove);
+
+  volume
+    .command('use')
+    .description("Make all tasks use one node's copy of a pinned volume. No data is copied or deleted")
+    .argument('<volume>', 'Volume name')
+    .requiredOption('--on <node>', 'Node that has the copy')
+    .example('enxame volume use shop_db --on node-2')
+    .action(useVolume);
 
   volume
     .command('forget')

@@ -59,6 +59,13 @@ export async function cancelMove(name: string): Promise<void> {
   console.log(`Cancelled the move of volume ${name}.`);
 }
 
+export async function useVolume(name: string, { on: node }: { on: string }): Promise<void> {
+  await apiClient().call('setVolumeHome', { params: { name }, body: { node } });
+  console.log(
+    `The home of volume ${name} is now ${node}. Tasks on other nodes will be replaced, and the copies there are kept.`,
+  );
+}
+
 export async function forgetVolume(name: string): Promise<void> {
   await apiClient().call('forgetVolumeLocation', { params: { name } });
   console.log(

@@ -20,7 +20,9 @@ import {
   cronSettings,
   isActiveMove,
   requestCounts,
+  servicesAffectedBy,
   StoppingWriters,
+  volumeHomes,
   volumeLocations,
   volumeMoves,
 } from '#libs/orchestrator';
@@ -201,6 +203,8 @@ export class Agenda {
       const service = view.serviceByName((after ?? before)!.service);
       if (service !== undefined && before !== undefined) this.#changed.add(service.id);
     }
+    for (const { before, after } of volumeHomes.changesIn({ changes }))
+      for (const id of servicesAffectedBy(view, (after ?? before)!.id)) this.#changed.add(id);
     for (const { before, after } of volumeMoves.changesIn({ changes }))
       if (isActiveMove(before) !== isActiveMove(after)) this.#noteAll(view);
   }

@@ -17,7 +17,11 @@ import type {
 import { allocateAttachments, allocateTaskAddresses, planNetworkAllocation } from '#libs/network';
 import {
   dataPlacementOf,
+  DataPlanner,
+  planHostPaths,
   planOrchestration,
+  planReplicaNodes,
+  planVolumeHomes,
   planVolumeLocations,
   type StoppingWriters,
 } from '#libs/orchestrator';
@@ -47,7 +51,11 @@ export const leaderLoops: readonly Planner[] = [
   // First: a task that is replaced in this pass still tells where its data is.
   {
     name: 'volume recorder',
-    plan: ({ view, scope }) => ({ changes: planVolumeLocations(view, scope.services) }),
+    plan: ({ view, scope }) => ({
+      changes: [planVolumeLocations, planHostPaths, planReplicaNodes].flatMap((plan) =>
+        plan(view, scope.services),
+      ),
+    }),
   },
   {
     name: 'orchestrator',
@@ -68,6 +76,11 @@ export const leaderLoops: readonly Planner[] = [
       }),
   },
   { name: 'network attachment allocator', plan: ({ view }) => ({ changes: allocateAttachments(view) }) },
+  // After the orchestrator, because a template gives a volume its name only once the task exists.
+  {
+    name: 'volume home recorder',
+    plan: ({ view, scope }) => ({ changes: planVolumeHomes(view, scope.services) }),
+  },
   { name: 'scheduler', plan: planPlacements },
 ];
 
@@ -78,15 +91,17 @@ const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
   return fitsInPlaceOf(view, tasks);
 };
 
-/** Places waiting tasks; each gets its addresses in the transaction that gives it its node. */
+/** Places waiting tasks; each gets its addresses, and its pinned volumes their home, in the transaction that gives it its node. */
 export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): LoopPlan {
+  const data = new DataPlanner(view);
   const { placements, unplaced } = schedule(view, {
     nowMs,
     loads,
-    dataOf: (task) => dataPlacementOf(view, task),
+    dataOf: data.dataOf,
+    onPlaced: data.onPlaced,
   });
   const addresses = allocateTaskAddresses(view, placements);
-  const changes: Change[] = [...addresses.changes];
+  const changes: Change[] = [...data.changes(), ...addresses.changes];
   const waiting = new Map<TaskId, string>(addresses.failures);
   for (const { task, explanation } of unplaced) waiting.set(task.id, explanation);
   for (const { task, nodeId, genericResources } of placements) {

@@ -1,14 +1,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
-import {
-  dataWarningOf,
-  locationsOfVolume,
-  specHistory,
-  volumeLocations,
-  volumesFeature,
-} from '#libs/orchestrator';
+import { dataWarningOf, specHistory, volumeHomes, volumeLocations, volumesFeature } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
+import { planForgetting } from '../volumes/home-changes.js';
 import { decisionsBetween, rebalance, runNow } from './testing/placement-actions.js';
 import { promote, reportRequests, type Requests } from './testing/rollout-actions.js';
 import { World } from './testing/world.js';
@@ -113,9 +108,7 @@ class Stage {
       case 'volumes':
         return this.#volumes();
       case 'forget':
-        this.world.commit(
-          locationsOfVolume(this.world.view, first).map(({ id }) => volumeLocations.delete(id)),
-        );
+        this.world.commit(planForgetting(this.world.view, first));
         this.world.settle();
         break;
       case 'ps':
@@ -220,7 +213,12 @@ class Stage {
       const warning = dataWarningOf(view, task);
       return warning === undefined ? [] : `${this.#taskName(task)}: ${warning}`;
     });
-    return [...locations, ...warnings].join('\n') || 'no locations';
+    const homes = Array.from(
+      volumeHomes.rows(view).all(),
+      ({ id, node, hasData }) =>
+        `${id} is pinned to ${node?.hostname ?? 'no node'}${hasData ? '' : ', without data'}`,
+    );
+    return [...homes, ...locations, ...warnings].join('\n') || 'no locations';
   }
 
   #list(): string {

@@ -1,5 +1,5 @@
 /** Steps on a task's way that call for no decision: half of all events. */
-import { compareTaskStates, type AppliedChange, type StoreEvent } from '#libs/model';
+import { compareTaskStates, hasVolumeNews, type AppliedChange, type StoreEvent } from '#libs/model';
 
 export function isUneventful(change: AppliedChange): boolean {
   if (change.table !== 'tasks') return false;
@@ -7,6 +7,7 @@ export function isUneventful(change: AppliedChange): boolean {
   if (before === undefined || after === undefined) return false;
   if (before.desiredState !== after.desiredState || before.nodeId !== after.nodeId) return false;
   if (before.runningAtMs !== after.runningAtMs) return false;
+  if (hasVolumeNews(before.status, after.status)) return false;
   const { state } = after.status;
   if (compareTaskStates(before.status.state, state) === 0) return true;
   return state === 'accepted' || state === 'preparing' || state === 'starting';

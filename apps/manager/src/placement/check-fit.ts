@@ -22,7 +22,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { dataPlacementOf, TemplateComparison } from '#libs/orchestrator';
+import { DataPlanner, planVolumeHomes, TemplateComparison } from '#libs/orchestrator';
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
 import { checkLabels } from '../services/label-rules.js';
@@ -53,7 +53,14 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
     throw invalidArgument(`the services have ${total} tasks, but at most ${tasksMax} can be checked at once`);
   for (const service of services) apply(taskChanges({ view, nowMs, newId }, service));
 
-  const { placements, unplaced } = schedule(view, { nowMs, dataOf: (task) => dataPlacementOf(view, task) });
+  apply(
+    planVolumeHomes(
+      view,
+      services.map(({ id }) => id),
+    ),
+  );
+  const { dataOf, onPlaced } = new DataPlanner(view);
+  const { placements, unplaced } = schedule(view, { nowMs, dataOf, onPlaced });
   const status = { state: 'assigned', atMs: nowMs, message: '' } as const;
   apply(
     placements.map(({ task, ...fields }) => ({

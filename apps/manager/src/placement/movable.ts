@@ -36,7 +36,8 @@ function whyFixed(
   const isWritable = container?.Mounts?.some(
     ({ Type, ReadOnly }) => !ReadOnly && Type !== 'tmpfs' && Type !== 'image',
   );
-  if (isWritable || isWriter(view, first)) return 'it has a writable mount';
+  if (isWritable || first.status.container?.hasAnonymousVolumes || isWriter(view, first))
+    return 'it has a writable mount';
   if (localVolumesOf(view, first).length > 0) return 'it uses a local volume';
   if (restart?.Condition === 'none') return 'its restart condition is "none"';
   if (service.updateStatus?.state.endsWith('completed') === false) return 'its update has not finished';

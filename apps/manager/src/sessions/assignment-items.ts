@@ -39,6 +39,7 @@ import {
   type TaskItem,
 } from '#libs/model';
 import { askedSubnets, subnetsOf } from '#libs/network';
+import { carriesAnonymousVolumes, guardedVolumesOf } from '#libs/orchestrator';
 import { hostnamesOf } from './hostnames.js';
 
 export type ItemKey = `${AssignmentKind}:${string}`;
@@ -252,6 +253,9 @@ export function itemsOfTask(
     desiredState: shown(task),
   };
   if (task.genericResources) item.genericResources = task.genericResources;
+  const guardedVolumes = guardedVolumesOf(view, task);
+  if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
+  if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
   const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
     .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
     .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));

@@ -6,6 +6,7 @@ import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import {
   compareTaskStates,
+  hasVolumeNews,
   isEnxameError,
   mayFollow,
   type Change,
@@ -42,7 +43,8 @@ export function acceptReports(
       accepted.unknown.push({ nodeId, taskId });
       continue;
     }
-    if (!mayFollow(status.state, task.status.state)) continue;
+    const isAmended = status.state === task.status.state && hasVolumeNews(task.status, status);
+    if (!isAmended && !mayFollow(status.state, task.status.state)) continue;
     accepted.changes.push({ op: 'patch', table: 'tasks', id: taskId, fields: { status } });
   }
   return accepted;

@@ -186,7 +186,7 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       `the node sent a task status with the state ${state}, which only managers may set`,
     );
   }
-  const { container } = status;
+  const { container, volumeFault: fault } = status;
   const taskId = value['taskId'] as TaskStatusReport['taskId'];
   return {
     taskId,
@@ -195,6 +195,14 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       atMs: count(status.atMs),
       message: text(status.message),
       ...(status.error ? { error: text(status.error) } : {}),
+      ...(fault
+        ? {
+            volumeFault: {
+              volume: text(fault.volume),
+              ...(fault.movedTo ? { movedTo: text(fault.movedTo) } : {}),
+            },
+          }
+        : {}),
       ...(container && typeof container.id === 'string'
         ? {
             container: {
@@ -203,6 +211,7 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
               pid: count(container.pid),
               ...(typeof container.exitCode === 'number' ? { exitCode: container.exitCode } : {}),
               ...(container.oomKilled === true ? { oomKilled: true } : {}),
+              ...(container.hasAnonymousVolumes === true ? { hasAnonymousVolumes: true } : {}),
               ...(Array.isArray(container.exposedPorts)
                 ? { exposedPorts: container.exposedPorts.slice(0, exposedPortsMax).filter(isPort) }
                 : {}),

@@ -1,6 +1,7 @@
 /** Decides whether a volume can move, before any task is stopped for it, and what is stored when it has moved. Pure. */
 import {
   EnxameError,
+  isWanted,
   satisfiesConstraints,
   type Change,
   type ClusterView,
@@ -8,6 +9,11 @@ import {
   type TransferFacts,
 } from '#libs/model';
 import {
+  homeOf,
+  hostPathClaimsOf,
+  isNode,
+  servicesMounting,
+  volumeHomes,
   isHeldBy,
   isMovedBy,
   locationId,
@@ -55,6 +61,22 @@ export function checkTarget(view: ClusterView, move: MoveRequest, target: Readon
       `service ${location.service} cannot run on node ${hostname} because of its constraints (${constraints?.join(', ')}). Change the constraints first, because the task must move with its volume`,
     );
   }
+  for (const { id, spec } of servicesMounting(view, move.id)) {
+    const claim = view
+      .tasksOfService(id)
+      .filter(
+        (task) =>
+          isWanted(task) &&
+          task.revisionId === view.services.get(id)?.revisionId &&
+          isHeldBy(view, task, move),
+      )
+      .flatMap((task) => hostPathClaimsOf(view, task))
+      .find(({ isOwn, node }) => isOwn && !isNode(view, node, target.id));
+    if (claim === undefined) continue;
+    throw refuse(
+      `service ${spec.Name} also writes to ${claim.path} on node ${claim.node?.hostname}, and Enxame cannot move a host path. First copy it yourself and add the constraint node.hostname==${hostname}`,
+    );
+  }
 }
 
 /** Checks what the two nodes report. Returns the source volume. */
@@ -66,6 +88,11 @@ export function checkVolumes(
   const { id: name, from, to } = move;
   if (source.volume === undefined)
     throw new EnxameError('not-found', `node ${from.hostname} has no volume named ${name}`);
+  const { movedTo } = source.volume;
+  if (movedTo !== undefined && homeOf(view, name) !== undefined)
+    throw refuse(
+      `node ${from.hostname} has only an old copy of volume ${name}, which was moved to ${movedTo}. Choose a copy first: enxame volume use ${name} --on NODE`,
+    );
   for (const [{ hostname }, { volume }] of [
     [from, source],
     [to, target],
@@ -96,13 +123,16 @@ export function checkVolumes(
   return source.volume;
 }
 
-/** The locations after the move. */
+/** The home and the locations after the move. */
 export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   const all = locationsOfVolume(view, move.id);
   const changes = all
     .filter((location) => isMovedBy(view, location, move))
     .map((location) => volumeLocations.patch(location, { node: move.to, standIn: undefined }));
-  if (all.length > 0) return changes;
+  const home = homeOf(view, move.id);
+  if (home !== undefined && (!home.hasData || isNode(view, home.node, move.from.id)))
+    changes.push(volumeHomes.patch(home, { node: move.to, hasData: true }));
+  if (all.length > 0 || home !== undefined) return changes;
   // Both nodes have the volume now. The first service that uses it must get the new one.
   const key = { volume: move.id, slot: 1, service: '' };
   return [volumeLocations.put({ id: locationId(key), ...key, node: move.to })];

@@ -95,6 +95,11 @@ export class NodeVolumes {
     return this.#ask({ node, method: 'POST', path: `/${volume}/commit`, signal, send });
   }
 
+  /** Lets tasks use the copy that a move has left behind. */
+  reinstate(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
+    return this.#ask({ node, method: 'POST', path: `/${volume}/reinstate`, signal });
+  }
+
   discardCopy(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
     return this.#ask({ node, method: 'DELETE', path: `/${volume}/copy`, signal });
   }

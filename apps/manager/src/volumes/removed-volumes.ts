@@ -1,7 +1,17 @@
-/** Forgets a location when the user removes the volume there, so that no task waits for data that is gone. */
+/**
+ * Forgets a location when the user removes the volume there, so that no task waits for data that is gone. The home of a pinned volume
+ * stays while a service mounts it: that service must not start on an empty directory unnoticed.
+ */
 import type { Log } from '#libs/log';
 import type { Change, ClusterStore, ClusterView, NodeId } from '#libs/model';
-import { isNode, locationsOfVolume, volumeLocations } from '#libs/orchestrator';
+import {
+  isNode,
+  locationsOfVolume,
+  servicesMounting,
+  volumeHomes,
+  volumeLocations,
+  volumeMoves,
+} from '#libs/orchestrator';
 import type { Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -10,6 +20,18 @@ import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 
 export function planRemoval(view: ClusterView, volume: string, nodeId: NodeId): Change[] {
+  const home = volumeHomes.rows(view).get(volume);
+  if (home === undefined || !isNode(view, home.node, nodeId)) return forgetLocations(view, volume, nodeId);
+  if (!home.isShared && servicesMounting(view, volume).length > 0) return [];
+  const move = volumeMoves.rows(view).get(volume);
+  return [
+    volumeHomes.delete(volume, home.version),
+    ...(move?.state === 'done' ? [volumeMoves.delete(volume, move.version)] : []),
+    ...forgetLocations(view, volume, nodeId),
+  ];
+}
+
+function forgetLocations(view: ClusterView, volume: string, nodeId: NodeId): Change[] {
   return locationsOfVolume(view, volume).flatMap((location) => {
     const { node, standIn } = location;
     if (isNode(view, standIn, nodeId)) return [volumeLocations.patch(location, { standIn: undefined })];

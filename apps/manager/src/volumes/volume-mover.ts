@@ -12,6 +12,7 @@ import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
+import { isTold } from '../sessions/assignment-items.js';
 import { checkNodes, checkVolumes, relocate } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 
@@ -110,7 +111,7 @@ export class VolumeMover extends LeaderLoop {
       checkNodes(view, move);
       const isBusy = [move.from, move.to]
         .flatMap(({ id }) => view.tasksOfNode(id))
-        .some((task) => !isTerminal(task.status.state) && isHeldBy(view, task, move));
+        .some((task) => isTold(task) && !isTerminal(task.status.state) && isHeldBy(view, task, move));
       if (!isBusy) return;
       await sleep(pollMs, undefined, { signal });
     }

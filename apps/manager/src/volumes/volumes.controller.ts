@@ -1,9 +1,17 @@
 import type { ClusterStore } from '#libs/model';
 import { volumeLocations } from '#libs/orchestrator';
-import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Put } from '@nestjs/common';
 import { storeToken } from '../api/edge/providers.js';
-import { Operation, Permission } from '../api/routing/index.js';
-import { MoveDto, MoveRequestDto, VolumeListDto, VolumeLocationListDto } from './volumes.dto.js';
+import { Caller, Operation, Permission, type Access } from '../api/routing/index.js';
+import { VolumeHomesService } from './volume-homes.service.js';
+import {
+  HomeRequestDto,
+  VolumeHomeListDto,
+  MoveDto,
+  MoveRequestDto,
+  VolumeListDto,
+  VolumeLocationListDto,
+} from './volumes.dto.js';
 import { presentLocation } from './volumes.presenter.js';
 import { VolumesService } from './volumes.service.js';
 
@@ -12,6 +20,7 @@ export class VolumesController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(VolumesService) private readonly volumes: VolumesService,
+    @Inject(VolumeHomesService) private readonly homes: VolumeHomesService,
   ) {}
 
   @Get('volumes')
@@ -42,6 +51,26 @@ export class VolumesController {
   @Operation({ summary: 'Cancel a volume move. The tasks restart on the source node' })
   cancelVolumeMove(@Param('name') name: string): Promise<void> {
     return this.volumes.cancelMove(name);
+  }
+
+  @Get('volume-homes')
+  @Permission('viewer', { scoped: true })
+  @Operation({
+    summary: 'List the local volumes of services, each with its node',
+    response: VolumeHomeListDto,
+  })
+  async listVolumeHomes(@Caller() access: Access): Promise<VolumeHomeListDto> {
+    return { homes: await this.homes.list(access) };
+  }
+
+  @Put('volume-homes/:name')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({
+    summary: "Make all tasks use one node's copy of a pinned volume. No data is copied or deleted",
+  })
+  setVolumeHome(@Param('name') name: string, @Body() { node }: HomeRequestDto): Promise<void> {
+    return this.volumes.use(name, node);
   }
 
   @Get('volume-locations')

@@ -46,6 +46,50 @@ export class VolumeLocationListDto {
   @Field([VolumeLocationDto]) locations!: VolumeLocationDto[];
 }
 
+export class VolumeCopyDto {
+  @Field('string') node!: string;
+  @Field('integer', {
+    optional: true,
+    description: 'The disk space used, up to a minute ago. Omitted if the node did not answer in time',
+  })
+  sizeBytes?: number;
+}
+
+export class VolumeFaultDto {
+  @Field('string', { description: 'The node on which a task waits for the volume' }) node!: string;
+  @Field('string', {
+    optional: true,
+    description:
+      'Where the volume was moved to, if the node has only the old copy. Omitted if the volume is missing',
+  })
+  movedTo?: string;
+}
+
+export class VolumeHomeDto {
+  @Field('string') volume!: string;
+  @Field('string', {
+    optional: true,
+    description: 'The node that has the volume. Omitted until its first task is placed',
+  })
+  node?: string;
+  @Field('boolean') isPinned!: boolean;
+  @Field('boolean', { description: 'Whether a task has used the volume on that node' }) hasData!: boolean;
+  @Field(['string'], { description: 'The services that mount the volume' }) services!: string[];
+  @Field([VolumeCopyDto], {
+    description: 'The separate directories of a volume that is split over several nodes. Otherwise empty',
+  })
+  copies!: VolumeCopyDto[];
+  @Field(VolumeFaultDto, { optional: true }) fault?: VolumeFaultDto;
+}
+
+export class VolumeHomeListDto {
+  @Field([VolumeHomeDto]) homes!: VolumeHomeDto[];
+}
+
+export class HomeRequestDto {
+  @Field('string', { description: 'The host name or ID of a node that has the volume' }) node!: string;
+}
+
 export class MoveRequestDto {
   @Field('string', { description: 'The host name or ID of the target node' }) to!: string;
   @Field('string', {

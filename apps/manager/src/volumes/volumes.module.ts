@@ -2,12 +2,13 @@
 import { Module } from '@nestjs/common';
 import { NodeVolumes } from './node-volumes.js';
 import { RemovedVolumes } from './removed-volumes.js';
+import { VolumeHomesService } from './volume-homes.service.js';
 import { VolumeMover } from './volume-mover.js';
 import { VolumesController } from './volumes.controller.js';
 import { VolumesService } from './volumes.service.js';
 
 @Module({
   controllers: [VolumesController],
-  providers: [NodeVolumes, RemovedVolumes, VolumeMover, VolumesService],
+  providers: [NodeVolumes, RemovedVolumes, VolumeHomesService, VolumeMover, VolumesService],
 })
 export class VolumesModule {}

@@ -9,11 +9,11 @@ import {
   type Node,
 } from '#libs/model';
 import {
+  homeOf,
   isActiveMove,
   locationsOfVolume,
   referenceTo,
   resolveNode,
-  volumeLocations,
   volumeMoves,
   type NodeReference,
   type VolumeMove,
@@ -21,6 +21,7 @@ import {
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
+import { planForgetting, planNewHome } from './home-changes.js';
 import { checkNodes, checkTarget, checkVolumes, whyUnreachable } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
@@ -121,26 +122,30 @@ export class VolumesService {
   }
 
   forget(volume: string): Promise<void> {
-    return proposeInSequence(this.store, () => {
-      const view = this.store.view();
-      const locations = locationsOfVolume(view, checkName(volume));
-      const move = volumeMoves.rows(view).get(volume);
-      if (locations.length === 0)
-        throw new EnxameError(
-          'not-found',
-          `nothing to forget: the cluster has no record of which node has volume ${volume}`,
-        );
-      if (isActiveMove(move))
-        throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
-      const changes = locations.map(({ id, version }) => volumeLocations.delete(id, version));
-      return move === undefined ? changes : [...changes, volumeMoves.delete(volume, move.version)];
-    });
+    return proposeInSequence(this.store, () => planForgetting(this.store.view(), checkName(volume)));
+  }
+
+  async use(volume: string, reference: string): Promise<void> {
+    const target = findNode(this.store.view(), reference);
+    const node = referenceTo(target);
+    const reason = whyUnreachable(target);
+    if (reason !== undefined)
+      throw new EnxameError('conflict', `cannot use volume ${volume} on node ${node.hostname}: ${reason}`);
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const { volume: copy } = await this.nodes.facts(node, checkName(volume), signal);
+    if (copy === undefined)
+      throw new EnxameError('not-found', `node ${node.hostname} has no volume named ${volume}`);
+    await proposeInSequence(this.store, () => planNewHome(this.store.view(), volume, node));
+    if (copy.movedTo !== undefined) await this.nodes.reinstate(node, volume, signal);
   }
 
   /** The node that the cluster remembers, or else the only one that has the volume. */
   async #findSource(volume: string): Promise<NodeReference> {
     const view = this.store.view();
-    let candidates = locationsOfVolume(view, volume).map(({ node }) => {
+    const recorded = [homeOf(view, volume), ...locationsOfVolume(view, volume)].flatMap(
+      (row) => row?.node ?? [],
+    );
+    let candidates = recorded.map((node) => {
       const known = resolveNode(view, node);
       return known === undefined ? node : referenceTo(known);
     });

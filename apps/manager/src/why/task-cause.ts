@@ -127,6 +127,10 @@ function unplaced(facts: Case): CauseDto {
 
 function notStarted(facts: Case): CauseDto {
   const { task, trouble, service, subject, where } = facts;
+  if (task.status.volumeFault !== undefined)
+    return cause('volume', facts.message, {
+      suggestions: [suggest('See which node has each volume', 'enxame volume ls')],
+    });
   if (task.waitsFor !== undefined) return cause('dependency', `${subject} is ${task.waitsFor}`);
   if (trouble.healthCheck) return unhealthy(facts, `${subject} has not passed its health check yet${where}.`);
   const activity =

@@ -296,6 +296,11 @@ export interface HistoryEntry {
   steps: Array<RolloutStep>;
 }
 
+export interface HomeRequest {
+  /** The host name or ID of a node that has the volume */
+  node: string;
+}
+
 export interface Identity {
   /** The token's name. Omitted for requests on a node's local socket */
   name?: string;
@@ -794,6 +799,37 @@ export interface Volume {
   usedBy: Array<string>;
 }
 
+export interface VolumeCopy {
+  node: string;
+  /** The disk space used, up to a minute ago. Omitted if the node did not answer in time */
+  sizeBytes?: number;
+}
+
+export interface VolumeFault {
+  /** The node on which a task waits for the volume */
+  node: string;
+  /** Where the volume was moved to, if the node has only the old copy. Omitted if the volume is missing */
+  movedTo?: string;
+}
+
+export interface VolumeHome {
+  volume: string;
+  /** The node that has the volume. Omitted until its first task is placed */
+  node?: string;
+  isPinned: boolean;
+  /** Whether a task has used the volume on that node */
+  hasData: boolean;
+  /** The services that mount the volume */
+  services: Array<string>;
+  /** The separate directories of a volume that is split over several nodes. Otherwise empty */
+  copies: Array<VolumeCopy>;
+  fault?: VolumeFault;
+}
+
+export interface VolumeHomeList {
+  homes: Array<VolumeHome>;
+}
+
 export interface VolumeList {
   volumes: Array<Volume>;
   /** The nodes that could not be reached. For these nodes, only service volumes are listed */
@@ -1195,6 +1231,21 @@ export interface Operations {
     };
     response: CreatedToken;
   };
+  /** Make all tasks use one node's copy of a pinned volume. No data is copied or deleted */
+  setVolumeHome: {
+    request: {
+      params: {
+        name: string;
+      };
+      body: HomeRequest;
+    };
+    response: void;
+  };
+  /** List the local volumes of services, each with its node */
+  listVolumeHomes: {
+    request: object;
+    response: VolumeHomeList;
+  };
   /** Forget which node has a volume's data. No data is deleted */
   forgetVolumeLocation: {
     request: {
@@ -1291,6 +1342,8 @@ export const routes = {
   removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],
   listTokens: ['GET', '/enxame/v1/tokens'],
   createToken: ['POST', '/enxame/v1/tokens'],
+  setVolumeHome: ['PUT', '/enxame/v1/volume-homes/{name}'],
+  listVolumeHomes: ['GET', '/enxame/v1/volume-homes'],
   forgetVolumeLocation: ['DELETE', '/enxame/v1/volume-locations/{name}'],
   listVolumeLocations: ['GET', '/enxame/v1/volume-locations'],
   cancelVolumeMove: ['DELETE', '/enxame/v1/volumes/{name}/move'],

@@ -1,5 +1,5 @@
 import { label, type LabelGroup } from './label.js';
-import { oneOf } from './values.js';
+import { flag, names, oneOf } from './values.js';
 
 export const volumes = {
   title: 'Volumes',
@@ -8,9 +8,29 @@ export const volumes = {
     policy: label({
       name: 'enxame.volumes',
       summary:
-        'With `pinned`, a task runs only on the node that has its volumes. If that node is unavailable, the task waits instead of starting with empty volumes on another node.',
-      parse: oneOf('pinned'),
-      samples: ['pinned'],
+        "`pinned` gives each of the service's local volumes one node: every task that mounts the volume runs there or waits. `per-node` gives this service a separate directory on each node.",
+      parse: oneOf('pinned', 'per-node'),
+      samples: ['pinned', 'per-node'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    together: label({
+      name: 'enxame.volumes.together',
+      summary:
+        "Volumes that must get the same node as this service's, because a service that is created later mounts both. `enxame deploy` sets it.",
+      parse: names('volume names', /^[a-zA-Z0-9][\w.-]*$/, 256),
+      samples: ['shop_db,shop_uploads'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.volumes',
+    }),
+    isExclusive: label({
+      name: 'enxame.volumes.exclusive',
+      summary:
+        "Updates a task stop-first if it has an anonymous volume or an image's `VOLUME`, even with the order start-first. `enxame deploy` sets it when it chooses that order.",
+      parse: flag,
+      default: 'false',
+      samples: ['true'],
       scope: 'service',
       role: 'deployer',
     }),

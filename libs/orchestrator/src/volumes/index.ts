@@ -1,3 +1,11 @@
 export { planVolumeLocations } from './record-locations.js';
 export * from './tables.js';
 export * from './task-volumes.js';
+export { volumeRule } from './volume-rule.js';
+export { carriesAnonymousVolumes, planReplicaNodes } from './anonymous-volumes.js';
+export { dataPlacementOf, DataPlanner } from './data-planner.js';
+export { hostPathClaimsOf, planHostPaths } from './host-paths.js';
+export { isPerNode, needsSeveralNodes } from './pins.js';
+export { planVolumeHomes } from './record-homes.js';
+export { servicesAffectedBy, servicesMounting } from './volume-users.js';
+export { fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';

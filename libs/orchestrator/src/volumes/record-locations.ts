@@ -21,7 +21,7 @@ import {
   volumesFeature,
   type VolumeLocation,
 } from './tables.js';
-import { localVolumesOf } from './task-volumes.js';
+import { hasUsedHome, isAwayFromHome, localVolumesOf } from './task-volumes.js';
 
 export function planVolumeLocations(view: ClusterView, services: Iterable<ServiceId>): Change[] {
   const changes = new Map<string, Change>();
@@ -34,7 +34,11 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
       const here = referenceTo(node);
       for (const { id, version } of sharedLocationsOf(view, task))
         changes.set(id, volumeLocations.delete(id, version));
-      for (const { key, own, location } of localVolumesOf(view, task)) {
+      for (const volume of localVolumesOf(view, task)) {
+        const { key, own, location, home } = volume;
+        if (key.slot === 0) continue;
+        // A record away from the home would split a pinned volume.
+        if (home !== undefined && (!hasUsedHome(task, home) || isAwayFromHome(view, task, volume))) continue;
         const id = locationId(key);
         const isHome = location === undefined || isNode(view, location.node, node.id);
         if (own === undefined) {

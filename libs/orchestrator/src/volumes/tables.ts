@@ -1,7 +1,23 @@
 /** What the cluster stores about local volumes: which node has each one's data, and moves to another node. */
-import { FeatureTable, type ClusterView, type Node, type NodeId, type ObjectMeta } from '#libs/model';
+import {
+  FeatureTable,
+  managersWithout,
+  type ServiceId,
+  type TaskId,
+  type ClusterView,
+  type Node,
+  type NodeId,
+  type ObjectMeta,
+} from '#libs/model';
 
 export const volumesFeature = 'volume-locations';
+
+export const homesFeature = 'volume-homes';
+
+/** False while a manager is too old to read the tables of homes. Until then the label ties only its own service to a node. */
+export function hasHomes(view: ClusterView): boolean {
+  return managersWithout(view, homesFeature).length === 0;
+}
 
 /** The hostname outlives the node object, and finds a machine again that has left the cluster and rejoined with a new id. */
 export interface NodeReference {
@@ -22,7 +38,7 @@ export interface VolumeLocation extends ObjectMeta {
   /** The slot last ran there, on another volume of the same name, because `node` could not take it. */
   standIn?: NodeReference | undefined;
   /** The last task that started there. Each new one changes the row, and so causes an event. */
-  standInTask?: string;
+  standInTask?: string | undefined;
 }
 
 export const volumeLocations = new FeatureTable<VolumeLocation>({
@@ -51,6 +67,49 @@ export function locationId({
 export function locationsOfVolume(view: ClusterView, volume: string): readonly Readonly<VolumeLocation>[] {
   return volumeLocations.rows(view).startingWith(`${volume}/`);
 }
+
+/** A pinned volume. The row outlives the services that mount it. */
+export interface VolumeHome extends ObjectMeta {
+  /** The volume's name. */
+  id: string;
+  /** Names of services. */
+  pinnedBy: string[];
+  /** Absent until the first task is assigned. */
+  node?: NodeReference | undefined;
+  /** The directory has existed on `node`. From then on only the user changes the home, and no node creates the directory again. */
+  hasData?: true | undefined;
+  /** The volume turned out to be on shared storage, so it ties no task to a node. */
+  isShared?: true | undefined;
+}
+
+export const volumeHomes = new FeatureTable<VolumeHome>({ name: `${homesFeature}/home` });
+
+/** Undefined for a volume that is not pinned. */
+export function homeOf(view: ClusterView, volume: string): Readonly<VolumeHome> | undefined {
+  const home = volumeHomes.rows(view).get(volume);
+  return home?.isShared ? undefined : home;
+}
+
+/** The node on which a pinned service writes to a host path. */
+export interface HostPath extends ObjectMeta {
+  /** `STACK:PATH:SERVICE`. */
+  id: string;
+  node: NodeReference;
+  /** Set until a task has been prepared there. The path may not exist on that node, so the row counts only while this task lives. */
+  firstTask?: TaskId | undefined;
+}
+
+export const hostPaths = new FeatureTable<HostPath>({ name: `${homesFeature}/host-path` });
+
+/** The node on which a replica with anonymous volumes last ran. */
+export interface ReplicaNode extends ObjectMeta {
+  /** `SERVICE-ID/SLOT`. A global service has one row, which only says that it has such volumes. */
+  id: string;
+  serviceId: ServiceId;
+  nodeId: NodeId;
+}
+
+export const replicaNodes = new FeatureTable<ReplicaNode>({ name: `${homesFeature}/replica` });
 
 export const moveStates = ['stopping', 'copying', 'verifying', 'done', 'failed'] as const;
 
@@ -109,4 +168,8 @@ export function isNode(
     id !== undefined &&
     (reference.id === id || resolveNode(view, reference)?.id === id)
   );
+}
+
+export function isSameNode(view: ClusterView, a: NodeReference, b: NodeReference): boolean {
+  return (resolveNode(view, a) ?? a).id === (resolveNode(view, b) ?? b).id;
 }

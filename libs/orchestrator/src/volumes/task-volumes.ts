@@ -2,21 +2,25 @@
 import {
   isWanted,
   satisfiesConstraints,
-  settingsOf,
   type ClusterView,
-  type NodeId,
+  type GuardedVolume,
   type Revision,
   type Task,
 } from '#libs/model';
 import { dataMountsOf, mayHaveData } from '../task-data.js';
-import { hasEnded, isAssigned } from '../task-predicates.js';
+import { hasEnded, isAssigned, isLive, wasPrepared } from '../task-predicates.js';
+import { isPerNode } from './pins.js';
 import {
+  homeOf,
   isActiveMove,
   isNode,
   locationId,
   resolveNode,
   volumeLocations,
   volumeMoves,
+  volumeHomes,
+  type NodeReference,
+  type VolumeHome,
   type VolumeLocation,
   type VolumeMove,
 } from './tables.js';
@@ -25,19 +29,26 @@ export interface TaskVolume {
   key: Pick<VolumeLocation, 'volume' | 'slot' | 'service'>;
   /** The slot's own record. */
   own?: Readonly<VolumeLocation>;
-  /** The slot's own record, or else that of another service with the same volume. Absent: the volume has no data yet. */
+  /** The slot's own record, or else, for a volume that is not pinned, that of another service. */
   location?: Readonly<VolumeLocation>;
+  /** Set if the volume is pinned, unless the task's service is per-node. */
+  home?: Readonly<VolumeHome>;
+}
+
+/** Where the task's data is. A slot's record differs from the home only if the volume was split before it was pinned. */
+export function nodeOf({ location, home }: TaskVolume): NodeReference | undefined {
+  return location?.node ?? home?.node;
 }
 
 const none: readonly TaskVolume[] = [];
 
-/** Writable volumes first. Empty for global services, whose tasks never change nodes. */
+/** Writable volumes first. The tasks of a global service have slot 0 and no records: they never change nodes. */
 export function localVolumesOf(view: ClusterView, task: Readonly<Task>): readonly TaskVolume[] {
   const revision = view.revisions.get(task.revisionId);
   if (revision === undefined || !mayHaveData(revision)) return none;
-  const isJob = view.services.get(task.serviceId)?.spec.Mode?.ReplicatedJob !== undefined;
+  const spec = view.services.get(task.serviceId)?.spec;
+  const isJob = spec?.Mode?.ReplicatedJob !== undefined;
   const slot = isJob ? task.slot + 1 : task.slot;
-  if (slot === 0) return none;
   const shared = task.status.container?.sharedVolumes;
   return dataMountsOf(view, task)
     .toSorted((a, b) => Number(b.isWritable) - Number(a.isWritable))
@@ -45,8 +56,10 @@ export function localVolumesOf(view: ClusterView, task: Readonly<Task>): readonl
       if (volume === undefined || shared?.includes(volume)) return [];
       const key = { volume, slot, service: revision.serviceName };
       const own = volumeLocations.rows(view).get(locationId(key));
-      const location = own ?? inheritedLocation(view, { task, revision, key });
-      return [{ key, ...(own && { own }), ...(location && { location }) }];
+      const home = isPerNode(spec) ? undefined : homeOf(view, volume);
+      const mayInherit = home === undefined && slot > 0 && !isPerNode(spec);
+      const location = own ?? (mayInherit ? inheritedLocation(view, { task, revision, key }) : undefined);
+      return [{ key, ...(own && { own }), ...(location && { location }), ...(home && { home }) }];
     });
 }
 
@@ -87,11 +100,11 @@ export function isHeldBy(
   task: Readonly<Task>,
   move: Pick<VolumeMove, 'id' | 'from' | 'to'>,
 ): boolean {
-  return localVolumesOf(view, task).some(
-    ({ key, location }) =>
-      key.volume === move.id &&
-      (task.nodeId === move.from.id || (location !== undefined && isMovedBy(view, location, move))),
-  );
+  return localVolumesOf(view, task).some(({ key, location, home }) => {
+    if (key.volume !== move.id || (key.slot === 0 && home === undefined)) return false;
+    if (task.nodeId === move.from.id) return true;
+    return location === undefined ? isNode(view, home?.node, move.from.id) : isMovedBy(view, location, move);
+  });
 }
 
 /** The move during which this task must not run, if there is one. */
@@ -103,56 +116,49 @@ export function moveHolding(view: ClusterView, task: Readonly<Task>): Readonly<V
     .find((move) => isActiveMove(move) && isHeldBy(view, task, move));
 }
 
-/** A task with several volumes of which only some have been moved waits for the others, instead of starting with empty ones. */
-function waitForOtherVolumes(view: ClusterView, volumes: readonly TaskVolume[]): DataPlacement | undefined {
-  for (const { key, location } of volumes) {
-    const move = volumeMoves.rows(view).get(key.volume);
-    if (move?.state !== 'done' || location?.node.id !== move.to.id) continue;
-    const left = volumes.find((other) => isNode(view, other.location?.node, move.from.id))?.key.volume;
-    if (left === undefined) continue;
+/** True if the task shows that its node has the volume. History from before the last change of the home shows nothing. */
+export function hasUsedHome(task: Readonly<Task>, home: Readonly<VolumeHome> | undefined): boolean {
+  if (!wasPrepared(task)) return false;
+  return (
+    isLive(task) || (home !== undefined && task.version > home.version && task.desiredState !== 'remove')
+  );
+}
+
+/** True if the task is not on the node where a pinned volume wants it. A task that ran elsewhere before the volume was pinned may stay. */
+export function isAwayFromHome(view: ClusterView, task: Readonly<Task>, volume: TaskVolume): boolean {
+  const node = volume.home && nodeOf(volume);
+  return node !== undefined && !isNode(view, node, task.nodeId) && volume.own?.standInTask !== task.id;
+}
+
+/** The pinned volumes that the task's node must check before it creates the container. */
+export function guardedVolumesOf(view: ClusterView, task: Readonly<Task>): GuardedVolume[] {
+  if (volumeHomes.rows(view).size === 0) return [];
+  return localVolumesOf(view, task).flatMap(({ key, own, home: followed }) => {
+    const home = homeOf(view, key.volume);
+    const isHome = isNode(view, home?.node, task.nodeId);
+    // A per-node service must not create an empty directory at the home either.
+    if (followed === undefined && !isHome) return [];
     return {
-      nodeIds: [],
-      waitsFor: `volume ${move.id} is on ${move.to.hostname}, but volume ${left} is still on ${move.from.hostname}`,
-      wayOut: `Move volume ${left} too: enxame volume move ${left} --to ${move.to.hostname}`,
+      name: key.volume,
+      mustExist: home?.hasData === true && (isHome || isNode(view, own?.node, task.nodeId)),
     };
-  }
-  return undefined;
+  });
 }
 
-/** The scheduler's view of a task's data. */
-export interface DataPlacement {
-  /** The nodes to try first, in this order. */
-  nodeIds: NodeId[];
-  /** Begins the explanation of a wait for the first of them. */
-  waitsFor: string;
-  /** If set, the task may not go to any other node, and this ends the explanation. */
-  wayOut?: string;
-}
-
-export function dataPlacementOf(view: ClusterView, task: Readonly<Task>): DataPlacement | undefined {
-  const move = moveHolding(view, task);
-  if (move !== undefined) {
-    const waitsFor = `volume ${move.id} is being moved to ${move.to.hostname}`;
-    return { nodeIds: [], waitsFor, wayOut: 'The task starts when the volume move has ended' };
+/** True if the task must be replaced because a volume is moving, or because the user has given a volume another home. */
+export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boolean {
+  if (!isAssigned(task)) return false;
+  if (moveHolding(view, task) !== undefined) return true;
+  const { volumeFault: fault } = task.status;
+  if (fault !== undefined) {
+    const guard = guardedVolumesOf(view, task).find(({ name }) => name === fault.volume);
+    if (guard === undefined || (fault.movedTo === undefined && !guard.mustExist)) return true;
   }
-  const volumes = localVolumesOf(view, task);
-  const split = volumes.length > 1 ? waitForOtherVolumes(view, volumes) : undefined;
-  if (split !== undefined) return split;
-  const { location, own } = volumes.find((volume) => volume.location !== undefined) ?? {};
-  if (location === undefined) return undefined;
-  const { volume } = location;
-  const home = resolveNode(view, location.node);
-  const waitsFor = `waiting for ${location.node.hostname}, which has volume ${volume}`;
-  const nodeIds = home === undefined ? [] : [home.id];
-  if (settingsOf(view.services.get(task.serviceId)?.spec ?? {}).volumes.policy !== 'pinned') {
-    const standIn = own?.standIn && resolveNode(view, own.standIn);
-    return { nodeIds: standIn === undefined ? nodeIds : [...nodeIds, standIn.id], waitsFor };
-  }
-  const wayOut =
-    home === undefined || home.status.state === 'down'
-      ? `Bring the node back, or start without the data: enxame volume forget ${volume}`
-      : `Make sure that the node can run the task, or move the data: enxame volume move ${volume} --to NODE`;
-  return { nodeIds, waitsFor, wayOut };
+  if (volumeHomes.rows(view).size === 0) return false;
+  // A global service has no records of its own, so its running tasks may be older than the pin.
+  return localVolumesOf(view, task).some(
+    (volume) => (volume.key.slot > 0 || !wasPrepared(task)) && isAwayFromHome(view, task, volume),
+  );
 }
 
 /** A warning for a task that was placed away from its data. It starts with the node, because `docker service ps` truncates it. */

@@ -83,4 +83,17 @@ export interface LocalVolume {
   scope?: 'global' | 'local';
   /** The move that copied it here from another node. */
   moveId?: string;
+  notes?: VolumeNotes;
+}
+
+/** What the node has learned about a volume from its cluster. */
+export interface VolumeNotes {
+  /** The volume is pinned, and a service mounts it. */
+  isPinned?: boolean;
+  /** The replica whose next task gets this anonymous volume. */
+  replica?: { serviceId: string; slot: number; target: string };
+  /** The move that left this copy behind. */
+  leftBy?: string;
+  /** The host name of that move's target. Absent once the user has chosen this copy again. */
+  movedTo?: string | undefined;
 }

@@ -4,13 +4,14 @@
  */
 import { makeFolderSync, replaceDurably, replaceWhole, syncFolder } from '#libs/files';
 import { EnxameError } from '#libs/model';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
 import { VolumePlugins, type PluginVolume } from './volume-plugins.js';
 import { checkVolumeOptions, sameOrConflict } from './volume-options.js';
-import type { LocalVolume } from './volume-options.js';
+import type { LocalVolume, VolumeNotes } from './volume-options.js';
 
 export interface VolumeRequest {
   name: string;
@@ -27,6 +28,8 @@ export interface VolumeStore {
   create(request: VolumeRequest): Promise<LocalVolume>;
   get(name: string): LocalVolume | undefined;
   list(): LocalVolume[];
+  /** Adds to the volume's notes, durably. Does nothing if the volume is gone. */
+  note(name: string, notes: VolumeNotes): Promise<void>;
   /** Volumes of other nodes that the plugins of this node's volumes know as well. */
   others(): Promise<LocalVolume[]>;
   /** The plugin's description of a volume; `{}` for the local driver. */
@@ -67,6 +70,7 @@ class FolderVolumeStore implements VolumeStore {
   readonly #usedBy: (name: string) => readonly string[];
   readonly #plugins: VolumePlugins;
   readonly #volumes = new Map<string, LocalVolume>();
+  /** Volumes whose record is being written. */
   readonly #making = new Map<string, Promise<LocalVolume>>();
   /** Removals under way: a volume of the same name is made only after that. */
   readonly #removing = new Map<string, Promise<void>>();
@@ -109,6 +113,8 @@ class FolderVolumeStore implements VolumeStore {
       ...(record.driver === undefined ? {} : { driver: record.driver }),
       ...(record.scope === undefined ? {} : { scope: record.scope }),
       ...(record.moveId === undefined ? {} : { moveId: record.moveId }),
+      // A volume that was renamed to make room for a move leaves its notes behind.
+      ...(record.notes === undefined || record.name !== name ? {} : { notes: record.notes }),
     });
   }
 
@@ -118,6 +124,10 @@ class FolderVolumeStore implements VolumeStore {
     const plugin = asked === 'local' || asked === '' ? undefined : this.#plugins.nameOf(asked);
     const driver = plugin ?? asked;
     while (this.#removing.has(name)) await this.#removing.get(name)?.catch(() => undefined);
+    // A volume whose directory was deleted by hand is created again.
+    const known = this.#volumes.get(name);
+    if (known && (known.driver ?? known.options) === undefined && !existsSync(known.source))
+      this.#volumes.delete(name);
     const there = this.#volumes.get(name) ?? this.#making.get(name);
     if (there !== undefined) return sameOrConflict(await there, options, driver);
     if (plugin === undefined) checkVolumeOptions(options);
@@ -160,6 +170,22 @@ class FolderVolumeStore implements VolumeStore {
       return replaceWhole(file, JSON.stringify(volume));
     await replaceDurably(file, JSON.stringify(volume));
     await syncFolder(this.#folder);
+  }
+
+  async note(name: string, notes: VolumeNotes): Promise<void> {
+    while (this.#removing.has(name) || this.#making.has(name))
+      await (this.#removing.get(name) ?? this.#making.get(name))?.catch(() => undefined);
+    const known = this.#volumes.get(name);
+    if (known === undefined) return;
+    const volume = { ...known, notes: { ...known.notes, ...notes } };
+    const write = async (): Promise<LocalVolume> => {
+      await replaceDurably(join(this.#folder, name, recordFile), JSON.stringify(volume)).catch(unlessMissing);
+      this.#volumes.set(name, volume);
+      return volume;
+    };
+    const written = write().finally(() => this.#making.delete(name));
+    this.#making.set(name, written);
+    await written;
   }
 
   get(name: string): LocalVolume | undefined {
@@ -246,6 +272,7 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   async remove(name: string): Promise<void> {
+    while (this.#making.has(name)) await this.#making.get(name)?.catch(() => undefined);
     if (!this.#volumes.has(name)) throw new EnxameError('not-found', `get ${name}: no such volume`);
     const users = this.#usedBy(name);
     if (users.length > 0) {

@@ -98,7 +98,7 @@ export function taskState({ state, node, sinceMs, error = '' }: TaskTrouble): st
   if (state === 'complete') return `exited with code 0${when}. A service's command must keep running.`;
   if (state === 'rejected') return `could not start${when}${because(error)}`;
   if (state === 'pending' && error) return `cannot be scheduled: ${error}`;
-  if (state === 'ready' && error) return `is ${error}`;
+  if ((state === 'ready' || state === 'preparing') && error) return `is ${error}`;
   if (state !== 'failed') return `has been in state "${state}"${where} for ${span(sinceMs)}.`;
   // These two texts are Docker's.
   const [, code, reason] = /^task: non-zero exit \((-?\d+)\)(?:: (.*))?$/s.exec(error) ?? [];

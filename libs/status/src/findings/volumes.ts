@@ -1,6 +1,8 @@
-/** Tasks that run, or have run, away from their data. */
+/** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
+import { serviceLabels } from '#libs/model';
+import { size } from '../amounts.js';
 import type { ClusterFacts } from '../facts.js';
-import { advice, onNode, problem, type Found } from './finding.js';
+import { advice, listed, onNode, problem, type Found } from './finding.js';
 
 export function displacedVolumes({ volumeLocations = [], nodes, services }: ClusterFacts): Found[] {
   return volumeLocations.flatMap(({ volume, service, slot, node, standIn, isDisplaced }): Found[] => {
@@ -32,5 +34,45 @@ export function displacedVolumes({ volumeLocations = [], nodes, services }: Clus
       `enxame volume forget ${volume}   # continue on ${standIn} without the original data`,
     );
     return [{ ...found, service }];
+  });
+}
+
+export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Found[] {
+  return volumeHomes.flatMap(({ volume, fault }): Found[] => {
+    if (fault === undefined) return [];
+    const { node, movedTo } = fault;
+    const restore = `docker run --rm -i -v ${volume}:/data busybox tar -xC /data < BACKUP.tar   # put the data back`;
+    const found =
+      movedTo === undefined
+        ? problem(
+            `The data of volume ${volume} is missing on ${node}, so its tasks wait.`,
+            ...nodes.filter(({ name }) => name === node).map((each) => onNode(each, restore)),
+            `enxame volume use ${volume} --on NODE   # if "enxame volume ls" shows a copy on another node`,
+            `enxame volume forget ${volume}   # start with an empty volume`,
+          )
+        : problem(
+            `Volume ${volume} was moved to ${movedTo}, but its tasks wait on ${node}, which has only the old copy.`,
+            `enxame volume use ${volume} --on ${movedTo}   # use the moved data`,
+            `enxame volume use ${volume} --on ${node}   # go back to the data from before the move`,
+          );
+    return [{ ...found, nodes: [node] }];
+  });
+}
+
+export function splitVolumes({ volumeHomes = [] }: ClusterFacts): Found[] {
+  return volumeHomes.flatMap(({ volume, copies, isPinned, services }): Found[] => {
+    if (copies.length === 0) return [];
+    const places = copies.map(
+      ({ node, sizeBytes }) => `${node} (${sizeBytes === undefined ? 'size unknown' : size(sizeBytes)})`,
+    );
+    const service = services.length === 1 ? services[0] : 'SERVICE';
+    const found = (isPinned ? problem : advice)(
+      `Volume ${volume} is split: ${listed(places)} each have their own files. It is mounted by ${listed(services)}.`,
+      isPinned
+        ? `enxame volume use ${volume} --on NODE   # run all tasks on that copy; the other copies are kept`
+        : `docker service update --label-add ${serviceLabels.volumes.policy.name}=pinned ${service}   # then choose one copy`,
+      `docker service update --label-add ${serviceLabels.volumes.policy.name}=per-node ${service}   # if each node should have its own files`,
+    );
+    return [{ ...found, nodes: copies.map(({ node }) => node) }];
   });
 }

@@ -64,6 +64,8 @@ export class AutoRemover {
     const { volumes, log } = this.#options;
     for (const mount of config.mounts) {
       if (mount.type !== 'volume' || volumes.get(mount.name)?.anonymous !== true) continue;
+      // A replica's volume outlives the containers of its tasks.
+      if (volumes.get(mount.name)?.notes?.replica !== undefined) continue;
       try {
         await volumes.remove(mount.name);
         this.#options.notify({

@@ -70,6 +70,8 @@ export interface CreateOptions {
   places?: TaskPlaces;
   /** Keeps the image's files at its VOLUMEs in sight; changes there go to the container's own layer. */
   withoutVolumes?: boolean;
+  /** By mount target: existing volumes to use instead of new anonymous ones. */
+  inheritedVolumes?: ReadonlyMap<string, string>;
 }
 
 /** The request as far as it can be judged before there is an image. */
@@ -113,6 +115,7 @@ export async function createContainer(
   const before = new Set(volumes.list().map(({ name }) => name));
   const mounts = await mountsOf({
     containerId: id,
+    inherited: options.inheritedVolumes,
     host,
     volumeTargets: [
       ...Object.keys(body.Volumes ?? {}),

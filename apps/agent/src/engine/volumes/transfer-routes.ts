@@ -82,6 +82,9 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     ),
     slowRoute('PUT', '/:name/copy', (name, request) => inTurn(name, () => receive(name, request))),
     slowRoute('DELETE', '/:name/copy', (name) => inTurn(name, () => discard(name).then(() => null))),
+    slowRoute('POST', '/:name/reinstate', (name) =>
+      volumes.note(name, { movedTo: undefined }).then(() => null),
+    ),
     slowRoute('POST', '/:name/commit', async (name, request) => {
       const body = validateBody(CommitDto, await request.json());
       return inTurn(name, () => commit(name, body));
@@ -174,10 +177,20 @@ async function readFacts(
   const volume = deps.volumes.get(name);
   if (volume === undefined) return { freeBytes };
   const facts = describe(deps, volume);
-  const { labels, moveId, source } = volume;
+  const { labels, moveId, source, notes: { movedTo } = {} } = volume;
   const diskBytes = facts.isLocal ? await diskUsage(source, signal) : 0;
   const isEmpty = facts.isLocal && (await readdir(source)).length === 0;
-  return { freeBytes, volume: { ...facts, labels, diskBytes, isEmpty, ...(moveId ? { moveId } : {}) } };
+  return {
+    freeBytes,
+    volume: {
+      ...facts,
+      labels,
+      diskBytes,
+      isEmpty,
+      ...(moveId ? { moveId } : {}),
+      ...(movedTo ? { movedTo } : {}),
+    },
+  };
 }
 
 function requireIdle(deps: TransferDependencies, name: string): LocalVolume {

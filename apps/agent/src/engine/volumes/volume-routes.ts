@@ -165,6 +165,8 @@ async function prune(
   let reclaimed = 0;
   for (const volume of volumes.list()) {
     if ((!all && !volume.anonymous) || usersOf(runtime, volume.name) > 0) continue;
+    // A service that is asleep or scaled to zero has no container, but still needs its data.
+    if (volume.notes?.isPinned || volume.notes?.replica !== undefined) continue;
     if (!isPrunable({ labels: volumeLabels(volume), createdAtMs: volume.createdAtMs })) continue;
     const bytes = await volumes.sizeOf(volume.name);
     await volumes.remove(volume.name);

@@ -9,6 +9,7 @@ import {
   type Task,
 } from '#libs/model';
 import { dependenciesOf, isOnTrial, localVolumesOf } from '#libs/orchestrator';
+import { pinnedVolumesHaveOneHome } from './volume-checkers.js';
 
 export type Checker = (before: ClusterView, after: ClusterView, changes: readonly Change[]) => void;
 
@@ -96,8 +97,8 @@ export const slotsStaySmall: Checker = (_before, after) => {
 };
 
 /**
- * When a task with a writable mount is allowed to start, no earlier task on that data may still run, unless its node is down or the service
- * asks for start-first. Earlier tasks are those of its slot, and stopping ones that nothing in their own slot replaces.
+ * When a task with a writable mount is allowed to start, no earlier task on that data may still run, unless its node is down or both belong to a
+ * service that asks for start-first. Earlier tasks are those of its slot, and stopping ones that nothing in their own slot replaces.
  */
 export const neverTwoWriters: Checker = (before, after) => {
   const mountsOf = (task: Readonly<Task>): (string | undefined)[] =>
@@ -119,8 +120,9 @@ export const neverTwoWriters: Checker = (before, after) => {
     if (!isReleased(task) || isReleased(before.tasks.get(task.id))) continue;
     const service = after.services.get(task.serviceId);
     const isRollback = service?.updateStatus?.state === 'rollback_started';
-    if (service?.spec[isRollback ? 'RollbackConfig' : 'UpdateConfig']?.Order === 'start-first') continue;
+    const mayOverlap = service?.spec[isRollback ? 'RollbackConfig' : 'UpdateConfig']?.Order === 'start-first';
     for (const other of tasks) {
+      if (mayOverlap && other.serviceId === task.serviceId) continue;
       if (other === task || !holdsPlace(other) || other.desiredState === 'ready' || !share(task, other))
         continue;
       const state = after.nodes.get(other.nodeId ?? '')?.status.state;
@@ -142,6 +144,8 @@ export const tasksStayWithVolumes: Checker = (before, after) => {
     const location = localVolumesOf(after, task)[0]?.own;
     const home = after.nodes.get(location?.node.id ?? '');
     if (home === undefined || home.id === task.nodeId) continue;
+    // A pinned volume decides for the task's other volumes.
+    if (localVolumesOf(after, task).some((volume) => volume.home !== undefined)) continue;
     const { Placement, Resources } = after.revisions.get(task.revisionId)?.taskTemplate ?? {};
     const isAvailable =
       home.status.state === 'ready' &&
@@ -207,6 +211,7 @@ export const allCheckers: readonly Checker[] = [
   slotsStaySmall,
   neverTwoWriters,
   tasksStayWithVolumes,
+  pinnedVolumesHaveOneHome,
   trialsKeepOldTasks,
 ];
 

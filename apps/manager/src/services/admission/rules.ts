@@ -3,7 +3,7 @@
  * becomes a warning. So a new rule never locks anybody out of a service that already runs.
  */
 import { labelErrors, type ServiceRule } from '#libs/model';
-import { cronRule, dependencyRule, rolloutRule, scaleRule } from '#libs/orchestrator';
+import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#libs/orchestrator';
 import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../autoscaling/label-rules.js';
 import { certificateRule } from '../../certificates/own-certificate.js';
@@ -22,4 +22,4 @@ export const specRules: readonly ServiceRule[] = [
 ];
 
 /** About what services share, such as ports, host names and volumes. These also refuse a rollback, because the cluster has changed since. */
-export const claimRules: readonly ServiceRule[] = [labelFeatureRule, dependencyRule];
+export const claimRules: readonly ServiceRule[] = [labelFeatureRule, dependencyRule, volumeRule];

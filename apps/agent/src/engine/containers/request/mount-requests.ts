@@ -17,6 +17,8 @@ const harmlessModes = new Set(['z', 'Z', 'rw', 'consistent', 'cached', 'delegate
 
 export interface MountRequest {
   containerId: ContainerId;
+  /** By target: existing volumes to use instead of new anonymous ones. */
+  inherited?: ReadonlyMap<string, string> | undefined;
   host: HostConfigDto;
   /** Targets of `-v /path` and of the image's `VOLUME`. */
   volumeTargets: readonly string[];
@@ -59,8 +61,9 @@ export async function mountsOf(request: MountRequest): Promise<ContainerMount[]>
     checkTarget(target);
     if (taken.has(trimmed(target))) continue;
     taken.add(trimmed(target));
+    const kept = host.VolumeDriver ? undefined : request.inherited?.get(trimmed(target));
     mounts.push({
-      ...(await volumeOf(anonymousName(request.containerId, target), trimmed(target), volumes, {
+      ...(await volumeOf(kept ?? anonymousName(request.containerId, target), trimmed(target), volumes, {
         anonymous: true,
         driver: host.VolumeDriver,
       })),
@@ -161,7 +164,7 @@ async function bindOf(
 /** The mount must have passed `checkMount`. */
 async function containerMountOf(
   mount: MountDto,
-  { containerId, images, places, volumes }: MountRequest,
+  { containerId, inherited, images, places, volumes }: MountRequest,
 ): Promise<ContainerMount> {
   const { Target: target = '', Source: source = '' } = mount;
   const readOnly = mount.ReadOnly ?? false;
@@ -182,10 +185,13 @@ async function containerMountOf(
     }
     case 'volume': {
       const options = mount.VolumeOptions ?? {};
-      const volume = await volumeOf(source || anonymousName(containerId, target), target, volumes, {
+      const { Name: driver, Options: driverOptions } = options.DriverConfig ?? {};
+      const isPlain = (driver || 'local') === 'local' && Object.keys(driverOptions ?? {}).length === 0;
+      const kept = isPlain ? inherited?.get(trimmed(target)) : undefined;
+      const volume = await volumeOf(source || kept || anonymousName(containerId, target), target, volumes, {
         anonymous: source === '',
-        driver: options.DriverConfig?.Name,
-        options: options.DriverConfig?.Options ?? undefined,
+        driver,
+        options: driverOptions ?? undefined,
         labels: options.Labels ?? {},
       });
       return {

@@ -1,0 +1,98 @@
+import type { NodeId, PinnedVolumeItem, TaskItem } from '#libs/model';
+import { containerIdOf } from '#libs/rpc';
+import { createVolumeStore, type ContainerState, type VolumeStore } from '#libs/runtime';
+import { expect } from 'chai';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ServiceVolumes } from './service-volumes.js';
+
+const nodeId = 'n1' as NodeId;
+const taskOf = (id: string, fields: Partial<TaskItem> = {}): TaskItem =>
+  ({ id, serviceId: 'db', slot: 1, desiredState: 'running', ...fields }) as TaskItem;
+const byId = <T extends { id: string }>(items: T[]) => new Map(items.map((item) => [item.id, item]));
+
+describe("a node's service volumes", () => {
+  let stateDir: string;
+  let volumes: VolumeStore;
+  let keeper: ServiceVolumes;
+  let containers: ContainerState[];
+  const guarded = taskOf('t', { guardedVolumes: [{ name: 'data', mustExist: true }] });
+
+  async function startAgent(): Promise<void> {
+    volumes = createVolumeStore({ stateDir, nowMs: Date.now, usedBy: () => [] });
+    await volumes.start();
+    const runtime = {
+      list: () => containers,
+      get: (id: string) => containers.find(({ config }) => config.id === id),
+    };
+    keeper = new ServiceVolumes({ nodeId, volumes, runtime, nowMs: Date.now, log: () => undefined });
+  }
+
+  function assign(
+    tasks: TaskItem[],
+    pinned: PinnedVolumeItem[] = [],
+    owners: { id: string }[] = [],
+  ): Promise<void> {
+    keeper.follow({ tasks: byId(tasks), pinned: byId(pinned), owners: byId(owners) });
+    return keeper.reconcile();
+  }
+
+  function addContainer({ id }: TaskItem, name: string, phase: ContainerState['phase']): void {
+    const mounts = [{ type: 'volume', name, target: '/data' }];
+    containers.push({
+      phase,
+      config: { id: containerIdOf(id), labels: {}, mounts, createdAtMs: containers.length },
+    } as unknown as ContainerState);
+  }
+
+  beforeEach(() => {
+    stateDir = mkdtempSync(join(tmpdir(), 'enxame-service-volumes-'));
+    containers = [];
+    return startAgent();
+  });
+  afterEach(() => rmSync(stateDir, { recursive: true, force: true }));
+
+  it("adopt the running task's anonymous volume, and keep it for that replica until the service is removed", async () => {
+    const [running, failed] = [taskOf('running'), taskOf('failed', { desiredState: 'shutdown' })];
+    for (const task of [running, failed]) {
+      await volumes.create({ name: `of-${task.id}`, anonymous: true });
+      addContainer(task, `of-${task.id}`, task === running ? 'running' : 'exited');
+    }
+    await assign([failed, running]);
+    containers = [];
+    await startAgent();
+    await assign([], [], [{ id: 'db' }]);
+    expect([...(await keeper.inheritedBy(taskOf('next')))]).to.deep.equal([['/data', 'of-running']]);
+    for (const other of [taskOf('second', { slot: 2 }), taskOf('run', { isOneOff: true })])
+      expect((await keeper.inheritedBy(other)).size).to.equal(0);
+    await assign([]);
+    expect(volumes.get('of-running')).to.equal(undefined);
+  });
+
+  it('hold a task until a missing volume has been filled again', async () => {
+    const missing = { volume: 'data' };
+    rmSync((await volumes.create({ name: 'data' })).source, { recursive: true });
+    expect(await keeper.findFault(guarded, undefined)).to.deep.equal(missing);
+    const { source } = await volumes.create({ name: 'data' });
+    expect(await keeper.findFault(guarded, missing)).to.deep.equal(missing);
+    addContainer(taskOf('restore'), 'data', 'running');
+    writeFileSync(join(source, 'row'), '');
+    expect(await keeper.findFault(guarded, missing)).to.deep.equal(missing);
+    containers = [];
+    expect(await keeper.findFault(guarded, missing)).to.equal(undefined);
+  });
+
+  it('remember a move that a restored cluster has forgotten, until the user chooses the old copy', async () => {
+    const item: PinnedVolumeItem = { kind: 'volume-homes/volume', id: 'data', isMounted: true };
+    const moved = { ...item, move: { id: 'm1', from: nodeId, to: 'n2' } };
+    await volumes.create({ name: 'data' });
+    await assign([], [moved]);
+    await startAgent();
+    await assign([], [item]);
+    expect(await keeper.findFault(guarded, undefined)).to.deep.equal({ volume: 'data', movedTo: 'n2' });
+    await volumes.note('data', { movedTo: undefined });
+    await assign([], [moved]);
+    expect(await keeper.findFault(guarded, undefined)).to.equal(undefined);
+  });
+});

@@ -1,0 +1,157 @@
+/**
+ * Keeps notes on the node's volumes: which are pinned, which were moved away, and which replica an anonymous volume belongs to. The
+ * notes are on disk, so they also hold while the node has no leader, and after the cluster was restored from a backup.
+ */
+import { Reconciler } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import {
+  isEnxameError,
+  type NodeId,
+  type PinnedVolumeItem,
+  type TaskItem,
+  type VolumeFault,
+} from '#libs/model';
+import { containerIdOf } from '#libs/rpc';
+import type { ContainerRuntime, ContainerState, LocalVolume, VolumeStore } from '#libs/runtime';
+import { findVolumeFault } from './volume-guard.js';
+
+export interface ServiceVolumesOptions {
+  nodeId: NodeId;
+  volumes: VolumeStore;
+  runtime: Pick<ContainerRuntime, 'get' | 'list'>;
+  nowMs(): number;
+  log: Log;
+}
+
+export interface VolumeAssignment {
+  tasks: ReadonlyMap<string, TaskItem>;
+  pinned: ReadonlyMap<string, PinnedVolumeItem>;
+  /** By ID: the services whose anonymous volumes are kept even while they have no task here. */
+  owners: ReadonlyMap<string, unknown>;
+}
+
+export class ServiceVolumes {
+  readonly #options: ServiceVolumesOptions;
+  readonly #reconciler: Reconciler;
+  #assignment: VolumeAssignment | undefined;
+  #adoption: Promise<void> | undefined;
+
+  constructor(options: ServiceVolumesOptions) {
+    this.#options = options;
+    this.#reconciler = new Reconciler({
+      name: 'service volumes',
+      run: () => this.reconcile(),
+      retryMs: { first: 1_000, max: 30_000 },
+      failed: (error) => options.log('warn', 'cannot update the records of volumes; retrying', { error }),
+      nowMs: options.nowMs,
+    });
+  }
+
+  start(): void {
+    this.#reconciler.start();
+  }
+
+  stop(): void {
+    void this.#reconciler.stop();
+  }
+
+  follow(assignment: VolumeAssignment): void {
+    this.#assignment = assignment;
+    this.#reconciler.kick('assignment');
+  }
+
+  taskRemoved(): void {
+    this.#reconciler.kick('a task was removed');
+  }
+
+  findFault(task: TaskItem, earlier: VolumeFault | undefined): Promise<VolumeFault | undefined> {
+    return findVolumeFault(this.#options, task.guardedVolumes ?? [], earlier);
+  }
+
+  hasAnonymous(container: ContainerState | undefined): boolean {
+    return this.#anonymousOf(container).length > 0;
+  }
+
+  /** The names of the anonymous volumes that earlier tasks of the replica have left here, by mount target. */
+  async inheritedBy(task: TaskItem): Promise<Map<string, string>> {
+    await this.#adopt();
+    return this.#ownedBy(task);
+  }
+
+  /** Call once the task's container exists. */
+  async claim(task: TaskItem): Promise<void> {
+    const { volumes, runtime } = this.#options;
+    if (task.guardedVolumes !== undefined) this.#reconciler.kick('a pinned volume may be new');
+    if (task.isOneOff) return;
+    const { serviceId, slot } = task;
+    for (const { name, target } of this.#anonymousOf(runtime.get(containerIdOf(task.id))))
+      if (!this.#ownedBy(task).has(target) && volumes.get(name)?.notes?.replica === undefined)
+        await volumes.note(name, { replica: { serviceId, slot, target } });
+  }
+
+  async reconcile(): Promise<void> {
+    if (this.#assignment === undefined) return;
+    await this.#adopt();
+    for (const volume of this.#options.volumes.list()) {
+      await this.#notePin(volume, this.#assignment.pinned.get(volume.name));
+      await this.#removeIfAbandoned(volume, this.#assignment);
+    }
+  }
+
+  /** Claims the volumes of containers that an earlier version created. Each replica keeps those of its latest task that ran. */
+  #adopt(): Promise<void> {
+    const claimAll = async (): Promise<void> => {
+      const found = [...(this.#assignment?.tasks.values() ?? [])].flatMap((task) => {
+        const container = this.#options.runtime.get(containerIdOf(task.id));
+        const isStopped = task.desiredState === 'shutdown' || task.desiredState === 'remove';
+        if (container === undefined || (isStopped && container.phase === 'created')) return [];
+        return { task, rank: Number(isStopped), atMs: container.config.createdAtMs };
+      });
+      for (const { task } of found.sort((a, b) => a.rank - b.rank || b.atMs - a.atMs)) await this.claim(task);
+    };
+    this.#adoption ??= claimAll().catch((error: unknown) => {
+      this.#adoption = undefined;
+      throw error;
+    });
+    return this.#adoption;
+  }
+
+  #ownedBy({ serviceId, slot, isOneOff }: TaskItem): Map<string, string> {
+    const owned = new Map<string, string>();
+    for (const { name, notes } of isOneOff ? [] : this.#options.volumes.list())
+      if (notes?.replica?.serviceId === serviceId && notes.replica.slot === slot)
+        owned.set(notes.replica.target, name);
+    return owned;
+  }
+
+  #anonymousOf(container: ContainerState | undefined): { name: string; target: string }[] {
+    return (container?.config.mounts ?? []).flatMap((mount) => {
+      const volume = mount.type === 'volume' ? this.#options.volumes.get(mount.name) : undefined;
+      const isPlain = volume?.anonymous === true && (volume.driver ?? volume.options) === undefined;
+      return isPlain ? { name: volume.name, target: mount.target } : [];
+    });
+  }
+
+  async #notePin({ name, notes }: LocalVolume, item: PinnedVolumeItem | undefined): Promise<void> {
+    const { volumes, nodeId } = this.#options;
+    const isPinned = item?.isMounted ?? false;
+    if (isPinned !== (notes?.isPinned ?? false)) await volumes.note(name, { isPinned });
+    const move = item?.move;
+    // Once for each move: the user may choose the old copy afterwards.
+    if (move?.from === nodeId && move.id !== notes?.leftBy)
+      await volumes.note(name, { leftBy: move.id, movedTo: move.to });
+  }
+
+  async #removeIfAbandoned(
+    { name, notes }: LocalVolume,
+    { tasks, owners, pinned }: VolumeAssignment,
+  ): Promise<void> {
+    const owner = notes?.replica?.serviceId;
+    if (owner === undefined || owners.has(owner) || pinned.has(name)) return;
+    for (const { serviceId } of tasks.values()) if (serviceId === owner) return;
+    await this.#options.volumes.remove(name).catch((error: unknown) => {
+      // A container still has the volume, or the user has removed it.
+      if (!isEnxameError(error) || (error.code !== 'conflict' && error.code !== 'not-found')) throw error;
+    });
+  }
+}

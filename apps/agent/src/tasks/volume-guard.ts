@@ -1,0 +1,44 @@
+/** The node's last check of a task's pinned volumes. The leader's records may be out of date: after a restore, or with a replaced disk. */
+import type { GuardedVolume, VolumeFault } from '#libs/model';
+import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+
+export interface GuardDependencies {
+  volumes: Pick<VolumeStore, 'get'>;
+  runtime: Pick<ContainerRuntime, 'list'>;
+}
+
+/** `earlier`: what the last check for this task found. */
+export async function findVolumeFault(
+  { volumes, runtime }: GuardDependencies,
+  guarded: readonly GuardedVolume[],
+  earlier: VolumeFault | undefined,
+): Promise<VolumeFault | undefined> {
+  for (const { name, mustExist } of guarded) {
+    const volume = volumes.get(name);
+    const movedTo = volume?.notes?.movedTo;
+    if (movedTo !== undefined) return { volume: name, movedTo };
+    if (!mustExist) continue;
+    if (volume === undefined || !existsSync(volume.source)) return { volume: name };
+    const hasReappeared = earlier?.volume === name && earlier.movedTo === undefined;
+    if (!hasReappeared || (volume.driver ?? volume.options) !== undefined) continue;
+    // Somebody is putting the data back, and the task must not start on a part of it.
+    const isBeingFilled = runtime
+      .list()
+      .some(
+        ({ phase, config }) =>
+          phase !== 'exited' &&
+          !('com.docker.swarm.task.id' in config.labels) &&
+          config.mounts.some((mount) => mount.type === 'volume' && mount.name === name),
+      );
+    if (isBeingFilled || (await readdir(volume.source)).length === 0) return earlier;
+  }
+  return undefined;
+}
+
+export function describeFault({ volume, movedTo }: VolumeFault, hostname: string): string {
+  return movedTo === undefined
+    ? `waiting for volume ${volume}, whose data is missing on ${hostname}. Put the data back, or start without it: enxame volume forget ${volume}`
+    : `waiting for volume ${volume}, which was moved to ${movedTo}: ${hostname} has only the old copy. Use the moved data: enxame volume use ${volume} --on ${movedTo}`;
+}

@@ -1,0 +1,61 @@
+/** What `enxame volume forget` and `enxame volume use` store. Neither touches any data. Pure. */
+import { EnxameError, serviceLabels, type Change, type ClusterView } from '#libs/model';
+import {
+  homeOf,
+  isActiveMove,
+  isPerNode,
+  locationsOfVolume,
+  servicesMounting,
+  volumeHomes,
+  volumeLocations,
+  volumeMoves,
+  type NodeReference,
+} from '#libs/orchestrator';
+
+/** The volume stays pinned if a service mounts it. */
+export function planForgetting(view: ClusterView, volume: string): Change[] {
+  const locations = locationsOfVolume(view, volume);
+  const home = volumeHomes.rows(view).get(volume);
+  if (locations.length === 0 && home === undefined)
+    throw new EnxameError(
+      'not-found',
+      `nothing to forget: the cluster has no record of which node has volume ${volume}`,
+    );
+  const changes = [
+    ...forgetMove(view, volume),
+    ...locations.map(({ id, version }) => volumeLocations.delete(id, version)),
+  ];
+  if (home === undefined) return changes;
+  return [
+    ...changes,
+    servicesMounting(view, volume).length === 0
+      ? volumeHomes.delete(volume, home.version)
+      : volumeHomes.patch(home, { node: undefined, hasData: undefined, isShared: undefined }),
+  ];
+}
+
+/** Makes the copy on this node the home. Tasks on other copies are then replaced. */
+export function planNewHome(view: ClusterView, volume: string, node: NodeReference): Change[] {
+  const home = homeOf(view, volume);
+  if (home === undefined)
+    throw new EnxameError(
+      'conflict',
+      `volume ${volume} is not pinned. First add the label ${serviceLabels.volumes.policy.name}=pinned to a service that mounts it`,
+    );
+  return [
+    ...forgetMove(view, volume),
+    volumeHomes.patch(home, { node, hasData: true }),
+    ...locationsOfVolume(view, volume)
+      .filter(({ service }) => !isPerNode(view.serviceByName(service)?.spec))
+      .map((location) =>
+        volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
+      ),
+  ];
+}
+
+function forgetMove(view: ClusterView, volume: string): Change[] {
+  const move = volumeMoves.rows(view).get(volume);
+  if (isActiveMove(move))
+    throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
+  return move === undefined ? [] : [volumeMoves.delete(volume, move.version)];
+}

@@ -1,0 +1,260 @@
+/**
+ * Tells the scheduler where each task's data is, and gives a pinned volume its home when its first task is placed. Every task goes
+ * through here, whichever planner created it. One instance serves one run of the scheduler.
+ */
+import {
+  satisfiesConstraints,
+  serviceLabels,
+  settingsOf,
+  type Change,
+  type ClusterView,
+  type Draft,
+  type NodeId,
+  type Task,
+} from '#libs/model';
+import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
+import { hasEnded, isAssigned } from '../task-predicates.js';
+import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
+import { hostPathClaimsOf } from './host-paths.js';
+import { hasPinLabel, isPerNode } from './pins.js';
+import {
+  hasHomes,
+  homeOf,
+  hostPaths,
+  isNode,
+  isSameNode,
+  referenceTo,
+  resolveNode,
+  volumeHomes,
+  volumeMoves,
+  type HostPath,
+  type NodeReference,
+  type VolumeHome,
+} from './tables.js';
+import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
+import { servicesMounting } from './volume-users.js';
+
+/** The scheduler's view of a task's data. */
+export interface DataPlacement {
+  /** The nodes to try first, in this order. */
+  nodeIds: NodeId[];
+  /** Begins the explanation of a wait for the first of them. */
+  waitsFor: string;
+  /** If set, the task may not go to any other node, and this ends the explanation. */
+  wayOut?: string;
+  /** The task's node becomes the home of its data. It should also satisfy these constraints, of the services that will follow. */
+  newHome?: { constraints: string[] };
+}
+
+/** Data that ties a task to a node. */
+interface Tie {
+  kind: 'volume' | 'host path';
+  name: string;
+  node: NodeReference;
+}
+
+export function dataPlacementOf(view: ClusterView, task: Readonly<Task>): DataPlacement | undefined {
+  return new DataPlanner(view).dataOf(task);
+}
+
+export class DataPlanner {
+  readonly #view: ClusterView;
+  /** By volume: the homes chosen in this run. */
+  readonly #homes = new Map<string, NodeReference>();
+  readonly #paths: Draft<HostPath>[] = [];
+
+  constructor(view: ClusterView) {
+    this.#view = view;
+  }
+
+  /** Undefined for a task that may run anywhere. */
+  readonly dataOf = (task: Readonly<Task>): DataPlacement | undefined => {
+    const view = this.#view;
+    if (dataMountsOf(view, task).length === 0) return preferenceOf(view, task, []);
+    const move = moveHolding(view, task);
+    if (move !== undefined) {
+      const waitsFor = `volume ${move.id} is being moved to ${move.to.hostname}`;
+      return { nodeIds: [], waitsFor, wayOut: 'The task starts when the volume move has ended' };
+    }
+    const volumes = localVolumesOf(view, task);
+    const halfMoved = waitForOtherVolumes(view, volumes);
+    if (halfMoved !== undefined) return halfMoved;
+    const ties = this.#tiesOf(task, volumes);
+    if (ties.length > 0) return placementAt(view, task, ties);
+    const preference = preferenceOf(view, task, volumes);
+    const homeless = volumes.flatMap(({ home }) => home?.id ?? []);
+    if (homeless.length === 0 && hostPathClaimsOf(view, task).length === 0) return preference;
+    const { tie, constraints } = this.#companionsOf(task, homeless);
+    if (tie !== undefined && preference === undefined) return placementAt(view, task, [tie]);
+    return { nodeIds: [], waitsFor: 'waiting for a node', ...preference, newHome: { constraints } };
+  };
+
+  readonly onPlaced = (task: Readonly<Task>, nodeId: NodeId): void => {
+    const view = this.#view;
+    if (dataMountsOf(view, task).length === 0) return;
+    const node = referenceTo(view.nodes.get(nodeId)!);
+    for (const { home } of localVolumesOf(view, task))
+      if (home !== undefined && this.#nodeOf(home) === undefined) this.#homes.set(home.id, node);
+    for (const { id, isOwn } of hostPathClaimsOf(view, task, this.#paths))
+      if (!isOwn && !this.#paths.some((row) => row.id === id))
+        this.#paths.push({ id, node, firstTask: task.id });
+  };
+
+  /** To be stored together with the placements. */
+  changes(): Change[] {
+    const view = this.#view;
+    const changes: Change[] = [];
+    for (const [volume, node] of this.#homes) {
+      const home = homeOf(view, volume)!;
+      if (home.node?.id !== node.id) changes.push(volumeHomes.patch(home, { node }));
+    }
+    for (const { id, ...fields } of this.#paths) {
+      const row = hostPaths.rows(view).get(id);
+      if (row === undefined) changes.push(hostPaths.put({ id, ...fields }));
+      else if (
+        row.firstTask !== undefined &&
+        (row.firstTask !== fields.firstTask || row.node.id !== fields.node.id)
+      )
+        changes.push(hostPaths.patch(row, fields));
+    }
+    return changes.length > 0 && hasHomes(view) ? changes : [];
+  }
+
+  #nodeOf(home: Readonly<VolumeHome>): NodeReference | undefined {
+    return this.#homes.get(home.id) ?? (isUnused(this.#view, home) ? undefined : home.node);
+  }
+
+  #tiesOf(task: Readonly<Task>, volumes: readonly TaskVolume[]): Tie[] {
+    const isLabelled = hasPinLabel(this.#view.services.get(task.serviceId)?.spec);
+    const ties: Tie[] = [];
+    for (const { key, location, home } of volumes) {
+      const node = location?.node ?? (home && this.#nodeOf(home));
+      if (node !== undefined && (home !== undefined || (isLabelled && ties.length === 0)))
+        ties.push({ kind: 'volume', name: key.volume, node });
+    }
+    const claims = hostPathClaimsOf(this.#view, task, this.#paths).sort(
+      (a, b) => Number(b.isOwn) - Number(a.isOwn),
+    );
+    for (const { path, node, isOwn } of claims)
+      if (node !== undefined && (isOwn || ties.length === 0))
+        ties.push({ kind: 'host path', name: path, node });
+    return ties;
+  }
+
+  /** Follows services from volume to volume: all that they mount together must end up on one node. */
+  #companionsOf(task: Readonly<Task>, homeless: string[]): { tie: Tie | undefined; constraints: string[] } {
+    const view = this.#view;
+    const own = view.revisions.get(task.revisionId)?.taskTemplate.Placement?.Constraints;
+    const volumes = new Set(homeless);
+    const constraints = new Set<string>();
+    let tie: Tie | undefined;
+    for (const name of volumes) {
+      const home = homeOf(view, name);
+      if (home === undefined) continue;
+      const node = this.#nodeOf(home);
+      const known = node && resolveNode(view, node);
+      if (node && known && known.status.state !== 'down' && satisfiesConstraints(known, own))
+        tie ??= { kind: 'volume', name, node };
+      for (const { spec } of servicesMounting(view, name)) {
+        if (isPerNode(spec)) continue;
+        for (const other of [
+          ...fixedVolumesOf(spec.TaskTemplate).keys(),
+          ...(settingsOf(spec).volumes.together ?? []),
+        ])
+          volumes.add(other);
+        for (const constraint of spec.TaskTemplate.Placement?.Constraints ?? []) constraints.add(constraint);
+      }
+    }
+    return { tie, constraints: [...constraints] };
+  }
+}
+
+/** A home is chosen again if no task got as far as creating the volume there. Only a connected node can vouch for that. */
+function isUnused(view: ClusterView, home: Readonly<VolumeHome>): boolean {
+  const node = home.hasData || home.node === undefined ? undefined : resolveNode(view, home.node);
+  if (node?.status.state !== 'ready') return false;
+  return !view
+    .tasksOfNode(node.id)
+    .some(
+      (task) =>
+        dataMountsOf(view, task).some(({ localVolume }) => localVolume === home.id) &&
+        ((isAssigned(task) && !hasEnded(task)) || hasUsedHome(task, home)),
+    );
+}
+
+function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie[]): DataPlacement {
+  const tie = ties[0]!;
+  const { hostname } = tie.node;
+  const other = ties.find(({ node }) => !isSameNode(view, node, tie.node));
+  if (other !== undefined) {
+    return {
+      nodeIds: [],
+      waitsFor: `${tie.kind} ${tie.name} is on ${hostname}, but ${other.kind} ${other.name} is on ${other.node.hostname}`,
+      wayOut: `The task needs both on one node, so ${howToMove(other, hostname)}`,
+    };
+  }
+  const home = resolveNode(view, tie.node);
+  if (task.nodeId !== undefined && task.nodeId !== home?.id) {
+    return {
+      nodeIds: [],
+      waitsFor: `${tie.kind} ${tie.name} is pinned to ${hostname}`,
+      wayOut: `Constrain the service to that node, or give each node its own directory with the label ${serviceLabels.volumes.policy.name}=per-node`,
+    };
+  }
+  const withoutData =
+    tie.kind === 'volume' ? `enxame volume forget ${tie.name}` : 'add the constraint node.hostname==NODE';
+  return {
+    nodeIds: home === undefined ? [] : [home.id],
+    waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
+    wayOut:
+      home === undefined || home.status.state === 'down'
+        ? `Bring the node back, or start without the data: ${withoutData}`
+        : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
+  };
+}
+
+function howToMove({ kind, name }: Tie, target: string): string {
+  return kind === 'volume'
+    ? `move the data: enxame volume move ${name} --to ${target}`
+    : `copy ${name} yourself and add the constraint node.hostname==${target}`;
+}
+
+/** A task with several volumes of which only some have been moved waits for the others, instead of starting with empty ones. */
+function waitForOtherVolumes(view: ClusterView, volumes: readonly TaskVolume[]): DataPlacement | undefined {
+  for (const volume of volumes) {
+    const move = volumeMoves.rows(view).get(volume.key.volume);
+    if (move?.state !== 'done' || nodeOf(volume)?.id !== move.to.id) continue;
+    const left = volumes.find(
+      (other) => (other.location ?? other.home?.hasData) && isNode(view, nodeOf(other), move.from.id),
+    )?.key.volume;
+    if (left === undefined) continue;
+    return {
+      nodeIds: [],
+      waitsFor: `volume ${move.id} is on ${move.to.hostname}, but volume ${left} is still on ${move.from.hostname}`,
+      wayOut: `Move volume ${left} too: enxame volume move ${left} --to ${move.to.hostname}`,
+    };
+  }
+  return undefined;
+}
+
+/** Volumes that are not pinned only say which nodes to try first. */
+function preferenceOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+  volumes: readonly TaskVolume[],
+): DataPlacement | undefined {
+  const { location, own } = volumes.find((volume) => volume.location !== undefined) ?? {};
+  if (location !== undefined) {
+    return {
+      nodeIds: [location.node, own?.standIn].flatMap((node) => (node && resolveNode(view, node)?.id) ?? []),
+      waitsFor: `waiting for ${location.node.hostname}, which has volume ${location.volume}`,
+    };
+  }
+  const node = anonymousVolumesNodeOf(view, task);
+  return (
+    node && {
+      nodeIds: [node.id],
+      waitsFor: `waiting for ${node.description.hostname}, which has the replica's anonymous volumes`,
+    }
+  );
+}

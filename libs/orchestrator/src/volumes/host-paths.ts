@@ -1,0 +1,126 @@
+/**
+ * A pinned service with one replica stays on the node where it writes to a host path, and the pinned services of its stack that mount
+ * the same path join it there. Enxame cannot move such data, so a constraint on the node's name or ID overrides the record.
+ */
+import {
+  parseConstraint,
+  satisfiesConstraints,
+  stackLabel,
+  type Change,
+  type ClusterView,
+  type Draft,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
+import { dataMountsOf } from '../task-data.js';
+import { isLive, wasPrepared } from '../task-predicates.js';
+import { hasPinLabel, replicasMaxOf } from './pins.js';
+import {
+  hasHomes,
+  hostPaths,
+  isNode,
+  referenceTo,
+  resolveNode,
+  type HostPath,
+  type NodeReference,
+} from './tables.js';
+
+/** Every machine has its own, and they hold no data of a service. */
+const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
+
+export interface HostPathClaim {
+  /** Of the service's own row. */
+  id: string;
+  path: string;
+  /** Absent: the path has no data yet. */
+  node?: NodeReference | undefined;
+  /** The service itself has used the path there, and does not just follow another service. */
+  isOwn: boolean;
+}
+
+/** `chosen`: rows that are planned, but not stored yet. */
+export function hostPathClaimsOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+  chosen: readonly Draft<HostPath>[] = [],
+): HostPathClaim[] {
+  const spec = view.services.get(task.serviceId)?.spec;
+  if (spec === undefined || !hasPinLabel(spec) || replicasMaxOf(spec) > 1) return [];
+  const constraints = view.revisions.get(task.revisionId)?.taskTemplate.Placement?.Constraints ?? [];
+  const allows = ({ node }: Draft<HostPath>): boolean => {
+    const known = resolveNode(view, node);
+    return known === undefined
+      ? !excludesByName(constraints, node)
+      : satisfiesConstraints(known, constraints);
+  };
+  return dataMountsOf(view, task).flatMap(({ key, isWritable }) => {
+    const path = key.slice('bind:'.length);
+    if (!isWritable || !key.startsWith('bind:') || systemPaths.test(path)) return [];
+    const prefix = `${spec.Labels?.[stackLabel] ?? ''}:${path}:`;
+    const id = prefix + spec.Name;
+    const stored = hostPaths
+      .rows(view)
+      .startingWith(prefix)
+      .toSorted((a, b) => b.version - a.version);
+    const rows = [
+      ...chosen.filter((row) => row.id.startsWith(prefix)),
+      ...stored.filter((row) => counts(view, row)),
+    ];
+    const own = rows.find((row) => row.id === id && !excludesByName(constraints, resolved(view, row.node)));
+    return {
+      id,
+      path: path.slice(0, -1) || '/',
+      node: (own ?? rows.find(allows))?.node,
+      isOwn: own !== undefined,
+    };
+  });
+}
+
+function resolved(view: ClusterView, reference: NodeReference): NodeReference {
+  const node = resolveNode(view, reference);
+  return node === undefined ? reference : referenceTo(node);
+}
+
+function counts(view: ClusterView, { firstTask, node }: Readonly<HostPath>): boolean {
+  if (firstTask === undefined) return true;
+  const task = view.tasks.get(firstTask);
+  return task !== undefined && isLive(task) && task.nodeId === node.id;
+}
+
+function excludesByName(constraints: readonly string[], node: NodeReference): boolean {
+  const names = new Map([
+    ['node.id', node.id],
+    ['node.hostname', node.hostname],
+  ]);
+  return constraints.some((text) => {
+    const constraint = parseConstraint(text);
+    if ('error' in constraint) return false;
+    const name = names.get(constraint.key.toLowerCase())?.toLowerCase();
+    return name !== undefined && (name === constraint.value.toLowerCase()) !== (constraint.operator === '==');
+  });
+}
+
+/** Records the node of each service's oldest prepared task. That also adopts tasks from before the label or the upgrade. */
+export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>): Change[] {
+  const changes = new Map<string, Change>();
+  for (const serviceId of services) {
+    if (!hasPinLabel(view.services.get(serviceId)?.spec)) continue;
+    const [task] = view
+      .tasksOfService(serviceId)
+      .filter((each) => (isLive(each) || each.desiredState === 'complete') && wasPrepared(each))
+      .sort(
+        (a, b) =>
+          Number(isLive(b)) - Number(isLive(a)) || (isLive(a) ? 1 : -1) * (a.createdAtMs - b.createdAtMs),
+      );
+    const node = view.nodes.get(task?.nodeId ?? '');
+    if (task === undefined || node === undefined) continue;
+    for (const { id } of hostPathClaimsOf(view, task)) {
+      const row = hostPaths.rows(view).get(id);
+      const place = { node: referenceTo(node) };
+      if (row === undefined) changes.set(id, hostPaths.put({ id, ...place }));
+      else if (row.firstTask !== undefined || !isNode(view, row.node, node.id))
+        changes.set(id, hostPaths.patch(row, { ...place, firstTask: undefined }));
+    }
+  }
+  return changes.size > 0 && hasHomes(view) ? [...changes.values()] : [];
+}

@@ -1,0 +1,122 @@
+/**
+ * Keeps the homes of pinned volumes in line with services and tasks: pins and unpins volumes, adopts those that were in use before they
+ * were pinned, and notes when a home has data. `DataPlanner` chooses the home of a new volume.
+ */
+import type { Change, ClusterView, Draft, Service, ServiceId, Task } from '#libs/model';
+import { dataMountsOf, fixedVolumesOf, mayHaveData } from '../task-data.js';
+import { isAssigned, isLive, isLost } from '../task-predicates.js';
+import { hasUnpinned, pinsVolumes } from './pins.js';
+import {
+  hasHomes,
+  isNode,
+  locationsOfVolume,
+  referenceTo,
+  volumeHomes,
+  type NodeReference,
+  type VolumeHome,
+} from './tables.js';
+import { hasUsedHome } from './task-volumes.js';
+
+type Home = Draft<VolumeHome>;
+
+/** A service with those of its tasks that mount one volume. */
+interface Use {
+  service: Readonly<Service>;
+  tasks: Readonly<Task>[];
+  /** False if only the task history mounts it. */
+  isCurrent: boolean;
+}
+
+export function planVolumeHomes(view: ClusterView, services: Iterable<ServiceId>): Change[] {
+  const uses = usesByVolume(view, services);
+  if (uses.size === 0 || !hasHomes(view)) return [];
+  return [...uses.keys()].sort().flatMap((volume) => planHome(view, volume, uses.get(volume)!));
+}
+
+function usesByVolume(view: ClusterView, services: Iterable<ServiceId>): Map<string, Use[]> {
+  const uses = new Map<string, Use[]>();
+  for (const id of services) {
+    const service = view.services.get(id);
+    if (service === undefined || !view.revisionsOfService(id).some(mayHaveData)) continue;
+    const useOf = (volume: string): Use => {
+      const all = uses.get(volume) ?? [];
+      if (all.at(-1)?.service !== service) all.push({ service, tasks: [], isCurrent: false });
+      uses.set(volume, all);
+      return all.at(-1)!;
+    };
+    for (const volume of fixedVolumesOf(service.spec.TaskTemplate).keys()) useOf(volume).isCurrent = true;
+    for (const task of view.tasksOfService(id)) {
+      for (const { localVolume } of dataMountsOf(view, task)) {
+        if (localVolume === undefined) continue;
+        const use = useOf(localVolume);
+        use.tasks.push(task);
+        use.isCurrent ||= isLive(task);
+      }
+    }
+  }
+  return uses;
+}
+
+function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Change[] {
+  const stored = volumeHomes.rows(view).get(volume);
+  const pinnedBy = pinnersOf(view, stored?.pinnedBy ?? [], uses);
+  if (pinnedBy.length === 0) return stored === undefined ? [] : [volumeHomes.delete(volume, stored.version)];
+  const tasks = uses
+    .filter(({ service }) => stored?.node !== undefined || pinnedBy.includes(service.spec.Name))
+    .flatMap((use) => use.tasks)
+    .filter((task) => hasUsedHome(task, stored));
+  const fields: Partial<Home> = pinnedBy === stored?.pinnedBy ? {} : { pinnedBy };
+  if (stored?.node === undefined) {
+    const adopted = recordedNode(view, volume, pinnedBy) ?? assignedNode(view, uses, pinnedBy);
+    if (adopted !== undefined) fields.node = adopted;
+  }
+  const isHome = (nodeId: Task['nodeId']): boolean => isNode(view, stored?.node ?? fields.node, nodeId);
+  const atHome = tasks.filter(({ nodeId }) => isHome(nodeId));
+  if (!stored?.isShared && atHome.some(({ status }) => status.container?.sharedVolumes?.includes(volume)))
+    fields.isShared = true;
+  if (
+    !stored?.hasData &&
+    (atHome.length > 0 || locationsOfVolume(view, volume).some(({ node }) => isHome(node.id)))
+  )
+    fields.hasData = true;
+  if (stored === undefined) return [volumeHomes.put({ id: volume, pinnedBy, ...fields })];
+  return Object.keys(fields).length === 0 ? [] : [volumeHomes.patch(stored, fields)];
+}
+
+/** Returns `known` itself if nothing has changed. Removed services stay on the list until something else does. */
+function pinnersOf(view: ClusterView, known: string[], uses: readonly Use[]): string[] {
+  const added: string[] = [];
+  const removed: string[] = [];
+  for (const { service, isCurrent } of uses) {
+    const { Name: name } = service.spec;
+    if (!known.includes(name) && isCurrent && pinsVolumes(service.spec)) added.push(name);
+    if (known.includes(name) && hasUnpinned(service)) removed.push(name);
+  }
+  if (added.length + removed.length === 0) return known;
+  const kept = known.filter((name) => !removed.includes(name) && view.serviceByName(name) !== undefined);
+  return [...kept, ...added].sort();
+}
+
+/** Of a volume that is already split, the copy of a pinning service's first replica becomes the home. */
+function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): NodeReference | undefined {
+  const locations = locationsOfVolume(view, volume);
+  const chosen =
+    locations.find(({ service }) => pinnedBy.includes(service)) ??
+    locations.find(({ service }) => view.serviceByName(service) !== undefined) ??
+    locations[0];
+  return chosen?.node;
+}
+
+/** A task that was placed before the volume was pinned may start at any moment. */
+function assignedNode(
+  view: ClusterView,
+  uses: readonly Use[],
+  pinnedBy: string[],
+): NodeReference | undefined {
+  const task = uses
+    .filter(({ service: { spec } }) => pinnedBy.includes(spec.Name))
+    .flatMap(({ tasks }) => tasks)
+    .find((each) => isLive(each) && isAssigned(each) && !isLost(view, each) && !each.status.volumeFault);
+  const node = view.nodes.get(task?.nodeId ?? '');
+  return node && referenceTo(node);
+}

@@ -1,0 +1,26 @@
+/** Warns of what a new spec does to pinned volumes. All of it can be intended, so nothing is refused. */
+import { isJob, serviceLabels, type Objections, type RuleInput } from '#libs/model';
+import { fixedVolumesOf } from '../task-data.js';
+import { isPerNode, needsSeveralNodes, pinsVolumes } from './pins.js';
+import { homeOf } from './tables.js';
+import { servicesMounting } from './volume-users.js';
+
+export function* volumeRule({ view, spec }: RuleInput): Objections {
+  const stored = view.serviceByName(spec.Name)?.spec;
+  const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
+  for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
+    const others = servicesMounting(view, volume).flatMap((other) =>
+      other.spec.Name === spec.Name ? [] : other.spec,
+    );
+    const pinner = others.find(pinsVolumes);
+    if (homeOf(view, volume) === undefined && pinner === undefined && !pinsVolumes(spec)) continue;
+    const wasWritable = stored && fixedVolumesOf(stored.TaskTemplate).get(volume);
+    const writer = others.find((other) => !isJob(other) && fixedVolumesOf(other.TaskTemplate).get(volume));
+    if (isWritable && !wasWritable && writer !== undefined)
+      yield `service ${writer.Name} already writes to volume ${volume}, and ${spec.Name} will write to it at the same time. That corrupts a database: if ${spec.Name} replaces ${writer.Name}, remove ${writer.Name} first`;
+    if (!isPerNode(spec) && needsSeveralNodes(spec))
+      yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
+    if (isPerNode(spec) && pinner !== undefined && (!isPerNode(stored) || wasWritable === undefined))
+      yield `service ${pinner.Name} pins volume ${volume} to one node. With ${perNode}, the tasks of ${spec.Name} on other nodes will not see its files`;
+  }
+}
