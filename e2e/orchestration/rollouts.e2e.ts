@@ -98,7 +98,10 @@ describe('rollouts', function () {
     let hasEnded = false;
     const progress = update('--image', 'enxame/demo:2', 'tcp').finally(() => (hasEnded = true));
     expect((await reaches('tcp', 'waiting')).steps).to.containSubset([{ verdict: 'too-little-traffic' }]);
-    await eventually('a share of 20%', 30_000, async () => Math.abs((await shareAt(port)) - 0.2) < 0.06);
+    // The share is random and takes a moment to reach the nodes, so it gets a few tries. A lost request fails the test at once.
+    let share = 0;
+    for (let tries = 0; tries < 10 && Math.abs(share - 0.2) > 0.06; tries++) share = await shareAt(port);
+    expect(share).to.be.closeTo(0.2, 0.06);
     expect(await cluster.docker(['service', 'ps', '--no-trunc', 'tcp'])).to.include('20% of traffic');
     expect((await enxame('rollout', 'status', 'tcp')).stdout).to.include(
       'too little traffic; passed on task health alone',
@@ -169,5 +172,64 @@ describe('rollouts', function () {
       30_000,
       async () => (await cluster.ask(1, 'GET', `/secrets/${id}`)).status === 404,
     );
+  });
+
+  it('wake a sleeping service to try an update, and roll it back', async () => {
+    const create = 'service create -d --no-resolve-image --name nap --replicas 0 --rollback-monitor 1s'.split(
+      ' ',
+    );
+    await cluster.docker([...create, ...labels('-l', 'http=nap.localhost', 'scale=0..2'), 'enxame/demo:1']);
+    await update('-d', '--env-add', 'DEMO_EXIT_AFTER=1', 'nap');
+    const { code, stdout } = await enxame('rollout', 'status', '--watch', 'nap');
+    expect([code, /State: +(.*)/.exec(stdout)?.[1]]).to.deep.equal([1, 'rolled back']);
+    await new GatewayClient(cluster).until('https://nap.localhost/json');
+  });
+
+  it("keep each version's port, wait on errors without a verdict, and outlast a restart of the cluster", async () => {
+    const gateway = new GatewayClient(cluster);
+    const url = 'http://wiki.localhost/json';
+    const toNew = { headers: { 'Enxame-Version': 'new' } };
+    const bothAnswer = async (): Promise<void> => {
+      await eventually('the old version', 60_000, async () => (await gateway.send(url)).body === 'old\n');
+      await eventually('the new version', 60_000, async () =>
+        (await gateway.send(url, toNew)).body.includes('"version"'),
+      );
+    };
+    await cluster.docker([
+      ...'service create -d --no-resolve-image --name wiki --stop-signal KILL --restart-delay 0s'.split(' '),
+      ...labels('-l', 'http=wiki.localhost', 'http.redirect=false', 'http.port=1'),
+      busyboxImage,
+      'sh',
+      '-c',
+      'mkdir /www; echo old > /www/json; exec httpd -f -p 81 -h /www',
+    ]);
+    // A corrected port applies at once, and stays with this version.
+    await update('-d', ...labels('--label-add', 'http.port=81'), 'wiki');
+    await gateway.until(url);
+    const settings = labels('--label-add', 'http.port=8080', 'rollout=blue-green', 'rollout.step-time=1h');
+    await update('-d', '--image', 'enxame/demo:2', '--args', '', ...settings, 'wiki');
+    for (let request = 0; request < 20; request++) expect((await gateway.send(url)).body).to.equal('old\n');
+    await bothAnswer();
+
+    expect((await gateway.send(`${url}?status=500`, toNew)).status).to.equal(500);
+    await eventually(
+      'the error is counted',
+      30_000,
+      async () => !!(await reaches('wiki', 'in-progress')).currentStep?.new.errors,
+    );
+    await update('-d', ...labels('--label-add', 'rollout.step-time=1s'), 'wiki');
+    await reaches('wiki', 'waiting');
+    const answers = await Promise.all([
+      enxame('rollout', 'status', 'wiki'),
+      enxame('status'),
+      enxame('why', 'wiki'),
+    ]);
+    for (const { stdout } of answers) expect(stdout).to.include('the new version has errors');
+    expect(answers.map(({ code }) => code)).to.deep.equal([0, 1, 1]);
+
+    await cluster.down();
+    await cluster.start();
+    await bothAnswer();
+    expect((await enxame('rollout', 'status', 'wiki')).stdout).to.match(/State: +waiting/);
   });
 });

@@ -41,6 +41,7 @@ import { SelfTest } from './self-test/self-test.js';
 import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { shutdownRoute, stopAllContainers } from './node/shutdown.js';
+import { TaskRecords } from './tasks/task-records.js';
 import { FollowedCluster } from './session/followed-cluster.js';
 import { leaderRoute } from './session/leader-route.js';
 import { ClusterMember } from './swarm/cluster-member.js';
@@ -296,16 +297,22 @@ export class NodeAgent {
 
   /** The machine is going down: moves the tasks away and stops every container, while the network and the disks are still there. */
   async shutDownWithMachine(reason: MachineStop): Promise<void> {
-    const { runtime, log } = this.#options;
+    const { log } = this.#options;
     log('info', 'the machine is shutting down; stopping all containers', { reason });
     const { member } = this.#swarm;
     await member
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
-    await stopAllContainers(runtime, log, Infinity);
+    await this.#stopContainers(Infinity);
     // The leader declares the node down right away, instead of waiting for its heartbeats.
     await member?.leave();
     await this.#end({ stopContainers: true });
+  }
+
+  async #stopContainers(graceMsMax: number | undefined): Promise<void> {
+    const { config, runtime, log, nowMs } = this.#options;
+    const stopped = await stopAllContainers(runtime, log, graceMsMax);
+    new TaskRecords({ stateDir: config.stateDir, log }).markShutDown(stopped, nowMs());
   }
 
   #member(state: SwarmState, how: { joinWaitMsMax?: number }): ClusterMember {
@@ -369,7 +376,7 @@ export class NodeAgent {
     await attempt('stopping the gateway', () => this.#gateway.stop());
     await attempt('stopping the manager', () => manager.stop());
     if (how.stopContainers) {
-      await attempt('stopping containers', () => stopAllContainers(runtime, log, config.shutdownTimeoutMs));
+      await attempt('stopping containers', () => this.#stopContainers(config.shutdownTimeoutMs));
       await attempt('stopping plugins', () => this.#engine.plugins.stopAll());
       await attempt("removing this node's container networking", () => network.destroy());
       await attempt('stopping the container launcher', () => runtime.shutDown());

@@ -163,7 +163,11 @@ export interface GatewayEndpoint {
   isOnHost?: true;
   /** The TCP port that the task's image exposes, if there is exactly one. */
   exposedPort?: number;
+  /** For a task of an earlier revision: where it listens instead, by the `listenerKey` of each target that has changed since. */
+  listeners?: Record<string, Listener>;
 }
+
+export type Listener = Pick<Target, 'port' | 'protocol'>;
 
 /** The running, healthy tasks of a service that a route or a forward auth leads to. */
 export interface EndpointsItem {

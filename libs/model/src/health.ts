@@ -14,6 +14,8 @@ export const managerLoops = '/_enxame/loops';
 
 /** The error of a container that was running when its machine lost power or crashed. */
 export const machineRestarted = 'the container stopped because the machine restarted';
+export const shimKilled = 'the container stopped because its shim process was killed';
+export const containerGone = 'the container no longer exists';
 
 export interface NodeHealth {
   nowMs: number;
@@ -102,8 +104,16 @@ export interface ServiceHealth {
   isCrashLooping: boolean;
   /** The node that runs all of several replicas, although another node could take one. */
   onlyNode?: string;
+  rolloutWait?: RolloutWait;
   /** The most recent task that ended when it should not have, and one that has not started yet. */
   tasks: TaskTrouble[];
+}
+
+export interface RolloutWait {
+  /** `verdict`: the new version had errors, and the requests so far neither pass nor fail it. */
+  awaits: 'verdict' | 'promotion';
+  /** The requests of both versions, in words. */
+  figures: string;
 }
 
 export interface TaskTrouble {

@@ -42,7 +42,8 @@ export interface RolloutProgress {
   /** Index into `steps`. */
   step: number;
   /**
-   * `starting`: the step's tasks are not all running yet. `testing`: the step's time runs. `waiting`: for a manual promotion.
+   * `starting`: the step's tasks are not all running yet. `testing`: the step's time runs. `waiting`: for a manual promotion, or,
+   * if the step has no result yet, for enough requests to judge the new version's errors.
    * `replacing`: the new version was accepted and the remaining old tasks are replaced.
    */
   phase: 'starting' | 'testing' | 'waiting' | 'replacing';
@@ -53,4 +54,9 @@ export interface RolloutProgress {
   results: StepResult[];
   /** Set by `enxame rollout promote`, and removed by the leader when it has acted on it. */
   promotedBy?: string | undefined;
+}
+
+/** True while a step waits beyond its time, because the new version had errors and there is no verdict on them. */
+export function isUndecided({ phase, step, results }: RolloutProgress): boolean {
+  return phase === 'waiting' && results.length <= step;
 }

@@ -14,6 +14,7 @@ import { planOrphans, planReaping, planUnusedRevisions } from './reaper.js';
 import { planReplicas } from './replicated.js';
 import { planRestarts } from './restart.js';
 import { planRollout } from './rollout.js';
+import { wakeForUpdate } from './rollouts/sleeping.js';
 import { planPromoted, planTrial } from './rollouts/trial.js';
 import { ServiceBoard } from './service-board.js';
 import { findDepartures, type Departure } from './single-writer.js';
@@ -71,7 +72,9 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   const tasks = input.view.tasksOfService(id);
   const own = tasks.filter(({ run }) => run === undefined);
   const board = new ServiceBoard(input, service, own);
-  if (planCron(board, tasks) || planTrial(board)) return board;
+  if (planCron(board, tasks)) return board;
+  wakeForUpdate(board);
+  if (planTrial(board)) return board;
   for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);
   return board;
 }

@@ -6,6 +6,8 @@ export interface PlanningInput {
   view: ClusterView;
   /** The leader's clock, milliseconds since the epoch. */
   nowMs: number;
+  /** When this manager became the leader. Absent: long ago. */
+  ledSinceMs?: number;
   newId: IdSource;
   /** Those of `view`. If absent, they are searched for. */
   stoppingWriters?: StoppingWriters;

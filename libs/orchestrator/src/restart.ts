@@ -6,9 +6,10 @@
  */
 import { isWanted, type Task } from '#libs/model';
 import { restartVerdict } from './restart-verdict.js';
+import { isRolloutActive } from './rollout-status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
-import { hasEnded, isDone, isLive, isLost } from './task-predicates.js';
+import { endedByItself, hasEnded, isDone, isLive, isLost } from './task-predicates.js';
 
 export function planRestarts(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) planSlot(board, slot);
@@ -91,7 +92,8 @@ function replace(
   board.create({
     slot: last.slot,
     ...(board.isGlobal && last.nodeId !== undefined ? { nodeId: last.nodeId } : {}),
-    cause: lost ? 'drain' : 'restart',
+    // A rollout does not watch restarts, but must watch the successor of a task that went down with its machine.
+    cause: lost || (isRolloutActive(board.service) && !endedByItself(last)) ? 'drain' : 'restart',
     revisionId: board.targetRevision(slot),
     ...(startGate === undefined ? {} : { startGate }),
   });

@@ -2,7 +2,7 @@
  * The states of a rollout as a table: which lead on to which, and in what words. The words are SwarmKit's
  * (`orchestrator/update/updater.go`); clients show them to people as they are.
  */
-import type { Service, TaskId, UpdateState, UpdateStatus } from '#libs/model';
+import { canScaleToZero, type Service, type TaskId, type UpdateState, type UpdateStatus } from '#libs/model';
 import { updateRules, type UpdateRules } from './policy.js';
 import { rolloutSettings } from './rollouts/settings.js';
 
@@ -37,7 +37,11 @@ export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const rollingBack = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
   if (rollingBack) return updateRules(spec.RollbackConfig);
   const rules = updateRules(spec.UpdateConfig);
-  return rolloutSettings(spec).strategy === undefined ? rules : { ...rules, failureAction: 'rollback' };
+  // A pause relies on the old tasks, and a service that sleeps has none: it would wake with the version that failed.
+  const cannotPause = rules.failureAction === 'pause' && canScaleToZero(spec);
+  return rolloutSettings(spec).strategy !== undefined || cannotPause
+    ? { ...rules, failureAction: 'rollback' }
+    : rules;
 }
 
 export function startedStatus(nowMs: number): UpdateStatus {

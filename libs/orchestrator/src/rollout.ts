@@ -17,9 +17,10 @@ import {
 import { missedDeadline } from './rollouts/deadline.js';
 import { rollBack } from './rollouts/roll-back.js';
 import { rolloutSettings } from './rollouts/settings.js';
+import { isUntried, mayHaveSlept } from './rollouts/sleeping.js';
 import type { ServiceBoard, Slot } from './service-board.js';
-import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 import { holdsExclusiveVolumes } from './volumes/pins.js';
+import { endedByItself, hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 
 export function planRollout(board: ServiceBoard): void {
   if (!isRolloutActive(board.service) && !begin(board)) return;
@@ -35,7 +36,7 @@ export function planRollout(board: ServiceBoard): void {
 function begin(board: ServiceBoard): boolean {
   const { updateStatus, revisionId } = board.service;
   const dirty = board.sortedSlots().filter((slot) => isDirty(board, slot));
-  if (dirty.length === 0) return false;
+  if (dirty.length === 0 && !isUntried(board.input.view, board.service)) return false;
   if (updateStatus !== undefined) {
     // A paused rollout waits for the user, whose next change of the spec removes the status.
     const { completedAtMs } = updateStatus;
@@ -68,14 +69,17 @@ function hasHadItsTurn(board: ServiceBoard, slot: Slot): boolean {
   return slot.tasks.some((task) => isOfRollout(board, task) && !isWanted(task) && endedByItself(task));
 }
 
-/** The tasks this rollout has made, one for each slot it has begun. */
+/** The tasks this rollout has made, one for each slot it has begun, and those that took their place on another node. */
 function rolloutTasks(board: ServiceBoard): Readonly<Task>[] {
   return board.tasks().filter((task) => isOfRollout(board, task));
 }
 
 function isOfRollout({ service }: ServiceBoard, task: Readonly<Task>): boolean {
   const startedAtMs = service.updateStatus?.startedAtMs ?? Number.POSITIVE_INFINITY;
-  return task.cause === 'update' && task.revisionId === service.revisionId && task.createdAtMs >= startedAtMs;
+  if (task.revisionId !== service.revisionId || task.createdAtMs < startedAtMs) return false;
+  const { cause, slot } = task;
+  if (cause === 'create' || cause === 'scale') return slot === 1 && mayHaveSlept(service);
+  return cause === 'update' || cause === 'drain';
 }
 
 export function noteRunning(board: ServiceBoard): void {
@@ -84,11 +88,6 @@ export function noteRunning(board: ServiceBoard): void {
       board.patchTask(task, { runningAtMs: board.input.nowMs });
     }
   }
-}
-
-// A task that was asked to stop ends as `shutdown`: that is no failure of the version.
-export function endedByItself({ status: { state } }: Readonly<Task>): boolean {
-  return state === 'failed' || state === 'rejected' || state === 'complete';
 }
 
 function hasFailed(task: Readonly<Task>, rules: UpdateRules): boolean {
@@ -112,7 +111,7 @@ function handleFailure(board: ServiceBoard): void {
   fail(board, taskFailure(culprit.id));
 }
 
-/** Progress is a new task that runs. The delay between slots and the monitor time do not count as waiting. */
+/** Progress is a new task that runs. The delay between slots and the monitor time do not count as waiting. A lost node restarts the clock. */
 function handleDeadline(board: ServiceBoard): void {
   const { service } = board;
   if (!isRolloutActive(service) || rolloutSettings(service.spec).deadlineMs === undefined) return;
@@ -121,7 +120,8 @@ function handleDeadline(board: ServiceBoard): void {
   if (awaited === undefined && !board.sortedSlots().some((slot) => isDirty(board, slot))) return;
   const { delayMs } = rolloutRules(service);
   const progressAtMs = made.reduce(
-    (latest, { runningAtMs = -Infinity }) => Math.max(latest, runningAtMs + delayMs),
+    (latest, { cause, createdAtMs, runningAtMs = -Infinity }) =>
+      Math.max(latest, runningAtMs + delayMs, cause === 'drain' ? createdAtMs : 0),
     service.rollout?.sinceMs ?? service.updateStatus!.startedAtMs,
   );
   const reason = missedDeadline(board, progressAtMs, awaited);
@@ -152,7 +152,7 @@ function withdrawUnproven(board: ServiceBoard): void {
 }
 
 function isBusy(task: Readonly<Task>, rules: UpdateRules, nowMs: number): boolean {
-  if (!isLive(task)) return false;
+  if (!isWanted(task) || endedByItself(task)) return false;
   return task.runningAtMs === undefined || task.runningAtMs + rules.delayMs > nowMs;
 }
 
@@ -200,8 +200,9 @@ function finish(board: ServiceBoard, rules: UpdateRules): void {
   if (status === undefined || board.sortedSlots().some((slot) => isDirty(board, slot))) return;
   let watchedUntilMs = 0;
   for (const task of rolloutTasks(board)) {
-    if (!isLive(task)) continue;
-    if (task.runningAtMs === undefined) return;
+    if (!isWanted(task) || endedByItself(task)) continue;
+    // A task that went down with its machine has proved nothing. Its successor is watched in its place.
+    if (task.runningAtMs === undefined || !board.isRunning(task)) return;
     watchedUntilMs = Math.max(watchedUntilMs, task.runningAtMs + rules.monitorMs);
   }
   if (watchedUntilMs > input.nowMs) board.wakeAt(watchedUntilMs);

@@ -1,9 +1,30 @@
 /** Conditions of tasks that several planners ask for. */
-import { isTerminal, isWanted, type ClusterView, type Task } from '#libs/model';
+import {
+  containerGone,
+  isTerminal,
+  isWanted,
+  machineRestarted,
+  shimKilled,
+  type ClusterView,
+  type Task,
+} from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 
 export function hasEnded(task: Readonly<Task>): boolean {
   return isTerminal(task.status.state);
+}
+
+/** True for a task that its machine ended, not its program. Agents report the cause only as one of these texts. */
+export function wasInterrupted({ status: { state, error = '' } }: Readonly<Task>): boolean {
+  return (
+    state === 'failed' && [machineRestarted, shimKilled, containerGone].some((cause) => error.endsWith(cause))
+  );
+}
+
+/** False for a task that was asked to stop or went down with its machine: neither is a failure of its version. */
+export function endedByItself(task: Readonly<Task>): boolean {
+  const { state } = task.status;
+  return (state === 'failed' && !wasInterrupted(task)) || state === 'rejected' || state === 'complete';
 }
 
 /** True for a job's task that has done its work: it stays as it is, wherever its node has gone. */

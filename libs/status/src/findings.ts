@@ -8,6 +8,7 @@ import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
 import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
 import { portConflicts } from './findings/ports.js';
+import { waitingRollouts } from './findings/rollouts.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
 import { displacedVolumes, splitVolumes, unusableVolumes } from './findings/volumes.js';
 
@@ -23,6 +24,7 @@ const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
   encryption,
   versions,
   serviceStates,
+  waitingRollouts,
   gateway,
   unusableVolumes,
   splitVolumes,

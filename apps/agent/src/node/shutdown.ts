@@ -1,33 +1,37 @@
 /** Taking a node down for good: its containers, its network and its processes, in that order. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
-import type { ContainerRuntime } from '#libs/runtime';
+import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
 
 const usualGraceMsMax = 10_000;
 
 /**
  * Stops every container of the node with its own stop signal and grace period, at most `graceMsMax`. All stop concurrently, so the
- * slowest one decides how long it takes. Restart policies apply again at the next start.
+ * slowest one decides how long it takes. Restart policies apply again at the next start. Returns those that it stopped.
  */
 export async function stopAllContainers(
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
   log: Log,
   graceMsMax = usualGraceMsMax,
-): Promise<void> {
+): Promise<ContainerState[]> {
   const running = runtime.list().filter(({ phase }) => phase === 'running');
+  const stopped: ContainerState[] = [];
   await Promise.all(
-    running.map(async ({ config }) => {
+    running.map(async (container) => {
+      const { config } = container;
       try {
         await runtime.stop(config.id, {
           ...(config.stopGraceMs > graceMsMax ? { graceMs: graceMsMax } : {}),
           nodeGoesDown: true,
         });
+        stopped.push(container);
       } catch (error) {
         log('warn', 'cannot stop a container', { container: config.id, error });
       }
     }),
   );
+  return stopped;
 }
 
 /** `POST /_enxame/shutdown?containers=stop|keep`, for who runs this node; never for another node. */

@@ -6,6 +6,7 @@
  */
 import { Reconciler, untilAborted } from '#libs/concurrency';
 import {
+  containerGone,
   describeError,
   isTerminal,
   mayFollow,
@@ -217,7 +218,7 @@ export class TaskController {
 
   async #start(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
-    if (!container) return this.#report('failed', 'starting', { error: 'the container no longer exists' });
+    if (!container) return this.#report('failed', 'starting', { error: containerGone });
     if (container.phase === 'created') {
       if (this.#deps.hasEarlierWriter(container)) return 'wait';
       // The container's first connection must find its routes and names; a stop does not wait for them.
@@ -253,7 +254,7 @@ export class TaskController {
     const container = this.#deps.runtime.get(this.#containerId);
     if (!container) {
       this.#withdraw();
-      return this.#report('failed', 'started', { error: 'the container no longer exists' });
+      return this.#report('failed', 'started', { error: containerGone });
     }
     if (container.phase === 'exited') return this.#ended(container);
     if (container.health.status === 'unhealthy') return this.#endUnhealthy();

@@ -5,8 +5,12 @@
 import { replaceWhole } from '#libs/files';
 import type { Log } from '#libs/log';
 import { taskStateOrder, type TaskId, type TaskStatus } from '#libs/model';
+import type { ContainerState } from '#libs/runtime';
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+
+/** The container label that holds the task's ID. */
+export const taskLabel = 'com.docker.swarm.task.id';
 
 export interface TaskRecord {
   taskId: TaskId;
@@ -55,6 +59,15 @@ export class TaskRecords {
     } catch (error) {
       this.#log('warn', 'cannot save the state of a task', { file, error });
     }
+  }
+
+  /** For tasks that were stopped with their node. The next start would otherwise take their exits for their programs' own. */
+  markShutDown(containers: readonly ContainerState[], atMs: number): void {
+    const taskIds = containers.flatMap(({ config }) => config.labels[taskLabel] ?? []) as TaskId[];
+    if (taskIds.length === 0) return;
+    const known = new Map(this.load().map(({ taskId, status }) => [taskId, status]));
+    for (const taskId of taskIds)
+      this.save({ taskId, status: { ...known.get(taskId), state: 'shutdown', message: 'shutdown', atMs } });
   }
 
   remove(taskId: TaskId): void {

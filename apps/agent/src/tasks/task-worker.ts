@@ -16,7 +16,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { TaskDependencies } from './dependencies.js';
 import { isPluginTask, PluginTask } from './plugin-task.js';
 import { containerIdOf, TaskController } from './task-controller.js';
-import type { TaskRecords } from './task-records.js';
+import { taskLabel, type TaskRecords } from './task-records.js';
 import { writablePathsOf } from './writable-data.js';
 
 export interface TaskWorkerOptions
@@ -27,7 +27,6 @@ export interface TaskWorkerOptions
 
 type Controller = TaskController | PluginTask;
 
-const taskLabel = 'com.docker.swarm.task.id';
 /** Delay between a fault in a task's domain and the next step of the task. */
 const faultPauseMs = 1_000;
 const evictionPollMs = 50;

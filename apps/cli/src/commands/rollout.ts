@@ -23,7 +23,7 @@ export function addRolloutCommands(program: CliCommand): void {
 
   command(
     'promote',
-    'Send all traffic to the new version now, without waiting for the rest of a canary or blue-green rollout',
+    'Accept the new version: a canary skips its remaining steps, and a blue-green rollout switches traffic',
   ).action(promote);
 
   command('abort', 'Stop an unfinished update and roll it back').action(abort);

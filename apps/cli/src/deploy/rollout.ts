@@ -128,7 +128,7 @@ export class Rollout {
     const rollout = await throughOutage(() =>
       this.#client.api.call('getRollout', { params: { service: service.ID } }),
     );
-    return rollout.state === 'waiting';
+    return rollout.state === 'waiting' && !rollout.undecided;
   }
 
   #show(isOver: boolean): void {

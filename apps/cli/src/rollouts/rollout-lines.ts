@@ -19,7 +19,9 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   const left = stepEndsAt && `, ${Math.max(0, Math.ceil((Date.parse(stepEndsAt) - nowMs) / 1000))}s left`;
   const rows = [
     ...steps.map((step) => stepRow(step, verdictWords[step.verdict])),
-    ...(currentStep === undefined ? [] : [stepRow(currentStep, `in progress${left ?? ''}`)]),
+    ...(currentStep === undefined
+      ? []
+      : [stepRow(currentStep, rollout.undecided ? 'waiting for more requests' : `in progress${left ?? ''}`)]),
   ];
   const head = ['TRAFFIC', 'ERRORS (NEW)', 'ERRORS (OLD)', 'P95 (NEW)', 'P95 (OLD)', 'VERDICT'];
   return [

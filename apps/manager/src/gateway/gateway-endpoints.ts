@@ -1,7 +1,9 @@
 /** The tasks that gateways may send requests to. Pure. */
-import type { GatewayEndpoint } from '#libs/gateway';
-import type { ClusterView, ServiceId, Task } from '#libs/model';
+import { changedListeners, declarationOf, type GatewayEndpoint } from '#libs/gateway';
+import type { ClusterView, RevisionId, ServiceId, Task } from '#libs/model';
+import { specOfRevision } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../sessions/assignment-items.js';
+import { readingOf } from './cluster-routes.js';
 
 export function isServing(task: Readonly<Task> | undefined): boolean {
   return (
@@ -10,6 +12,7 @@ export function isServing(task: Readonly<Task> | undefined): boolean {
 }
 
 export function gatewayEndpoints(view: ClusterView, serviceId: ServiceId): GatewayEndpoint[] {
+  const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
   return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
     const node = isServing(task) ? view.nodes.get(task.nodeId ?? '') : undefined;
     if (node === undefined || !mayBalanceTo(node)) return [];
@@ -17,6 +20,8 @@ export function gatewayEndpoints(view: ClusterView, serviceId: ServiceId): Gatew
     const address = isOnHost ? node.status.address : task.networks[0]?.address;
     if (!address) return [];
     const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
+    if (!byRevision.has(task.revisionId)) byRevision.set(task.revisionId, listenersOf(view, task));
+    const listeners = byRevision.get(task.revisionId);
     return {
       taskId: task.id,
       revisionId: task.revisionId,
@@ -24,6 +29,20 @@ export function gatewayEndpoints(view: ClusterView, serviceId: ServiceId): Gatew
       address,
       ...(isOnHost && { isOnHost }),
       ...(exposedPort !== undefined && another === undefined && { exposedPort }),
+      ...(listeners && { listeners }),
     };
   });
+}
+
+function listenersOf(
+  view: ClusterView,
+  { serviceId, revisionId }: Readonly<Task>,
+): GatewayEndpoint['listeners'] {
+  const service = view.services.get(serviceId);
+  if (service === undefined || service.revisionId === revisionId) return undefined;
+  const reading = readingOf(view);
+  return changedListeners(
+    declarationOf(service.spec, reading),
+    declarationOf(specOfRevision(view, service, revisionId), reading),
+  );
 }

@@ -2,6 +2,7 @@
 import {
   hasTraefikLabels,
   isOwnRoute,
+  targetFor,
   type RouteStatus,
   type ServiceRoutes,
   type Target,
@@ -64,13 +65,12 @@ function certificatesOf(view: ClusterView, names: readonly string[]): RouteCerti
 }
 
 /** How many tasks can take the route's requests, and why some that run cannot. */
-function reachOf(
-  view: ClusterView,
-  status: RouteStatus,
-  { serviceId, port }: Target,
-): { tasks: number; error?: string } {
+function reachOf(view: ClusterView, status: RouteStatus, target: Target): { tasks: number; error?: string } {
+  const { serviceId } = target;
   const endpoints = gatewayEndpoints(view, serviceId);
-  const portless = endpoints.filter(({ exposedPort }) => (port ?? exposedPort) === undefined);
+  const portless = endpoints.filter(
+    (each) => (targetFor(target, each).port ?? each.exposedPort) === undefined,
+  );
   const tasks = endpoints.length - portless.length;
   if (portless[0] !== undefined) {
     const exposed = view.tasks.get(portless[0].taskId)?.status.container?.exposedPorts ?? [];

@@ -11,7 +11,7 @@ import {
   type Task,
   type TaskTrouble,
 } from '#libs/model';
-import { isScheduled, lastRunOf } from '#libs/orchestrator';
+import { isScheduled, lastRunOf, rolloutWaitOf } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
@@ -49,6 +49,7 @@ export function assessService(
   // The next attempt after a failure adds nothing to the failure itself.
   const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
   const onlyNode = onlyNodeOf(view, service, live);
+  const rolloutWait = rolloutWaitOf(view, service);
   return {
     name: service.spec.Name,
     ...(isScheduled(view, service) ? { isScheduled: true } : {}),
@@ -56,6 +57,7 @@ export function assessService(
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
     ...(onlyNode === undefined ? {} : { onlyNode }),
+    ...(rolloutWait && { rolloutWait }),
     tasks: [exit, waiting].filter((task) => task !== undefined),
   };
 }

@@ -14,7 +14,7 @@ describe('a canary under random traffic', function () {
 
   it('is not rolled back at one request a minute, even if every third fails', () => {
     const errors = { old: 0.3, new: 0.3 };
-    expect(outcomes(20, { requestsPerSecond: 1 / 60, errors })).to.deep.equal([undefined]);
+    expect(outcomes(20, { requestsPerSecond: 1 / 60, errors })).to.have.members([undefined, 'waiting']);
   });
 
   it('is caught in the first step if 5% more of its requests fail', () => {

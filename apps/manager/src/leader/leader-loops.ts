@@ -49,6 +49,7 @@ export class LeaderLoops {
   #unwatch: (() => void) | undefined;
   #agenda: Agenda | undefined;
   #wakeTimer: NodeJS.Timeout | undefined;
+  #ledSinceMs = 0;
   #staleInRow = 0;
   #loggedErrors = new Set<string>();
 
@@ -80,6 +81,7 @@ export class LeaderLoops {
     this.#unwatch = await deriveInParts(this.#options.store, derivation, lost);
     if (this.#unwatch === undefined) return;
     this.#agenda = agenda;
+    this.#ledSinceMs = this.#options.clock.nowMs();
     this.reconciler.start();
   }
 
@@ -133,9 +135,13 @@ export class LeaderLoops {
   #plan(view: ClusterView, nowMs: number, scope: Scope): PassPlan {
     const newId = neighbouringIds(this.#options.newId);
     try {
-      return planPass(this.#loops, { view, nowMs, newId, scope }, (loop, error) => {
-        this.#logOnce(`the ${loop.name} failed to plan its changes`, error);
-      });
+      return planPass(
+        this.#loops,
+        { view, nowMs, ledSinceMs: this.#ledSinceMs, newId, scope },
+        (loop, error) => {
+          this.#logOnce(`the ${loop.name} failed to plan its changes`, error);
+        },
+      );
     } catch (error) {
       this.#logOnce('the plans of the control loops conflict', error);
       return { changes: [], wakes: new Map(), refused: [], failedLoop: true };

@@ -30,6 +30,8 @@ import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 export interface LoopInput {
   view: ClusterView;
   nowMs: number;
+  /** When this manager became the leader. Absent: long ago. */
+  ledSinceMs?: number;
   newId: IdSource;
   scope: Scope;
 }

@@ -1,25 +1,29 @@
 /** Stores what the gateways report about services in a canary or blue-green rollout. The leader's planner judges the stored counts. */
 import type { Log } from '#libs/log';
-import type { Change, ClusterStore, ServiceTraffic, TrafficReport } from '#libs/model';
-import { countRequests } from '#libs/orchestrator';
+import type { ClusterStore, NodeId, TrafficReport } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, leaderStoreToken, logToken, trafficToken } from '../api/edge/providers.js';
+import { EngineClient } from '../api/engine/engine-client.js';
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import type { TrafficFeed } from '../stats/traffic-feed.js';
+import { PendingReports } from './pending-reports.js';
 
 /** However many gateways and rollouts there are, they cause at most two writes a second. */
 const restMs = 500;
+const pingWaitMs = 3_000;
 
 @Injectable()
 export class RequestRecorder extends LeaderLoop {
-  /** Reports since the last write, by service. A write that fails loses them, for both versions alike. */
-  #pending = new Map<string, ServiceTraffic['revisions'][]>();
+  /** A write that fails loses its reports, for both versions alike. */
+  #pending = new PendingReports();
+  readonly #pinged = new Set<NodeId>();
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(trafficToken) private readonly feed: TrafficFeed,
-    @Inject(clockToken) clock: Clock,
+    @Inject(EngineClient) private readonly engines: EngineClient,
+    @Inject(clockToken) private readonly clock: Clock,
     @Inject(logToken) log: Log,
   ) {
     super({
@@ -33,27 +37,35 @@ export class RequestRecorder extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    return [this.feed.subscribe((_, report) => this.#receive(report)), () => this.#pending.clear()];
+    this.#pending = new PendingReports();
+    return [this.feed.subscribe((nodeId, report) => this.#receive(nodeId, report))];
   }
 
-  #receive(report: TrafficReport): void {
-    const { services } = this.store.view();
-    for (const [id, { revisions }] of Object.entries(report.services)) {
-      if (services.get(id)?.rollout === undefined) continue;
-      if (!this.#pending.has(id)) this.#pending.set(id, []);
-      this.#pending.get(id)!.push(revisions);
-      this.reconciler.kick('a gateway reported');
-    }
+  #receive(nodeId: NodeId, report: TrafficReport): void {
+    this.#pending.add(this.store.view(), report, this.clock.nowMs());
+    if (this.#pending.isEmpty) return;
+    this.#pending.heardFrom(nodeId);
+    for (const id of this.#pending.unheardNodes()) if (!this.#pinged.has(id)) void this.#ping(id);
+    this.reconciler.kick('a gateway reported');
+  }
+
+  async #ping(nodeId: NodeId): Promise<void> {
+    this.#pinged.add(nodeId);
+    const answer = await this.engines
+      .call(nodeId, 'HEAD', '/_ping', undefined, AbortSignal.timeout(pingWaitMs))
+      .catch(() => undefined);
+    this.#pinged.delete(nodeId);
+    if (answer === undefined) return;
+    this.#pending.heardFrom(nodeId);
+    this.reconciler.kick('a node answered');
   }
 
   protected async run(): Promise<number> {
-    const [view, pending] = [this.store.view(), this.#pending];
-    this.#pending = new Map();
-    const changes = [...pending].flatMap(([id, reports]): Change[] => {
-      const service = view.services.get(id);
-      return service === undefined ? [] : countRequests(view, service, reports);
-    });
-    if (changes.length > 0) await this.store.propose(changes);
+    const nowMs = this.clock.nowMs();
+    const changes = this.#pending.take(this.store.view(), nowMs);
+    this.wakeAt(this.#pending.isEmpty ? undefined : nowMs + restMs);
+    if (changes.length === 0) return 0;
+    await this.store.propose(changes);
     return restMs;
   }
 }

@@ -7,8 +7,16 @@ import {
   type Change,
   type ClusterView,
   type Service,
+  type ServiceSpec,
 } from '#libs/model';
-import { isOnTrial, lastGoodEntry, specHistory, withScaleOf, type HistoryEntry } from '#libs/orchestrator';
+import {
+  isOnTrial,
+  lastGoodEntry,
+  specHistory,
+  withRolloutLabelsOf,
+  withScaleOf,
+  type HistoryEntry,
+} from '#libs/orchestrator';
 import type { Restoration } from '../services/service-writer.js';
 
 export function promotion(service: Readonly<Service>, promotedBy: string): Change {
@@ -32,7 +40,7 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
   }
   // Scaling during an ordinary update has overwritten the previous spec.
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
-  return { spec: withScaleOf(spec, earlier ?? lastGood(spec.Name, history).spec), action: 'aborted' };
+  return { spec: restored(spec, earlier ?? lastGood(spec.Name, history).spec), action: 'aborted' };
 }
 
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
@@ -52,7 +60,11 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
     if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
       throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
   }
-  return { spec: withScaleOf(service.spec, entry.spec), action: 'undone' };
+  return { spec: restored(service.spec, entry.spec), action: 'undone' };
+}
+
+function restored(current: ServiceSpec, earlier: ServiceSpec): ServiceSpec {
+  return withScaleOf(current, withRolloutLabelsOf(current, earlier));
 }
 
 function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {

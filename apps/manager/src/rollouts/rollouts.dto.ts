@@ -30,9 +30,16 @@ export class RolloutDto {
   restores?: number;
   @Field('string', {
     values: states,
-    description: "The rollout's state. `waiting` means that the rollout is waiting for a manual promotion",
+    description:
+      "The rollout's state. `waiting` means that the rollout is waiting for a manual promotion, or that it is `undecided`",
   })
   state!: (typeof states)[number];
+  @Field('boolean', {
+    optional: true,
+    description:
+      'True while the rollout waits because the new version had errors that neither pass nor fail it',
+  })
+  undecided?: boolean;
   @Field('string') message!: string;
   @Field('string', { optional: true, values: ['canary', 'blue-green'] }) strategy?: string;
   @Field('integer', { optional: true, description: "The new version's share while the traffic is split" })

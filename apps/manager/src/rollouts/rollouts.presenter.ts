@@ -1,5 +1,5 @@
 /** A service's rollout and history as the API shows them. Pure. */
-import { isWanted, type ClusterView, type Service, type UpdateState } from '#libs/model';
+import { isUndecided, isWanted, type ClusterView, type Service, type UpdateState } from '#libs/model';
 import {
   comparisonOf,
   judge,
@@ -72,10 +72,11 @@ function progressOf(view: ClusterView, service: Readonly<Service>): Partial<Roll
     strategy: rollout.strategy,
     percent,
     steps: rollout.results,
+    ...(isUndecided(rollout) && { undecided: true }),
     ...(isCounting && {
       currentStep: { percent, ...judge(comparisonOf(view, service), maxErrors, 'during') },
     }),
-    ...(rollout.phase === 'testing' && { stepEndsAt: new Date(rollout.windowMs + stepTimeMs).toISOString() }),
+    ...(rollout.phase === 'testing' && { stepEndsAt: new Date(rollout.sinceMs + stepTimeMs).toISOString() }),
   };
 }
 

@@ -108,6 +108,25 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     expect([image(), stored().spec.Mode]).to.deep.equal(['web:1', { Replicated: { Replicas: 4 } }]);
   });
 
+  it('keeps the rollout labels in every kind of rollback, unless only labels had changed', async () => {
+    const rollBack = () =>
+      api.local.call(
+        'POST',
+        `/services/${name}/update?version=${stored().version}&rollback=previous`,
+        stored().spec,
+      );
+    for (const [at, goBack] of [rollBack, () => command('abort'), () => command('undo')].entries()) {
+      const Labels = { 'enxame.rollout': 'canary', 'enxame.rollout.steps': String(at + 1) };
+      await deploy({ ...specOf('web:2'), Labels: { ...Labels, other: 'x' } }, 'updating');
+      expect((await goBack()).status).to.equal(200);
+      expect([image(), stored().spec.Labels, stored().release?.restores]).to.deep.equal(['web:1', Labels, 1]);
+      await patch({ updateStatus: { state: 'rollback_completed', startedAtMs: 0, message: '' } });
+    }
+    await deploy({ ...specOf('web:1'), Labels: { 'enxame.rollout': 'blue-green' } });
+    await rollBack();
+    expect(stored().spec.Labels).to.include({ 'enxame.rollout': 'canary' });
+  });
+
   it('streams each step of a rollout as a change', async () => {
     const token = await api.token('viewer');
     await deploy(specOf('web:2'), 'updating');

@@ -24,7 +24,13 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '#libs/model';
-import { keepsHistory, recordSpecChange, specUpdate, splitUpdate } from '#libs/orchestrator';
+import {
+  keepsHistory,
+  recordSpecChange,
+  specUpdate,
+  splitUpdate,
+  withRolloutLabelsOf,
+} from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../clock.js';
@@ -160,7 +166,7 @@ export class ServiceWriter {
       requireSpecOf(service, version);
       if (service.previousSpec === undefined)
         throw new EnxameError('failed-precondition', `service ${service.id} does not have a previous spec`);
-      return { spec: service.previousSpec, action: 'rolled back' };
+      return { spec: withRolloutLabelsOf(service.spec, service.previousSpec), action: 'rolled back' };
     });
   }
 

@@ -6,6 +6,7 @@ import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../services/service.presenter.js';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
+import { rolloutWaitCause } from './rollout-wait.js';
 import { taskCause, type Suspect } from './task-cause.js';
 import type { CauseDto, ExplanationDto } from './why.dto.js';
 
@@ -45,7 +46,9 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
   const causes = [
     ...suspects.map((suspect) => taskCause(view, service, suspect)),
     ...portCauses(name, portConflicts),
-    ...rolloutCauses(service, suspects.length > 0),
+    ...(health.rolloutWait
+      ? [rolloutWaitCause(name, health.rolloutWait)]
+      : rolloutCauses(service, suspects.length > 0)),
     ...(desired === 0 && health.abandoned === 0 && !health.isScheduled ? globalCauses(view, service) : []),
     ...scheduleCauses(view, service, suspects.length > 0),
     ...placementCauses(view, service),

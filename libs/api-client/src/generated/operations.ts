@@ -426,8 +426,10 @@ export interface Rollout {
   number: number;
   /** The number of the revision that a rollback restored */
   restores?: number;
-  /** The rollout's state. `waiting` means that the rollout is waiting for a manual promotion */
+  /** The rollout's state. `waiting` means that the rollout is waiting for a manual promotion, or that it is `undecided` */
   state: 'in-progress' | 'waiting' | 'completed' | 'rolling-back' | 'rolled-back' | 'paused';
+  /** True while the rollout waits because the new version had errors that neither pass nor fail it */
+  undecided?: boolean;
   message: string;
   strategy?: 'canary' | 'blue-green';
   /** The new version's share while the traffic is split */

@@ -5,6 +5,7 @@
  */
 import { joinHostPort, remembered } from '#libs/model';
 import type { Backend, EndpointsItem, GatewayEndpoint, Route, Server, Target } from '../contract.js';
+import { listenerKey, targetFor } from '../table/listeners.js';
 import { middlewareRules } from './middleware-rules.js';
 import { backendName, mapFiles, newSide, serverName } from './names.js';
 import { answer, digest, formatWord, section, word } from './text.js';
@@ -94,16 +95,22 @@ export function renderRoute(route: Route, item: EndpointsItem | undefined, sourc
     servers,
   });
   if (target === undefined) return { backends: [[name, backend(main, [])]] };
-  const serverOf = (endpoint: GatewayEndpoint, more: string | undefined, suffix = ''): Server => ({
-    name: serverName(endpoint) + suffix,
-    taskId: endpoint.taskId,
-    address: joinHostPort(endpoint.address, target.port ?? (endpoint.exposedPort as number)),
-    options: [...targetOptions(target), source && !endpoint.isOnHost && `source ${source}`, more]
-      .filter(Boolean)
-      .join(' '),
-    isChecked: target.healthCheck !== undefined,
-  });
-  const reachable = (item?.endpoints ?? []).filter(({ exposedPort }) => target.port ?? exposedPort);
+  const serverOf = (endpoint: GatewayEndpoint, more: string | undefined, suffix = ''): Server => {
+    const own = targetFor(target, endpoint);
+    return {
+      // A task's own listener can change without a reload, and a running server cannot, so it is part of the name.
+      name: serverName(endpoint) + (own === target ? '' : `.${listenerKey(own)}`) + suffix,
+      taskId: endpoint.taskId,
+      address: joinHostPort(endpoint.address, own.port ?? (endpoint.exposedPort as number)),
+      options: [...targetOptions(own), source && !endpoint.isOnHost && `source ${source}`, more]
+        .filter(Boolean)
+        .join(' '),
+      isChecked: target.healthCheck !== undefined,
+    };
+  };
+  const reachable = (item?.endpoints ?? []).filter(
+    (endpoint) => targetFor(target, endpoint).port ?? endpoint.exposedPort,
+  );
   const { revisionId, percent = 0 } = (target.splits && item?.traffic) || {};
   const fresh = reachable.filter((endpoint) => endpoint.revisionId === revisionId);
   const old = reachable.filter((endpoint) => endpoint.revisionId !== revisionId);

@@ -12,8 +12,11 @@ export function missedDeadline(
   const { spec } = board.service;
   const { deadlineMs } = rolloutSettings(spec);
   if (deadlineMs === undefined) return undefined;
-  if (progressAtMs + deadlineMs > board.input.nowMs) {
-    board.wakeAt(progressAtMs + deadlineMs);
+  const { nowMs, ledSinceMs = 0 } = board.input;
+  // Nothing could progress while the cluster was off or had no leader.
+  const endMs = Math.max(progressAtMs, ledSinceMs) + deadlineMs;
+  if (endMs > nowMs) {
+    board.wakeAt(endMs);
     return undefined;
   }
   const reason = `no progress for ${deadlineMs % 60_000 === 0 ? `${deadlineMs / 60_000}m` : `${deadlineMs / 1000}s`}`;

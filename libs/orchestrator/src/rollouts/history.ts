@@ -8,11 +8,13 @@ import {
   isWanted,
   managersWithout,
   shownServiceSpec,
+  shownTaskSpec,
   wantedReplicas,
   type Change,
   type ClusterView,
   type ObjectMeta,
   type Release,
+  type RevisionId,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -20,7 +22,9 @@ import {
 import { isScheduled } from '../cron/labels.js';
 import { isOnTrial, isRolloutActive } from '../rollout-status.js';
 import { canonical, TemplateComparison } from '../template.js';
+import { withoutRolloutLabels } from './restored-spec.js';
 import { rolloutsFeature } from './settings.js';
+import { isUntried } from './sleeping.js';
 
 export const outcomes = ['in-progress', 'succeeded', 'failed', 'rolled-back', 'superseded'] as const;
 export type Outcome = (typeof outcomes)[number];
@@ -79,7 +83,7 @@ export function outcomeOf(view: ClusterView, service: Readonly<Service>): Outcom
   const wanted = tasks.filter(isWanted);
   const templates = new TemplateComparison(view);
   const hasOld = wanted.some((task) => !templates.sameButForConstraints(task.revisionId, service.revisionId));
-  if (hasOld || isOnTrial(service)) return 'in-progress';
+  if (hasOld || isOnTrial(service) || isUntried(view, service)) return 'in-progress';
   const running = wanted.filter(({ status }) => status.state === 'running').length;
   const needed = isRolloutActive(service) ? wanted.length : Math.min(wanted.length, 1);
   return running >= needed ? 'succeeded' : 'in-progress';
@@ -110,9 +114,7 @@ export function recordSpecChange(
     Object.assign(replaced, { outcome: 'rolled-back', reason: rollbackReason });
   else if (replaced.outcome === 'in-progress') replaced.outcome = 'superseded';
   if (service.rollout !== undefined) replaced.steps = service.rollout.results;
-  const essence = essenceOf(spec);
-  const restored =
-    rollbackReason === undefined ? undefined : past.findLast((row) => essenceOf(row.spec) === essence);
+  const restored = rollbackReason === undefined ? undefined : entryRestoredBy(past, spec);
   // The last good spec stays, however many bad ones follow it.
   const lastGood = [...past, replaced].findLast(({ outcome }) => outcome === 'succeeded');
   const dropped = past
@@ -147,9 +149,29 @@ export function lastGoodEntry(history: readonly HistoryEntry[]): HistoryEntry | 
   );
 }
 
-/** An earlier spec with today's number of replicas. */
-export function withScaleOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
-  return current.Mode?.Replicated === undefined ? earlier : { ...earlier, Mode: current.Mode };
+/** The last spec that went with a revision's task template. Its labels describe the program that the revision's tasks run. */
+export function specOfRevision(view: ClusterView, service: Readonly<Service>, id: RevisionId): ServiceSpec {
+  const { spec, revisionId, previousSpec, previousRevisionId } = service;
+  const revision = view.revisions.get(id);
+  if (revision === undefined) return spec;
+  const templates = new TemplateComparison(view);
+  if (templates.sameButForConstraints(id, revisionId)) return spec;
+  if (previousSpec && previousRevisionId && templates.sameButForConstraints(id, previousRevisionId))
+    return previousSpec;
+  const template = canonical(shownTaskSpec(revision.taskTemplate));
+  const past = pastSpecsOf(view, service.id).findLast(
+    (row) => canonical(shownTaskSpec(row.spec.TaskTemplate)) === template,
+  );
+  // The revision's own copy of the labels comes last, because it misses later changes to them.
+  return past?.spec ?? { ...spec, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate };
+}
+
+function entryRestoredBy(past: readonly HistoryEntry[], spec: ServiceSpec): HistoryEntry | undefined {
+  const [exact, loose] = [essenceOf(spec), essenceOf(withoutRolloutLabels(spec))];
+  return (
+    past.findLast((row) => essenceOf(row.spec) === exact) ??
+    past.findLast((row) => essenceOf(withoutRolloutLabels(row.spec)) === loose)
+  );
 }
 
 /** Equal for specs that differ only in their number of replicas, or in what clients leave out. */

@@ -1,5 +1,5 @@
 /** A canary or blue-green rollout in words. */
-import type { RolloutProgress, StepResult } from '#libs/model';
+import { isUndecided, type RolloutProgress, type StepResult } from '#libs/model';
 
 /** For `UpdateStatus.Message` and events: what happens now, and why if a verdict or a user caused it. */
 export function progressMessage(next: RolloutProgress, before: RolloutProgress | undefined): string {
@@ -10,7 +10,8 @@ export function progressMessage(next: RolloutProgress, before: RolloutProgress |
 }
 
 /** At most 74 characters, which is what `docker service update` shows of a task. */
-export function phaseText({ strategy, steps, step, phase }: RolloutProgress): string {
+export function phaseText(rollout: RolloutProgress): string {
+  const { strategy, steps, step, phase } = rollout;
   const percent = steps[step]!;
   const share = percent === 0 ? 'ready for testing, no traffic yet' : `${percent}% of traffic`;
   const name = strategy === 'canary' ? `canary step ${step + 1} of ${steps.length}` : strategy;
@@ -20,6 +21,8 @@ export function phaseText({ strategy, steps, step, phase }: RolloutProgress): st
     case 'testing':
       return `${name}: ${share}`;
     case 'waiting':
+      if (isUndecided(rollout))
+        return `${strategy}: waiting at ${percent}%: the new version has errors, no verdict yet`;
       return `${strategy}: ${percent}% of traffic, waiting for "enxame rollout promote"`;
     case 'replacing':
       return `${strategy}: replacing the old tasks`;

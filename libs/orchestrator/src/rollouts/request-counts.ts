@@ -14,20 +14,19 @@ import {
   type ServiceId,
   type ServiceTraffic,
 } from '#libs/model';
-import type { Comparison } from './verdict.js';
+import { oldRequestsMin, type Comparison } from './verdict.js';
 
 interface RequestCounts extends ObjectMeta, Comparison {
   id: ServiceId;
   /** `windowMs` of the rollout when these were counted. */
   windowMs: number;
-  /** The old version in the last window in which it had enough requests. */
+  /** The old version in earlier windows, back to the last one in which it had enough requests. */
   earlier: RevisionTraffic;
 }
 
 export const requestCounts = new FeatureTable<RequestCounts>({ name: 'rollouts/request-counts' });
 
 const none = emptyTraffic();
-const oldRequestsMin = 30;
 
 /** Adds the gateways' reports to the counts of a service. Nothing if it has no rollout that is judged. */
 export function countRequests(
@@ -61,7 +60,11 @@ function countsOf(view: ClusterView, service: Readonly<Service>): Comparison & {
   if (row === undefined || row.windowMs < (updateStatus?.startedAtMs ?? Infinity))
     return { old: none, new: none, earlier: none };
   if (row.windowMs === rollout?.windowMs) return { old: row.old, new: row.new, earlier: row.earlier };
-  return { old: none, new: none, earlier: row.old.requests < oldRequestsMin ? row.earlier : row.old };
+  return {
+    old: none,
+    new: none,
+    earlier: row.old.requests < oldRequestsMin ? added(row.earlier, row.old) : row.old,
+  };
 }
 
 function added(...parts: readonly RevisionTraffic[]): RevisionTraffic {

@@ -2,7 +2,8 @@
 import { isWanted } from '#libs/model';
 import { isOnTrial, rolledBackStatus } from '../rollout-status.js';
 import type { ServiceBoard } from '../service-board.js';
-import { recordSpecChange, withScaleOf } from './history.js';
+import { recordSpecChange } from './history.js';
+import { withRolloutLabelsOf, withScaleOf } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 
 /** `reason` follows "due to". Returns false if there is no spec to go back to. */
@@ -12,7 +13,8 @@ export function rollBack(board: ServiceBoard, reason: string): boolean {
   const { previousSpec, previousRevisionId } = service;
   if (previousSpec === undefined || previousRevisionId === undefined) return false;
   const { strategy, deadlineMs } = rolloutSettings(service.spec);
-  const spec = strategy === undefined ? previousSpec : withScaleOf(service.spec, previousSpec);
+  const earlier = withRolloutLabelsOf(service.spec, previousSpec);
+  const spec = strategy === undefined ? earlier : withScaleOf(service.spec, earlier);
   const change = { spec, author: 'enxame', atMs: nowMs, rollbackReason: reason };
   const { release, rows } = recordSpecChange(view, service, change);
   board.patchService({

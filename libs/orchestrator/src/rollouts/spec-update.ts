@@ -1,5 +1,5 @@
 /** What a user's update writes to a service besides the spec. The API and the leader's simulation share it. */
-import type { Change, ClusterView, RevisionId, Service } from '#libs/model';
+import { canScaleToZero, type Change, type ClusterView, type RevisionId, type Service } from '#libs/model';
 import { isRolloutActive, rolloutStates } from '../rollout-status.js';
 import { outcomeOf, recordSpecChange, type SpecChange } from './history.js';
 import { rolloutSettings } from './settings.js';
@@ -16,8 +16,8 @@ export function specUpdate(
 }
 
 /**
- * In Swarm every update restarts the rollout and becomes the target of the next rollback. With `enxame.rollout`, scaling or a new label
- * leaves a rollout running, and the target stays the last spec that was fully rolled out.
+ * In Swarm every update restarts the rollout and becomes the target of the next rollback. With a rollout strategy, and for a service
+ * that can sleep, scaling or a new label leaves a rollout running, and the target stays the last spec that was fully rolled out.
  */
 function rolloutFields(
   view: ClusterView,
@@ -25,7 +25,7 @@ function rolloutFields(
   { spec, revisionId }: SpecChange & { revisionId: RevisionId },
 ): Partial<Service> {
   const { updateStatus, previousSpec, rollout } = service;
-  if (rolloutSettings(spec).strategy !== undefined || rollout !== undefined) {
+  if (rolloutSettings(spec).strategy !== undefined || rollout !== undefined || canScaleToZero(spec)) {
     if (revisionId === service.revisionId && isRolloutActive(service)) return {};
     const isRollback = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
     if (previousSpec !== undefined && !isRollback && outcomeOf(view, service) !== 'succeeded')

@@ -2,10 +2,11 @@
  * Canary and blue-green rollouts. The new version is on trial beside the old one until it has passed every step. Then the ordinary
  * rollout replaces the remaining old tasks. Every pass reads from `Service.rollout` how far it is, so any leader can continue.
  */
-import { isWanted, type RolloutProgress, type StepResult, type Task } from '#libs/model';
+import { isUndecided, isWanted, type RolloutProgress, type StepResult, type Task } from '#libs/model';
 import { isOnTrial, startedStatus, taskFailure } from '../rollout-status.js';
-import { endedByItself, noteRunning } from '../rollout.js';
+import { noteRunning } from '../rollout.js';
 import type { ServiceBoard } from '../service-board.js';
+import { endedByItself } from '../task-predicates.js';
 import { missedDeadline } from './deadline.js';
 import { keepsHistory } from './history.js';
 import { progressMessage } from './progress-message.js';
@@ -13,7 +14,11 @@ import { comparisonOf, requestCounts } from './request-counts.js';
 import { endSplit, rollBack } from './roll-back.js';
 import { rolloutSettings, sideBySideRefusal } from './settings.js';
 import { planSides } from './sides.js';
-import { judge } from './verdict.js';
+import { isUntried } from './sleeping.js';
+import { hasOpenErrors, judge } from './verdict.js';
+
+/** Nobody counts requests without a leader, so a new leader listens to the gateways for this long before it ends a step. */
+const listeningMs = 10_000;
 
 /** Returns true if it has planned the service's tasks, so that the usual planners must not run in this pass. */
 export function planTrial(board: ServiceBoard): boolean {
@@ -59,7 +64,8 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
   if (strategy === undefined || sideBySideRefusal(spec) !== undefined) return undefined;
   if (!keepsHistory(board.input.view)) return undefined;
   const wanted = board.tasks().filter(isWanted);
-  if (wanted.length === 0 || wanted.some((task) => board.isCurrent(task))) return undefined;
+  if (wanted.length === 0 && !isUntried(board.input.view, board.service)) return undefined;
+  if (wanted.some((task) => board.isCurrent(task))) return undefined;
   const { nowMs } = board.input;
   const times = { sinceMs: nowMs, windowMs: nowMs };
   board.patchService({ updateStatus: startedStatus(nowMs), traffic: { revisionId, percent: 0 } });
@@ -69,7 +75,7 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
 
 /** Called when every task of the step runs. `result` is the verdict so far. */
 function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResult): void {
-  const { nowMs } = board.input;
+  const { nowMs, ledSinceMs = 0 } = board.input;
   const { strategy, stepTimeMs } = rolloutSettings(board.service.spec);
   // Removing the label asks for an ordinary rollout.
   if (strategy === undefined) return enter(board, { ...rollout, phase: 'replacing' });
@@ -81,10 +87,23 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     board.patchService({
       traffic: { revisionId: rollout.revisionId, percent: rollout.steps[rollout.step]! },
     });
-    return enter(board, { ...rollout, phase: 'testing', windowMs: nowMs });
+    // A new window would forget the errors that came while the step's tasks started.
+    const windowMs = hasOpenErrors(result) ? rollout.windowMs : nowMs;
+    return enter(board, { ...rollout, phase: 'testing', windowMs });
   }
-  if (rollout.phase === 'waiting' && !needsPromotion(board, rollout)) return leaveStep(board, rollout);
-  const endMs = rollout.windowMs + stepTimeMs;
+  if (isUndecided(rollout)) {
+    // Only the stricter test in `planTrial` may fail the step now: repeated often, this one would fail good versions by chance.
+    if (!hasOpenErrors(judgeStep(board, 'end'))) finishStep(board, rollout);
+    return;
+  }
+  if (rollout.phase === 'waiting' && !needsPromotion(board, rollout))
+    return hasOpenErrors(result)
+      ? enter(board, { ...rollout, results: rollout.results.slice(0, -1) })
+      : leaveStep(board, rollout);
+  const endMs = Math.max(
+    Math.max(rollout.sinceMs, rollout.windowMs) + stepTimeMs,
+    ledSinceMs + Math.min(stepTimeMs, listeningMs),
+  );
   if (endMs > nowMs) board.wakeAt(endMs);
   else if (rollout.phase === 'testing') finishStep(board, rollout);
   // Hours of good requests must not hide a failure that starts later.
@@ -95,6 +114,7 @@ function finishStep(board: ServiceBoard, rollout: RolloutProgress): void {
   const result = judgeStep(board, 'end');
   const judged = { ...rollout, results: [...rollout.results, result] };
   if (result.verdict === 'fail') fail(board, result);
+  else if (hasOpenErrors(result)) enter(board, { ...rollout, phase: 'waiting' });
   else if (needsPromotion(board, rollout))
     enter(board, { ...judged, phase: 'waiting', windowMs: board.input.nowMs });
   else leaveStep(board, judged);

@@ -35,6 +35,8 @@ const badMin = { errors: 5, slow: 20 };
 /** A request is slow if it takes twice the old version's 95th percentile, and at least this long. */
 const slowSecondsMin = 0.1;
 const requestsToPass = { min: 30, max: 300 };
+/** Fewer requests say little about the old version. */
+export const oldRequestsMin = 30;
 
 export function judge(traffic: Comparison, maxErrors: number, moment: keyof typeof rules): Judgement {
   const { evidence, slowMargin } = rules[moment];
@@ -58,16 +60,32 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
   ].map(({ sample, ...test }) => ({ ...test, old: sample(traffic.old), new: sample(traffic.new) }));
   const describe = (test: (typeof tests)[number]): string =>
     `${countOf(test.new, ' requests')} ${test.verb} on the new version, ${countOf(test.old)} on the old`;
-  const failed = tests.find(
-    (test) => test.new.bad >= test.least && evidenceOf(test.new, test.old, test.margin) >= evidence,
-  );
+  const { requests, errors } = traffic.new;
+  const onlyFails = errors === requests;
+  // A version without a single success needs no comparison, unless the old one fails too.
+  const failed =
+    onlyFails && errors >= badMin.errors && traffic.old.errors === 0
+      ? tests[0]
+      : tests.find(
+          (test) => test.new.bad >= test.least && evidenceOf(test.new, test.old, test.margin) >= evidence,
+        );
   if (failed !== undefined)
     return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
   const doubtful = tests.find((test) => shareOf(test.new) - shareOf(test.old) > test.margin);
   // The rule of three: 3/m requests without an error show that the share of errors is below m.
   const needed = Math.min(Math.max(3 / maxErrors, requestsToPass.min), requestsToPass.max);
-  const verdict = doubtful === undefined && traffic.new.requests >= needed ? 'pass' : 'too-little-traffic';
-  return { verdict, reason: describe(doubtful ?? tests[0]!), ...figures };
+  const areErrorsExcused = errors <= maxErrors * requests || traffic.old.requests >= oldRequestsMin;
+  const passes = doubtful === undefined && requests >= needed && areErrorsExcused && !onlyFails;
+  return {
+    verdict: passes ? 'pass' : 'too-little-traffic',
+    reason: describe(doubtful ?? tests[0]!),
+    ...figures,
+  };
+}
+
+/** True if the new version had errors and has not passed. Healthy tasks are then no reason to go on. */
+export function hasOpenErrors({ verdict, new: { errors } }: Judgement): boolean {
+  return verdict !== 'pass' && errors > 0;
 }
 
 /** Twice the log of how much likelier the samples are as seen than with the new share exactly `margin` above the old one. */

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { EnxameError, machineRestarted } from '#libs/model';
+import { EnxameError, machineRestarted, shimKilled } from '#libs/model';
 import type { ContainerExit } from '../contract.js';
 
 const killedExitCode = 137;
@@ -23,9 +23,6 @@ export function lostExit(cause: 'shim killed' | 'machine restarted' = 'shim kill
     signal: 9,
     oomKilled: false,
     finishedAtMs: Date.now(),
-    error:
-      cause === 'shim killed'
-        ? 'the container stopped because its shim process was killed'
-        : machineRestarted,
+    error: cause === 'shim killed' ? shimKilled : machineRestarted,
   };
 }

@@ -25,6 +25,8 @@ const states: Record<Rollout['state'], State> = {
   paused: { tone: 'bad', text: 'Paused' },
 };
 
+const undecided: State = { tone: 'bad', text: 'Waiting for a verdict' };
+
 const verdicts: Record<RolloutStep['verdict'], State> = {
   pass: { tone: 'good', text: 'Passed' },
   fail: { tone: 'bad', text: 'Failed' },
@@ -64,7 +66,7 @@ export function RolloutCard({
     >
       <div class="card padded rollout">
         <p>
-          <Badge {...states[state]} /> {sentence(message)}
+          <Badge {...(rollout.undecided ? undecided : states[state])} /> {sentence(message)}
           {stepEndsAt && (
             <span class="muted">
               {' '}

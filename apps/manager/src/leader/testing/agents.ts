@@ -1,6 +1,7 @@
 /** Nodes that run tasks in virtual time, with the rules of real agents: forward only, and only what they are told. */
 import {
   isTerminal,
+  machineRestarted,
   type ClusterView,
   type NodeId,
   type Task,
@@ -95,7 +96,9 @@ export class Agents {
     const reports: Report[] = [];
     for (const [taskId, step] of this.#steps) {
       if (step.atMs > nowMs) continue;
-      reports.push({ taskId, state: step.to, ...(step.to === 'rejected' ? { error: 'No such image' } : {}) });
+      const wasLost = step.to === 'failed' && this.#lost.has(taskId);
+      const error = step.to === 'rejected' ? 'No such image' : wasLost ? machineRestarted : undefined;
+      reports.push({ taskId, state: step.to, error });
       this.#steps.delete(taskId);
     }
     return reports;

@@ -10,8 +10,11 @@ export interface TrialTraffic {
   errors: { old: number; new: number };
 }
 
-/** Returns the step, from 1, in which the new version was rolled back, or undefined if its rollout completed. */
-export function runCanary(seed: number, { requestsPerSecond, errors }: TrialTraffic): number | undefined {
+/** Returns the step, from 1, in which the new version was rolled back, or undefined if its rollout completed. Gives up after ten minutes. */
+export function runCanary(
+  seed: number,
+  { requestsPerSecond, errors }: TrialTraffic,
+): number | 'waiting' | undefined {
   const random = new SeededRandom(seed);
   const world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 0 });
   // With a limit the world plans each pass once instead of twice.
@@ -25,7 +28,7 @@ export function runCanary(seed: number, { requestsPerSecond, errors }: TrialTraf
   const id = world.createService(specOf('demo:1'));
   world.runFor(1_000);
   world.updateService(id, specOf('demo:2'));
-  for (let second = 1, step = 0; ; second++) {
+  for (let second = 1, step = 0; second <= 600; second++) {
     const { rollout, traffic, updateStatus } = world.service(id);
     if (rollout === undefined) return updateStatus?.state === 'completed' ? undefined : step + 1;
     step = rollout.step;
@@ -39,4 +42,5 @@ export function runCanary(seed: number, { requestsPerSecond, errors }: TrialTraf
     if (due > 0) reportRequests(world, id, sides);
     world.runFor(1_000);
   }
+  return 'waiting';
 }

@@ -43,6 +43,7 @@ export class World {
   #agenda: Agenda;
   #rebalancing: RebalancePlan = { changes: [] };
   #ids = 0;
+  #ledSinceMs = 0;
 
   constructor(times: AgentTimes) {
     this.agents = new Agents(times);
@@ -97,6 +98,7 @@ export class World {
   /** The cluster has no leader for a while. Then a new one starts from the store alone. */
   changeLeader(afterMs: number): void {
     this.nowMs += afterMs;
+    this.#ledSinceMs = this.nowMs;
     this.#agenda = Agenda.of(this.view);
     this.#rebalancing = { changes: [] };
     this.settle();
@@ -127,9 +129,13 @@ export class World {
 
   #planScope(scope: Scope): PassPlan {
     const { view, nowMs, newId } = this;
-    return planPass(leaderLoops, { view, nowMs, newId, scope }, (loop, cause) => {
-      throw new Error(`the ${loop.name} failed`, { cause });
-    });
+    return planPass(
+      leaderLoops,
+      { view, nowMs, ledSinceMs: this.#ledSinceMs, newId, scope },
+      (loop, cause) => {
+        throw new Error(`the ${loop.name} failed`, { cause });
+      },
+    );
   }
 
   /** Jumps to the next event within the time. False when there is none: time has passed and nothing happened. */

@@ -1,0 +1,73 @@
+/**
+ * The gateways' reports that have not been counted yet. Errors of a new version count only once its nodes have shown that they are alive.
+ * If one turns out to be lost, the reports of that time are dropped, for both versions alike.
+ */
+import {
+  heartbeatPeriodDefault,
+  nanosecondsPerMillisecond,
+  type Change,
+  type ClusterView,
+  type NodeId,
+  type Service,
+  type ServiceTraffic,
+  type TrafficReport,
+} from '#libs/model';
+import { countRequests, hasJustLostTask, nodesOnTrial } from '#libs/orchestrator';
+
+interface Batch {
+  sinceMs: number;
+  reports: ServiceTraffic['revisions'][];
+  /** The nodes that may explain the batch's errors. Absent until the first error. */
+  unheard?: Set<NodeId>;
+}
+
+/** A node that has not been declared down after this many heartbeat periods is alive, even if it answers nothing else. */
+const heartbeatsMax = 5;
+
+export class PendingReports {
+  readonly #batches = new Map<string, Batch>();
+
+  get isEmpty(): boolean {
+    return this.#batches.size === 0;
+  }
+
+  add(view: ClusterView, report: TrafficReport, nowMs: number): void {
+    for (const [id, { revisions }] of Object.entries(report.services)) {
+      const service = view.services.get(id);
+      if (service?.rollout === undefined) continue;
+      const batch = this.#batches.get(id) ?? { sinceMs: nowMs, reports: [] };
+      this.#batches.set(id, batch);
+      batch.reports.push(revisions);
+      if (revisions[service.rollout.revisionId]?.errors)
+        batch.unheard ??= new Set(nodesOnTrial(view, service));
+    }
+  }
+
+  unheardNodes(): NodeId[] {
+    return [...new Set([...this.#batches.values()].flatMap(({ unheard = [] }) => [...unheard]))];
+  }
+
+  heardFrom(nodeId: NodeId): void {
+    for (const { unheard } of this.#batches.values()) unheard?.delete(nodeId);
+  }
+
+  /** Removes the reports that need not wait any longer, and returns the changes that count them. */
+  take(view: ClusterView, nowMs: number): Change[] {
+    const period = view.cluster?.spec.Dispatcher?.HeartbeatPeriod || heartbeatPeriodDefault;
+    const waitMs = (heartbeatsMax * period) / nanosecondsPerMillisecond;
+    return [...this.#batches].flatMap(([id, { sinceMs, reports, unheard }]) => {
+      const service = view.services.get(id);
+      const counts = isSameRollout(service, sinceMs) && !(unheard && hasJustLostTask(view, service, nowMs));
+      if (counts && unheard?.size && nowMs - sinceMs < waitMs) return [];
+      this.#batches.delete(id);
+      return counts ? countRequests(view, service, reports) : [];
+    });
+  }
+}
+
+function isSameRollout(
+  service: Readonly<Service> | undefined,
+  sinceMs: number,
+): service is Readonly<Service> {
+  return service?.updateStatus !== undefined && service.updateStatus.startedAtMs <= sinceMs;
+}

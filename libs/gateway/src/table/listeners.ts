@@ -1,0 +1,40 @@
+/** A port and a protocol describe the program, so each task keeps those of its own revision while an update changes them. */
+import type { GatewayEndpoint, Listener, Target } from '../contract.js';
+import type { Declaration } from '../labels/declaration.js';
+
+export function listenerKey({ port, protocol }: Listener): string {
+  return `${protocol}-${port ?? 'exposed'}`;
+}
+
+/** The target as it applies to one task. The same object, unless the task listens elsewhere. */
+export function targetFor(target: Target, { listeners }: GatewayEndpoint): Target {
+  const own = listeners?.[listenerKey(target)];
+  return own === undefined ? target : { ...target, port: own.port, protocol: own.protocol };
+}
+
+/** `GatewayEndpoint.listeners` for the tasks of a revision whose labels declared `earlier`. */
+export function changedListeners(current: Declaration, earlier: Declaration): GatewayEndpoint['listeners'] {
+  const [now, before] = [listenersOf(current), listenersOf(earlier)];
+  // If both versions have one listener, it is the same one, even if the update renames its route.
+  const only = onlyListener(now) && onlyListener(before);
+  const changed = [...now].flatMap(([name, listener]): [string, Listener][] => {
+    const old = before.get(name) ?? only;
+    if (old === undefined || listenerKey(old) === listenerKey(listener)) return [];
+    return [[listenerKey(listener), { protocol: old.protocol, ...(old.port && { port: old.port }) }]];
+  });
+  return changed.length > 0 ? Object.fromEntries(changed) : undefined;
+}
+
+function listenersOf({ routes, services }: Declaration): Map<string, Listener> {
+  const listeners = new Map<string, Listener>();
+  // By rule, because a route's name may contain its port.
+  for (const { rules, target } of routes)
+    if (typeof target === 'object') for (const { text } of rules) listeners.set(`rule ${text}`, target);
+  for (const [name, { value }] of services) if (value !== undefined) listeners.set(`service ${name}`, value);
+  return listeners;
+}
+
+function onlyListener(listeners: ReadonlyMap<string, Listener>): Listener | undefined {
+  const all = [...listeners.values()];
+  return new Set(all.map(listenerKey)).size === 1 ? all[0] : undefined;
+}

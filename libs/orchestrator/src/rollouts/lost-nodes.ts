@@ -1,0 +1,24 @@
+/** Gateways send requests to a dead node until the leader declares it down. Those errors say nothing about the version that ran there. */
+import { isWanted, type ClusterView, type NodeId, type Service, type Task } from '#libs/model';
+import { hasEnded, isLost, wasInterrupted } from '../task-predicates.js';
+
+/** Time for the last requests to a lost task to time out and be reported. */
+const aftermathMs = 8_000;
+
+/** The nodes that get the new version's requests. */
+export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): NodeId[] {
+  const serving = newTasks(view, service).filter((task) => isWanted(task) && task.status.state === 'running');
+  return [...new Set(serving.flatMap(({ nodeId }) => nodeId ?? []))];
+}
+
+export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
+  return newTasks(view, service).some(
+    (task) =>
+      (wasInterrupted(task) || (!hasEnded(task) && isLost(view, task))) &&
+      (isWanted(task) || nowMs - task.updatedAtMs < aftermathMs),
+  );
+}
+
+function newTasks(view: ClusterView, { id, rollout }: Readonly<Service>): Readonly<Task>[] {
+  return view.tasksOfService(id).filter(({ revisionId }) => revisionId === rollout?.revisionId);
+}
