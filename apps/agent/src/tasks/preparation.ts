@@ -1,4 +1,5 @@
 /** Makes the container of an accepted task, which then only needs to be started. */
+import { parseReference } from '#libs/images/reference';
 import type { ContainerId, RevisionItem, TaskItem, VolumeFault } from '#libs/model';
 import type { ContainerFile } from '#libs/runtime';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -29,8 +30,15 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
   // Refuse impossible requests before an image is pulled for them.
   containers.check(body);
   filesOf(deps, work);
-  for (const reference of [containerSpecOf(revision).Image, ...mountedImagesOf(body)])
-    await images.pull(reference, { auth: revision.registryAuth, cluster, forTask: true, signal });
+  const { Image: image } = containerSpecOf(revision);
+  for (const reference of [image, ...mountedImagesOf(body)]) {
+    // The login was given for the registry of the service's own image.
+    const auth =
+      revision.registryAuth && parseReference(reference).domain === parseReference(image).domain
+        ? revision.registryAuth
+        : undefined;
+    await images.pull(reference, { auth, cluster, forTask: true, signal });
+  }
   const inheritedVolumes = await deps.volumes.inheritedBy(task);
   await untilVolumesAreUsable(deps, work);
   signal.throwIfAborted();

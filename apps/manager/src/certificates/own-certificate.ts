@@ -56,6 +56,8 @@ function missingSecret(view: ClusterView, spec: ServiceSpec, name: string): stri
 }
 
 export function* certificateRule({ view, spec }: RuleInput): Objections {
+  // In a dry run, a secret that is still to be created has no content.
+  if (certificateSecretsOf(spec).some((name) => view.secretByName(name)?.spec.Data === '')) return;
   const own = ownCertificateOf(view, spec);
   if (own !== undefined && 'error' in own) yield own.error;
 }

@@ -17,6 +17,7 @@ import {
   type AddressConfig,
 } from '#libs/network';
 import { requireWireGuard } from '../api/edge/wireguard.js';
+import { requireInScope, type Access } from '../api/routing/index.js';
 import type { NetworkCreateDto } from './network-create.dto.js';
 
 const predefined = ['host', 'none', 'bridge', 'default'];
@@ -24,7 +25,16 @@ const predefined = ['host', 'none', 'bridge', 'default'];
 /** Drivers whose networks are no user's to make. All others but overlay's, plugins too, each node makes for itself. */
 const fixedDrivers = ['host', 'null', 'none', 'default'];
 
-export function networkSpecOf(view: ClusterView, body: NetworkCreateDto): NetworkSpec {
+/** The spec to store, if the caller may create this network. */
+export function admitNetwork(view: ClusterView, access: Access, body: NetworkCreateDto): NetworkSpec {
+  requireInScope(access, 'network', body);
+  access.policy?.checkNew(view, 'network', body);
+  const spec = networkSpecOf(view, body);
+  access.policy?.checkNetwork(view, spec);
+  return spec;
+}
+
+function networkSpecOf(view: ClusterView, body: NetworkCreateDto): NetworkSpec {
   const isOfNodes = !['', 'overlay', ...fixedDrivers].includes(body.Driver ?? '');
   if (!isOfNodes) refuseMissing(body);
   const name = body.Name;

@@ -17,7 +17,7 @@ import { listAnswer } from '../api/edge/list-answer.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
-import { networkSpecOf } from './network-rules.js';
+import { admitNetwork } from './network-rules.js';
 import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
 import { Caller, inScope, Permission, requireInScope, type Access } from '../api/routing/index.js';
 
@@ -66,11 +66,7 @@ export class NetworksController {
     @Body(bodyOf(NetworkCreateDto)) body: NetworkCreateDto,
   ): Promise<unknown> {
     const id = this.newId<NetworkId>();
-    const view = this.store.view();
-    requireInScope(access, 'network', body);
-    access.policy?.checkNew(view, 'network', body);
-    const spec = networkSpecOf(view, body);
-    access.policy?.checkNetwork(view, spec);
+    const spec = admitNetwork(this.store.view(), access, body);
     await this.store.propose([{ op: 'put', table: 'networks', object: { id, spec, blocks: {} } }]);
     return { Id: id, Warning: '' };
   }

@@ -4,7 +4,6 @@
  */
 import {
   invalidArgument,
-  isEnxameError,
   isTerminal,
   isWanted,
   satisfiesConstraints,
@@ -25,7 +24,7 @@ import { findPortConflict } from '#libs/network';
 import { DataPlanner, planVolumeHomes, TemplateComparison } from '#libs/orchestrator';
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
-import { checkLabels } from '../services/label-rules.js';
+import { applyRules } from '../services/admission/admit.js';
 import { explainRefusals } from '../why/node-refusals.js';
 import type { FitDto, ServiceFitDto } from './fit.dto.js';
 
@@ -72,20 +71,11 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
   );
   const results = services.map((service) => {
     const refused = unplaced.find(({ task }) => task.serviceId === service.id);
-    const labelError = labelErrorOf(view, service.spec, input.view.services.get(service.id));
+    const before = input.view.services.get(service.id);
+    const labelError = applyRules({ view, spec: service.spec, before }).refusals[0]?.message;
     return { ...presentFit(view, service, refused), ...(labelError !== undefined && { labelError }) };
   });
   return { fits: results.every(({ fits }) => fits), services: results };
-}
-
-function labelErrorOf(view: ClusterView, spec: ServiceSpec, current?: Readonly<Service>): string | undefined {
-  try {
-    checkLabels(view, spec, current);
-    return undefined;
-  } catch (error) {
-    if (isEnxameError(error)) return error.message;
-    throw error;
-  }
 }
 
 function removal(view: ClusterView, name: string): Change[] {

@@ -17,7 +17,7 @@ import {
   withScaleOf,
   type HistoryEntry,
 } from '#libs/orchestrator';
-import type { Restoration } from '../services/service-writer.js';
+import type { Restoration } from '../services/service-changes.js';
 
 export function promotion(service: Readonly<Service>, promotedBy: string): Change {
   const { id, version, rollout, revisionId, spec } = service;

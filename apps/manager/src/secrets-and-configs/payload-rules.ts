@@ -18,12 +18,7 @@ export function checkPayload(noun: PayloadNoun, spec: PayloadSpec & { Driver?: u
       `storing a ${noun} in a plugin (the "Driver" field) is not implemented yet`,
     );
   }
-  if (spec.Name === '') throw invalid('meta: name must be provided');
-  if (spec.Name.length > nameLengthMax || !namePattern.test(spec.Name)) {
-    throw invalid(
-      `invalid name, only ${nameLengthMax} [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]`,
-    );
-  }
+  checkPayloadName(spec.Name);
   const templating = spec.Templating?.Name ?? '';
   if (templating !== '' && templating !== 'golang') throw invalid(`invalid templating driver: ${templating}`);
   const data = spec.Data ?? '';
@@ -31,6 +26,15 @@ export function checkPayload(noun: PayloadNoun, spec: PayloadSpec & { Driver?: u
   const bytes = Buffer.byteLength(data, 'base64');
   if (bytes === 0 || bytes > dataBytesMax[noun]) {
     throw invalid(`${noun} data must be larger than 0 and less than ${dataBytesMax[noun]} bytes`);
+  }
+}
+
+export function checkPayloadName(name: string): void {
+  if (name === '') throw invalid('meta: name must be provided');
+  if (name.length > nameLengthMax || !namePattern.test(name)) {
+    throw invalid(
+      `invalid name, only ${nameLengthMax} [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]`,
+    );
   }
 }
 

@@ -1,10 +1,11 @@
-import type { ClusterStore, ClusterView, Service } from '#libs/model';
+import { scaleRangeOf, type ClusterStore, type ClusterView, type Service } from '#libs/model';
+import { isScheduled } from '#libs/orchestrator';
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { storeToken } from '../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, stackLabel, type Access } from '../api/routing/index.js';
 import { hasLabels, isAny, pageOf } from '../api/routing/page.js';
 import { ServicePageDto, ServiceQueryDto, type ServiceSummaryDto } from './service-list.dto.js';
-import { modeOf } from './service-writer.js';
+import { modeOf } from './admission/defaults.js';
 import { serviceStatus } from './service.presenter.js';
 
 @Controller('enxame/v1/services')
@@ -39,6 +40,8 @@ function summarize(view: ClusterView, service: Readonly<Service>): ServiceSummar
     image: spec.TaskTemplate.ContainerSpec?.Image,
     mode: modeOf(spec),
     labels: spec.Labels ?? {},
+    isScheduled: isScheduled(view, service),
+    isAutoscaled: scaleRangeOf(spec) !== undefined,
     runningTasks: RunningTasks,
     desiredTasks: DesiredTasks,
     rollout: updateStatus?.state,

@@ -19,6 +19,9 @@ export class ServiceSummaryDto {
   image?: string;
   @Field('string', { values: modes }) mode!: string;
   @Field('labels') labels!: Record<string, string>;
+  @Field('boolean', { description: 'Whether the service runs on a schedule' }) isScheduled!: boolean;
+  @Field('boolean', { description: 'Whether the autoscaler sets the number of replicas' })
+  isAutoscaled!: boolean;
   @Field('integer') runningTasks!: number;
   @Field('integer') desiredTasks!: number;
   @Field('string', {

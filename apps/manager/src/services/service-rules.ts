@@ -10,6 +10,7 @@ import {
   constraintWarning,
   describeError,
   EnxameError,
+  invalidArgument,
   isJob,
   memoryLimitMin,
   nanoCpusMin,
@@ -19,15 +20,15 @@ import {
   type ClusterView,
   type ContainerSpec,
   type HealthConfig,
+  type Objections,
   type Placement,
   type ResourceRequirements,
+  type RuleInput,
   type ServiceSpec,
   type TaskSpec,
-  invalidArgument,
 } from '#libs/model';
 import { findPortConflict, ingressNetwork, isOnEveryNode } from '#libs/network';
 import { checkTemplate } from '#libs/template';
-import { checkLabels, labelWarnings } from './label-rules.js';
 import { checkMounts } from './mount-rules.js';
 import { pluginRuntime } from './plugin-spec.js';
 import { checkPayloadReferences } from './payload-references.js';
@@ -50,7 +51,6 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
   checkTask(spec.TaskTemplate);
   checkPayloadReferences(view, spec.TaskTemplate.ContainerSpec ?? {});
   checkEndpoint(spec);
-  checkLabels(view, spec, serviceId === undefined ? undefined : view.services.get(serviceId));
   if (isOnEveryNode(spec) && ingressNetwork(view) === undefined) {
     throw new EnxameError(
       'failed-precondition',
@@ -173,14 +173,9 @@ function checkResources(resources: ResourceRequirements): void {
   }
 }
 
-/** What is taken, but surely not meant so; null as Docker answers where there is nothing to say. */
-export function warningsOf(view: ClusterView, spec: ServiceSpec): string[] | null {
-  const constraints = spec.TaskTemplate.Placement?.Constraints ?? [];
-  const warnings = [
-    ...constraints.flatMap((text) => constraintWarning(text) ?? []),
-    ...labelWarnings(view, spec),
-  ];
-  return warnings.length > 0 ? warnings : null;
+/** Warns of constraints that are valid but surely not meant so. */
+export function constraintRule({ spec }: RuleInput): Objections {
+  return (spec.TaskTemplate.Placement?.Constraints ?? []).flatMap((text) => constraintWarning(text) ?? []);
 }
 
 function checkPlacement(placement: Placement): void {

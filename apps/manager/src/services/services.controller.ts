@@ -13,10 +13,10 @@ import { Body, Controller, Delete, Get, Headers, HttpCode, Inject, Param, Post, 
 import { bodyOf } from '../api/edge/body.js';
 import { listAnswer } from '../api/edge/list-answer.js';
 import { storeToken } from '../api/edge/providers.js';
-import { warningsOf } from './service-rules.js';
+import { modeOf } from './admission/defaults.js';
 import { ServiceSpecDto } from './service-spec.dto.js';
 import { hasRuntime } from './runtime-filter.js';
-import { modeOf, ServiceWriter } from './service-writer.js';
+import { ServiceWriter } from './service-writer.js';
 import { presentService } from './service.presenter.js';
 import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
 
@@ -59,10 +59,8 @@ export class ServicesController {
     @Headers('x-registry-auth') auth: string | undefined,
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
   ): Promise<unknown> {
-    const id = await this.#writer.create(access, spec, parseRegistryAuth(auth));
-    const view = this.store.view();
-    // The stored spec has the name that was chosen for a service without one.
-    return { ID: id, Warnings: warningsOf(view, view.services.get(id)?.spec ?? spec) };
+    const { id, warnings } = await this.#writer.create(access, spec, parseRegistryAuth(auth));
+    return { ID: id, ...presentWarnings(warnings) };
   }
 
   @Get(':id')
@@ -92,17 +90,15 @@ export class ServicesController {
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
   ): Promise<unknown> {
     const version = parseObjectVersion(versionText);
-    if (rollback === 'previous') {
-      await this.#writer.rollBack(access, id, version);
-      return { Warnings: null };
-    }
-    if (rollback === undefined || rollback === '' || rollback === 'none') {
-      await this.#writer.update(access, id, version, spec, {
-        auth: parseRegistryAuth(auth),
-        isFromPrevious: authFrom === 'previous-spec',
-      });
-    } else throw new EnxameError('invalid-argument', 'invalid rollback: must be "previous" or "none"');
-    return { Warnings: warningsOf(this.store.view(), spec) };
+    if (rollback === 'previous') return presentWarnings(await this.#writer.rollBack(access, id, version));
+    if (rollback && rollback !== 'none')
+      throw new EnxameError('invalid-argument', 'invalid rollback: must be "previous" or "none"');
+    const options = {
+      version,
+      auth: parseRegistryAuth(auth),
+      isAuthFromPrevious: authFrom === 'previous-spec',
+    };
+    return presentWarnings(await this.#writer.update(access, id, spec, options));
   }
 
   @Delete(':id')
@@ -111,4 +107,9 @@ export class ServicesController {
   async remove(@Caller() access: Access, @Param('id') id: string): Promise<void> {
     await this.#writer.remove(access, id);
   }
+}
+
+/** Docker answers null where there is nothing to say. */
+function presentWarnings(warnings: string[]): { Warnings: string[] | null } {
+  return { Warnings: warnings.length > 0 ? warnings : null };
 }

@@ -394,6 +394,18 @@ export interface PlannedMove {
   reason: string;
 }
 
+export interface PlannedObject {
+  kind: 'service' | 'network' | 'secret' | 'config';
+  name: string;
+  refusals: Array<Refusal>;
+  warnings: Array<string>;
+}
+
+export interface PlannedPayload {
+  Name: string;
+  Labels?: Record<string, string>;
+}
+
 export interface RatesPoint {
   requestsPerSecond: number;
   /** The number of requests per second that got a 5xx status or no response */
@@ -418,6 +430,12 @@ export interface RebalanceStatus {
   requestedAfter?: number;
   /** The last 100 moves, oldest first */
   moves: Array<TaskMove>;
+}
+
+export interface Refusal {
+  /** The error code that the write would fail with, such as forbidden */
+  code: string;
+  message: string;
 }
 
 export interface Rollout {
@@ -543,6 +561,32 @@ export interface ServicePage {
   items: Array<ServiceSummary>;
 }
 
+export interface ServicePlan {
+  /** Whether every step would be accepted */
+  admitted: boolean;
+  /** One entry for each step */
+  objects: Array<PlannedObject>;
+  /** The names of the admitted services that would run on a schedule */
+  scheduled: Array<string>;
+  /** Whether the tasks would fit on the nodes. Omitted if a step is refused, or if there are too many tasks to check */
+  fit?: Fit;
+}
+
+export interface ServicePlanRequest {
+  /** Specs in the format of POST /services/create, in the order of the writes. Each updates the service with its name, or creates it. Secrets and configs may be given by name alone */
+  services: Array<Record<string, unknown>>;
+  /** The names of services to remove before the writes */
+  remove?: Array<string>;
+  /** The names of services to remove after the writes */
+  removeAfter?: Array<string>;
+  /** Networks to create first, in the format of POST /networks/create */
+  networks?: Array<Record<string, unknown>>;
+  /** Secrets to create or replace first, without their content */
+  secrets?: Array<PlannedPayload>;
+  /** Configs to create or replace first, without their content */
+  configs?: Array<PlannedPayload>;
+}
+
 export interface ServiceSummary {
   id: string;
   name: string;
@@ -551,6 +595,10 @@ export interface ServiceSummary {
   image?: string;
   mode: 'replicated' | 'global' | 'replicated-job' | 'global-job';
   labels: Record<string, string>;
+  /** Whether the service runs on a schedule */
+  isScheduled: boolean;
+  /** Whether the autoscaler sets the number of replicas */
+  isAutoscaled: boolean;
   runningTasks: number;
   desiredTasks: number;
   /** The state of the latest update, as in Docker's UpdateStatus.State */
@@ -1142,6 +1190,13 @@ export interface Operations {
     };
     response: Rollout;
   };
+  /** Check whether the cluster would accept a set of services from the caller. Changes nothing */
+  planServices: {
+    request: {
+      body: ServicePlanRequest;
+    };
+    response: ServicePlan;
+  };
   /** List services, ordered by ID */
   listServices: {
     request: {
@@ -1337,6 +1392,7 @@ export const routes = {
   promoteRollout: ['POST', '/enxame/v1/services/{service}/rollout/promote'],
   undoRollout: ['POST', '/enxame/v1/services/{service}/rollout/undo'],
   getRollout: ['GET', '/enxame/v1/services/{service}/rollout'],
+  planServices: ['POST', '/enxame/v1/services/plan'],
   listServices: ['GET', '/enxame/v1/services'],
   getStats: ['GET', '/enxame/v1/stats'],
   getStatus: ['GET', '/enxame/v1/status'],

@@ -7,11 +7,13 @@ import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#l
 import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../autoscaling/label-rules.js';
 import { certificateRule } from '../../certificates/own-certificate.js';
+import { constraintRule } from '../service-rules.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 
 /** About one service and the features that it combines. These never refuse a rollback. */
 export const specRules: readonly ServiceRule[] = [
   ({ spec }) => labelErrors(spec),
+  constraintRule,
   ignoredLabelRule,
   certificateRule,
   rolloutRule,

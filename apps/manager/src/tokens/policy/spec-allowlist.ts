@@ -10,16 +10,12 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '#libs/model';
+import { isEmpty } from '../../services/admission/scaled-spec.js';
 
 /** Returns what is not allowed in the value at `path`, such as "a bind mount (TaskTemplate.ContainerSpec.Mounts[0].Type)". */
 type Rule = (value: unknown, path: string, view: ClusterView) => string | undefined;
 
 const any: Rule = () => undefined;
-
-/** Absent, false, or made of nothing but such values: Go clients send many of these. */
-export function isEmpty(value: unknown): boolean {
-  return !value || (typeof value === 'object' && Object.values(value).every(isEmpty));
-}
 
 function never(what: string): Rule {
   return (value, path) => (isEmpty(value) ? undefined : `${what} (${path})`);

@@ -21,9 +21,10 @@ import {
 } from '../../api/routing/index.js';
 import { certificateSecretsOf } from '../../certificates/own-certificate.js';
 import { routeRefusal } from '../../gateway/route-policy.js';
+import { essence, scaledLike } from '../../services/admission/scaled-spec.js';
 import type { Token } from '../token-table.js';
 import { imagesOf, Ownership } from './ownership.js';
-import { isEmpty, networkRefusal, serviceRefusal } from './spec-allowlist.js';
+import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
 /** For one request. */
 export function accessOfToken({
@@ -127,30 +128,6 @@ class TokenPolicy implements WritePolicy {
     if (refusal !== undefined)
       throw forbidden(this.#access, `may not use ${refusal}: this setting needs the admin role`);
   }
-}
-
-/** `before` with the number of replicas and the restart counter of `sent`. */
-function scaledLike(before: ServiceSpec, sent: ServiceSpec): ServiceSpec {
-  const { ForceUpdate } = sent.TaskTemplate;
-  return {
-    ...before,
-    Mode: sent.Mode,
-    TaskTemplate: { ...before.TaskTemplate, ...(ForceUpdate && { ForceUpdate }) },
-  };
-}
-
-const orderedLists = ['Command', 'Args', 'Test', 'Preferences', 'Nameservers', 'Search'];
-
-/** Leaves out what the docker CLI changes in a spec that it sends back: it adds empty members and sorts lists. */
-function essence(value: unknown, key = ''): unknown {
-  if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) {
-    const items = value.map((item) => JSON.stringify(essence(item)));
-    return orderedLists.includes(key) ? items : items.sort();
-  }
-  const members = Object.entries(value).filter(([, member]) => !isEmpty(member));
-  members.sort(([a], [b]) => (a < b ? -1 : 1));
-  return Object.fromEntries(members.map(([name, member]) => [name, essence(member, name)]));
 }
 
 function namedVolumes(spec: ServiceSpec): Mount[] {

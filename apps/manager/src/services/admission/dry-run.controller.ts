@@ -1,0 +1,32 @@
+import { invalidArgument, type ClusterStore, type IdSource } from '#libs/model';
+import { Body, Controller, HttpCode, Inject, Post } from '@nestjs/common';
+import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import { Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
+import type { Clock } from '../../clock.js';
+import { ServicePlanDto, ServicePlanRequestDto } from './dry-run.dto.js';
+import { dryRun } from './dry-run.js';
+
+const listLengthMax = 500;
+
+@Controller('enxame/v1/services')
+export class DryRunController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+  ) {}
+
+  @Post('plan')
+  @HttpCode(200)
+  @Permission('deployer', { scoped: true })
+  @Operation({
+    summary: 'Check whether the cluster would accept a set of services from the caller. Changes nothing',
+    response: ServicePlanDto,
+  })
+  planServices(@Caller() access: Access, @Body() request: ServicePlanRequestDto): ServicePlanDto {
+    for (const [name, list] of Object.entries(request))
+      if (Array.isArray(list) && list.length > listLengthMax)
+        throw invalidArgument(`"${name}" can have at most ${listLengthMax} entries`);
+    return dryRun({ view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId }, request);
+  }
+}

@@ -1,0 +1,148 @@
+/** Takes a deployment's steps on a copy of the store, with the functions that plan the real writes. Pure. */
+import { isEnxameError, type Change, type ClusterView, type NetworkId, type ServiceSpec } from '#libs/model';
+import { isScheduled } from '#libs/orchestrator';
+import { previewChanges } from '#libs/store';
+import { isDeepStrictEqual } from 'node:util';
+import { documentOf } from '../../api/edge/body.js';
+import { requireInScope } from '../../api/routing/index.js';
+import { routeWarnings } from '../../gateway/route-warnings.js';
+import { NetworkCreateDto } from '../../networks/network-create.dto.js';
+import { admitNetwork } from '../../networks/network-rules.js';
+import { checkFit } from '../../placement/check-fit.js';
+import type { FitDto } from '../../placement/fit.dto.js';
+import { checkPayloadName, type PayloadNoun } from '../../secrets-and-configs/payload-rules.js';
+import { planCreate, planRemoval, planUpdate, type WriteContext } from '../service-changes.js';
+import { ServiceSpecDto } from '../service-spec.dto.js';
+import type { Verdict } from './admit.js';
+import type {
+  PlannedObjectDto,
+  PlannedPayloadDto,
+  ServicePlanDto,
+  ServicePlanRequestDto,
+} from './dry-run.dto.js';
+
+export function dryRun(context: WriteContext, request: ServicePlanRequestDto): ServicePlanDto {
+  const { services, remove = [], removeAfter = [], networks = [], secrets = [], configs = [] } = request;
+  const copy = new ClusterCopy(context);
+  const removal = (Name: string) => step('service', { Name }, () => copy.removeService(Name));
+  const objects = [
+    ...networks.map((body) => step('network', body, () => copy.createNetwork(body))),
+    ...secrets.map((spec) => step('secret', spec, () => copy.putPayload('secret', spec))),
+    ...configs.map((spec) => step('config', spec, () => copy.putPayload('config', spec))),
+  ];
+  const prepared = copy.context;
+  objects.push(...remove.map(removal));
+  const writes = services.map((body) => step('service', body, () => copy.putService(body)));
+  objects.push(...writes, ...removeAfter.map(removal));
+
+  const { view } = copy.context;
+  const specs = new Set<ServiceSpec>();
+  for (const { name, refusals, warnings } of writes) {
+    const spec = view.serviceByName(name)?.spec;
+    if (spec === undefined || refusals.length > 0) continue;
+    specs.add(spec);
+    warnings.push(...routeWarnings(spec, view));
+  }
+  const admitted = objects.every(({ refusals }) => refusals.length === 0);
+  return {
+    admitted,
+    objects,
+    scheduled: [...specs].filter((spec) => isScheduled(view, { spec })).map(({ Name }) => Name),
+    fit: admitted ? fitOf(prepared, [...specs], [...remove, ...removeAfter]) : undefined,
+  };
+}
+
+function step(
+  kind: PlannedObjectDto['kind'],
+  { Name }: { Name?: unknown },
+  take: () => Verdict | void,
+): PlannedObjectDto {
+  let verdict: Verdict = { refusals: [], warnings: [] };
+  try {
+    verdict = take() ?? verdict;
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    verdict.refusals.push(error);
+  }
+  const refusals = verdict.refusals.map(({ code, message }) => ({ code, message }));
+  return { kind, name: typeof Name === 'string' ? Name : '', refusals, warnings: verdict.warnings };
+}
+
+function fitOf(context: WriteContext, specs: ServiceSpec[], remove: string[]): FitDto | undefined {
+  try {
+    const { fits, services } = checkFit(context, specs, remove);
+    return { fits, services: services.map(({ labelError: _admitted, ...fit }) => fit) };
+  } catch (error) {
+    // The check has a limit on the number of tasks, but the write has none.
+    if (isEnxameError(error) && error.code === 'invalid-argument') return undefined;
+    throw error;
+  }
+}
+
+class ClusterCopy {
+  context: WriteContext;
+
+  constructor(context: WriteContext) {
+    this.context = context;
+  }
+
+  createNetwork(body: object): void {
+    const { view, access, newId } = this.context;
+    const spec = admitNetwork(view, access, documentOf(NetworkCreateDto, body) as NetworkCreateDto);
+    this.#apply([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
+  }
+
+  putPayload(noun: PayloadNoun, { Name, Labels = {} }: PlannedPayloadDto): void {
+    const { view, access, newId } = this.context;
+    const spec = { Name, Labels, Data: '' };
+    const stored = noun === 'secret' ? view.secretByName(Name) : view.configByName(Name);
+    requireInScope(access, noun, spec);
+    if (stored !== undefined) return requireInScope(access, noun, stored.spec);
+    access.policy?.checkNew(view, noun, spec);
+    checkPayloadName(Name);
+    this.#apply([{ op: 'put', table: `${noun}s`, object: { id: newId(), spec } } as Change]);
+  }
+
+  putService(body: object): Verdict {
+    const { view, newId } = this.context;
+    const read = documentOf(ServiceSpecDto, body) as ServiceSpec;
+    const sent = withPayloadIds(view, { ...read, Name: read.Name ?? '' });
+    const before = view.serviceByName(sent.Name);
+    const write =
+      before === undefined
+        ? planCreate(this.context, newId(), sent)
+        : planUpdate(this.context, before, sent, { version: before.version });
+    if (write.refusals.length > 0) return write;
+    this.#apply(write.changes);
+    // The leader would now free the ports that the service gave up.
+    if (before !== undefined && !isDeepStrictEqual(before.spec.EndpointSpec, write.spec.EndpointSpec))
+      this.#apply([{ op: 'patch', table: 'services', id: before.id, fields: { endpoint: undefined } }]);
+    return write;
+  }
+
+  removeService(name: string): void {
+    const service = this.context.view.serviceByName(name);
+    if (service !== undefined) this.#apply(planRemoval(this.context, service));
+  }
+
+  #apply(changes: Change[]): void {
+    const { view, nowMs } = this.context;
+    const { state } = previewChanges(view, changes, { index: view.index + 1, atMs: nowMs });
+    this.context = { ...this.context, view: state };
+  }
+}
+
+/** The client cannot know the ID of a secret or config that does not exist yet. */
+function withPayloadIds(view: ClusterView, spec: ServiceSpec): ServiceSpec {
+  const copy = structuredClone(spec);
+  const { Secrets = [], Configs = [] } = copy.TaskTemplate.ContainerSpec ?? {};
+  for (const each of Secrets) {
+    const { SecretID: id = '', SecretName: name = '' } = each;
+    each.SecretID = (view.secrets.get(id) ?? view.secretByName(name))?.id ?? (id || 'missing');
+  }
+  for (const each of Configs) {
+    const { ConfigID: id = '', ConfigName: name = '' } = each;
+    each.ConfigID = (view.configs.get(id) ?? view.configByName(name))?.id ?? (id || 'missing');
+  }
+  return copy;
+}
