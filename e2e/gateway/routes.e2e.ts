@@ -93,6 +93,51 @@ describe('routes', function () {
     await gateway.until('https://legacy.localhost/');
   });
 
+  it('serve an ordinary site from labels alone, and stay closed without their secret', async () => {
+    const options = [
+      'auth=users',
+      'allow=0.0.0.0/0',
+      'hsts=true',
+      'compress=true',
+      'redirect-from=www.site.localhost',
+    ];
+    const sites = 'enxame.http=site.localhost:8080,shut.localhost:1,*';
+    const created = await create('site', sites, ...options.map((option) => `enxame.http.${option}`));
+    expect(created.stderr).to.include('secret users does not exist');
+    expect((await gateway.until('https://www.site.localhost/x', 301)).headers.location).to.equal(
+      'https://site.localhost/x',
+    );
+    await gateway.until('https://site.localhost/', 404);
+    await cluster.docker(['secret', 'create', 'users', '-'], { input: htpasswd });
+    await gateway.until('https://site.localhost/', 401);
+    const { headers } = await gateway.until('https://site.localhost/json', 200, {
+      headers: { ...login.headers, 'accept-encoding': 'gzip' },
+    });
+    expect(headers).to.include({
+      'content-encoding': 'gzip',
+      'strict-transport-security': 'max-age=31536000',
+    });
+    await gateway.until('https://unknown.localhost/', 200, login);
+    await gateway.until('https://shut.localhost/', 502, { ...login, node: 1 });
+    expect((await enxame('routes', 'site')).stdout).to.match(/^\* +site +active/m);
+    await cluster.docker(['secret', 'rm', 'users']);
+    await gateway.until('https://site.localhost/', 404, login);
+  });
+
+  it('are not made by labels on containers, which cause a warning', async () => {
+    for (const command of [
+      'create --label',
+      'service create -d --no-resolve-image --replicas 0 --container-label',
+    ]) {
+      const { stderr } = await cluster.tryDocker([
+        ...command.split(' '),
+        'enxame.http=c.localhost',
+        'enxame/demo:1',
+      ]);
+      expect(stderr, command).to.match(/enxame\.http.*container|container.*enxame\.http/);
+    }
+  });
+
   it('are served only by the labelled nodes, and by none while the gateway is disabled', async () => {
     await cluster.docker(['node', 'update', '--label-add', 'enxame.gateway=true', 'node-2']);
     await isClosed(1);

@@ -88,7 +88,8 @@ export type Middleware =
   | { kind: 'replace-pattern'; replacement: Replacement }
   | { kind: 'headers'; request: HeaderChanges; response: HeaderChanges; httpsResponse: HeaderChanges }
   | ({ kind: 'cors' } & Cors)
-  | ({ kind: 'allow-list'; ranges: string[]; status: number } & ClientSource)
+  /** `admitsDirect`: if no trusted peer has named a client, the connection's address counts. */
+  | ({ kind: 'allow-list'; ranges: string[]; status: number; admitsDirect?: true } & ClientSource)
   /** A token bucket for each client, or for each value of `header`. It gains a token every `intervalMs`. */
   | ({ kind: 'rate-limit'; intervalMs: number; burst: number; header?: string } & ClientSource)
   | { kind: 'compress'; types: string[] }
@@ -130,7 +131,7 @@ export interface Target {
 }
 
 export interface Route {
-  /** `ROUTER@swarm` for a Traefik router, as in Traefik's metrics, and `SERVICE@enxame` for `enxame.http`. */
+  /** `ROUTER@swarm` for a Traefik router, as in Traefik's metrics, and `SERVICE@enxame[-PORT|-redirect]` for `enxame.http`. */
   name: string;
   rules: Rule[];
   schemes: Scheme[];

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { TestGateway } from './testing/test-gateway.js';
+import { taskPort, TestGateway } from './testing/test-gateway.js';
+import { routed } from './testing/traefik-cases.js';
 
 describe('routes from enxame.http, in a real HAProxy', () => {
   const gateway = new TestGateway();
@@ -64,6 +65,57 @@ describe('routes from enxame.http, in a real HAProxy', () => {
       'https://a.test/': 'web',
     });
     expect((await gateway.send('http://a.test/', { method: 'POST' })).status).to.equal(308);
+  });
+
+  it('serves several ports, redirects other names, and gives the default route only what is left', async () => {
+    await gateway.serve({
+      services: {
+        rest: { 'enxame.http': '*' },
+        web: {
+          'enxame.http': `*.w.test:1,a.test:${taskPort},a.test/x:y`,
+          'enxame.http.redirect-from': 'www.a.test',
+        },
+        plain: {
+          'enxame.http': 'p.test',
+          'enxame.http.redirect': 'false',
+          'enxame.http.redirect-from': 'http://Q.test/',
+        },
+        lost: { 'enxame.http': 'a.test/lost', 'enxame.http.auth': 'missing' },
+        wrong: { 'enxame.http': 'a.test/wrong', 'enxame.http.allow': 'office' },
+        ...routed('tls', 'Host(`tls.test`)', {}, { tls: 'true', priority: '-5' }),
+      },
+    });
+    await expectOutcomes({
+      'https://a.test/': 'web',
+      'https://a.test/x:y': 'web',
+      'https://x.w.test/': '502',
+      'http://www.a.test:80/x?y=http://z': '301 https://a.test/x?y=http://z',
+      'http://q.test/': '301 http://p.test/',
+      'https://a.test/lost': '404',
+      'https://a.test/wrong': '404',
+      'http://tls.test/': '301 https://tls.test/',
+      'https://tls.test/': 'tls',
+      'http://other.test/': 'rest',
+    });
+  });
+
+  it('checks the address that a trusted peer names, and otherwise that of the connection', async () => {
+    const services = {
+      near: { 'enxame.http': 'near.test', 'enxame.http.allow': '127.0.0.0/8' },
+      far: { 'enxame.http': 'far.test', 'enxame.http.allow': '192.0.2.0/24, ::1' },
+      ...routed('tls', 'Host(`tls.test`)', {}, { tls: 'true' }),
+    };
+    const headers = { 'x-forwarded-for': '127.0.0.1, 192.0.2.7', 'x-forwarded-proto': 'https' };
+    const statuses = () =>
+      Promise.all(
+        Object.keys(services).map(
+          async (name) => (await gateway.send(`http://${name}.test/`, { headers })).status,
+        ),
+      );
+    await gateway.serve({ services });
+    expect(await statuses()).to.deep.equal([200, 403, 301]);
+    await gateway.serve({ services, settings: { trustedPeers: ['127.0.0.0/8'] } });
+    expect(await statuses()).to.deep.equal([403, 200, 404]);
   });
 
   it('leaves a name with the older service, and serves the other names of the newer one', async () => {

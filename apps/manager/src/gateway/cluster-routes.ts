@@ -5,13 +5,13 @@ import {
   type Change,
   type ClusterView,
   type Service,
+  type ServiceId,
   type ServiceSpec,
-  type TableView,
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { gatewaySettings, traefikConfig, type KeptTraefik, type Settings } from './gateway-settings.js';
 
-export type Routes = Omit<RouteTable, 'set' | 'settle'>;
+export type Routes = Omit<RouteTable, 'set' | 'settle' | 'secretsChanged'>;
 
 const readings = remembered(({ readsTraefikLabels }: Settings) =>
   remembered((config: KeptTraefik): Reading => ({ readsTraefikLabels, traefik: traefikSetup(config) })),
@@ -25,31 +25,43 @@ export function readingOf(view: ClusterView): Reading {
 /** Includes the routes that only a later change of the gateway's settings would turn on. */
 export const widestReading: Reading = { readsTraefikLabels: true, traefik: widestSetup };
 
+/** Returns the services whose routes may have changed. */
+export function settle(table: RouteTable, view: ClusterView): Set<ServiceId> {
+  return table.settle((name) => {
+    const secret = view.secretByName(name);
+    return secret && Buffer.from(secret.spec.Data ?? '', 'base64').toString();
+  });
+}
+
 export function newRouteTable(view: ClusterView): RouteTable {
   const table = new RouteTable(readingOf(view));
   for (const service of view.services.all()) table.set(service.id, service);
-  table.settle();
+  settle(table, view);
   return table;
 }
 
-const lastFor = remembered((reading: Reading): { table: RouteTable; services?: TableView<Service> } => ({
-  table: new RouteTable(reading),
-}));
+const lastFor = remembered(
+  (reading: Reading): { table: RouteTable; services?: object; secrets?: object } => ({
+    table: new RouteTable(reading),
+  }),
+);
 
 /**
  * The result depends only on the arguments, but it is one table that each call brings up to date, so do not keep it across
  * an `await`. A call costs one comparison per service, and real work only for those that changed.
  */
 export function routesIn(view: ClusterView, reading = readingOf(view)): Routes {
-  const { services } = view;
+  const { services, secrets } = view;
   const last = lastFor(reading);
   const { table } = last;
-  if (last.services === services) return table;
+  if (last.secrets !== secrets) table.secretsChanged();
+  else if (last.services === services) return table;
   for (const service of services.all()) table.set(service.id, service);
   if (table.serviceCount > services.size)
     for (const id of table.serviceIds()) if (services.get(id) === undefined) table.set(id, undefined);
-  table.settle();
+  settle(table, view);
   last.services = services;
+  last.secrets = secrets;
   return table;
 }
 

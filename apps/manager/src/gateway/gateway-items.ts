@@ -3,7 +3,7 @@ import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } fro
 import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 import type { ItemKind } from '../sessions/index.js';
-import { newRouteTable, readingOf } from './cluster-routes.js';
+import { newRouteTable, readingOf, settle } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
@@ -19,7 +19,11 @@ export function gatewayItemKinds(): ItemKind[] {
   function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
     if (change.table === 'services') {
       table.set(change.id, change.after);
-      return table.settle();
+      return settle(table, view);
+    }
+    if (change.table === 'secrets') {
+      table.secretsChanged();
+      return settle(table, view);
     }
     if (change.table !== settingsTable.name && change.table !== traefikTable.name) return [];
     const before = table.serviceIds();
@@ -35,7 +39,7 @@ export function gatewayItemKinds(): ItemKind[] {
       table = new RouteTable(readingOf(view));
       for (const service of view.services.all()) {
         table.set(service.id, service);
-        table.settle();
+        settle(table, view);
         if (table.serviceCount % servicesPerPart === 0) yield settingsId;
       }
       yield settingsId;

@@ -133,6 +133,20 @@ describe('the gateway on a manager', function () {
     expect((await deploy('traefik', { x: 'y' }, tokens.admin, publishing)).Warnings).to.deep.equal(conflict);
   });
 
+  it('refuses guards and redirects that would not work', async () => {
+    const site = { 'enxame.http': 'a.test' };
+    const refusals: [Labels, string][] = [
+      [{ 'enxame.http.auth': 'users' }, 'enxame.http, which is not set'],
+      [{ ...site, 'enxame.http.auth': 'me:password' }, 'auth=...: expected the name of a secret'],
+      [{ ...site, 'enxame.http.redirect-from': 'A.test' }, 'a.test is also in enxame.http'],
+      [{ 'enxame.http': '*', 'enxame.http.redirect-from': 'a.test' }, 'to redirect to'],
+      [{ ...site, 'enxame.http.allow': '::1' }, 'first upgrade the gateways on node-2'],
+    ];
+    await changeNode(workerId, { features: ['gateway'] });
+    for (const [labels, reason] of refusals) expect((await deploy('web', labels)).message).to.include(reason);
+    await changeNode(workerId, { features: [...supportedFeatures] });
+  });
+
   it('refuses settings that cannot work', async () => {
     expect((await configure({ trustedPeers: ['10.0.0.0/33'] })).text).to.include('is not an IP address');
     expect((await configure({ proxyProtocol: true })).text).to.include('only from trusted peers');
@@ -196,6 +210,8 @@ describe('the gateway on a manager', function () {
       ],
       [{ 'enxame.http': 'x.bank.test' }, 'route x.bank.test'],
       [{ 'enxame.http': 'x.cdn.test' }, 'route x.cdn.test'],
+      [{ 'enxame.http': 'shop.test', 'enxame.http.redirect-from': 'bank.test' }, 'route bank.test'],
+      [{ 'enxame.http': 'shop.test', 'enxame.http.auth': 'bank_users' }, 'secret bank_users'],
       [{ 'enxame.http': '*.test' }, 'route the wildcard'],
       [router('Host(`shop.test`) || PathPrefix(`/login`)'), 'matches any host'],
       [router('!Host(`shop.test`)'), 'matches any host'],
@@ -223,6 +239,7 @@ describe('the gateway on a manager', function () {
         const { status, message } = await deploy('shop_web', labels, tokens.shop);
         expect([status, message], reason).to.satisfy(() => status === 403 && message?.includes(reason));
       }
+      expect((await deploy('web', { 'enxame.http': '*' }, tokens.deployer)).status).to.equal(403);
       expect((await deploy('web', auth('http://127.1/'), tokens.deployer)).status).to.equal(403);
     });
 
@@ -241,6 +258,41 @@ describe('the gateway on a manager', function () {
         'shop_web, whose Traefik labels route x.cdn.test',
       );
       expect((await configure({ traefikLabels: true, force: true })).status).to.equal(200);
+    });
+
+    it("never gives a token's router another stack's middleware, or shared credentials", async () => {
+      const using = (name: string) => ({
+        [stackLabel]: 'shop',
+        'traefik.enable': 'true',
+        'traefik.http.routers.shop.rule': ownHost,
+        'traefik.http.routers.shop.middlewares': name,
+      });
+      const key = 'headers.customRequestHeaders.Authorization';
+      const defining = (stack: string) => ({
+        [stackLabel]: stack,
+        'traefik.enable': 'true',
+        [`traefik.http.middlewares.key.${key}`]: stack,
+      });
+      const errors = async () =>
+        (await routes()).items.find(({ name }) => name === 'shop@swarm')?.errors.join();
+      await deploy('shop_web', using('key@swarm'), tokens.shop);
+      await deploy('shop_keys', defining('shop'), tokens.shop);
+      await deploy('bank_keys', defining('bank'));
+      expect(await errors()).to.equal('');
+      await propose({ op: 'delete', table: 'services', id: idOf('shop_keys') });
+      await deploy('shop_web', { ...using('key'), 'enxame.http.limited-middlewares': '' }, tokens.shop);
+      expect(await errors()).to.include('cannot use the middlewares of other stacks');
+
+      await deploy('shop_web', using('key'));
+      await deploy('shop_web', { ...using('key'), team: 'x' }, tokens.shop);
+      expect(await errors()).to.equal('');
+
+      const set = { 'http.middlewares.gzip.compress': 'true', [`http.middlewares.key@file.${key}`]: 'x' };
+      await api.call(tokens.admin, 'PATCH /enxame/v1/gateway/traefik', { set });
+      await deploy('shop_web', using('key@file'), tokens.shop);
+      expect(await errors()).to.include('may hold credentials');
+      await deploy('shop_web', using('gzip'), tokens.shop);
+      expect(await errors()).to.equal('');
     });
 
     it('allows its own names, and whatever an admin gave the service', async () => {

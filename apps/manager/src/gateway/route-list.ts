@@ -36,7 +36,7 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
     name,
     rule,
     hosts,
-    urls: (isOwnRoute(status) && rule ? [rule] : hosts).map(
+    urls: (isOwnRoute(status) && hosts.length > 0 ? [rule] : hosts).map(
       (each) => `${isSecure ? 'https' : 'http'}://${each}`,
     ),
     service: service.name,

@@ -3,6 +3,8 @@
  * stack once with anything, and its token can go on updating it. Pure.
  */
 import {
+  anyHost,
+  borrowedMiddlewares,
   declarationOf,
   hostsOf,
   matchersOf,
@@ -14,7 +16,7 @@ import {
   type ForwardAuth,
   type Reading,
 } from '#libs/gateway';
-import type { ClusterView, ServiceSpec } from '#libs/model';
+import { serviceLabels, settingsOf, type ClusterView, type Labelled, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { readingOf, routesIn, widestReading, type Routes } from './cluster-routes.js';
 
@@ -27,11 +29,26 @@ export interface RouteScope {
 /** Continues the sentence "the token may not ...". Undefined: the spec is allowed. */
 export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: RouteScope): string | undefined {
   const before = view.serviceByName(spec.Name)?.spec;
+  const isDefault = (each: Labelled = {}) =>
+    settingsOf(each).http.sites?.some(({ host }) => host === anyHost);
+  if (isDefault(spec) && !isDefault(before)) return 'set the default route, which needs the admin role';
   // Labels that have no effect today are checked too, because an admin may turn them on later.
   return (
     refusalIn(view, readingOf(view), { spec, before }, scope) ??
     refusalIn(view, widestReading, { spec, before }, scope)
   );
+}
+
+/**
+ * Marks the middlewares that a limited token has added to a service. A check at admission would not be enough, because
+ * a name can come to mean another stack's middleware later.
+ */
+export function withLimitedMiddlewares(spec: ServiceSpec, before: Labelled = {}): ServiceSpec {
+  const { name } = serviceLabels.http.limitedMiddlewares;
+  const { limitedMiddlewares = [] } = settingsOf(before).http;
+  const granted = borrowedMiddlewares(before.Labels).filter((each) => !limitedMiddlewares.includes(each));
+  const limited = borrowedMiddlewares(spec.Labels).filter((each) => !granted.includes(each));
+  return limited.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, [name]: limited.join() } };
 }
 
 export function refusalIn(
@@ -54,10 +71,14 @@ export function refusalIn(
   if (scope === undefined || wanted.routes.length + wanted.middlewares.size + wanted.services.size === 0)
     return undefined;
   const table = routesIn(view, reading);
+  // Other stacks get Traefik's own middlewares first, so no other service can replace those.
+  const { traefik } = readingOf(view);
+  const isKept = (name: string) => traefik?.middlewares.has(name) && traefik.service?.name !== spec.Name;
+  const middlewares = new Map([...wanted.middlewares].filter(([name]) => !isKept(name)));
   return (
     targetRefusal(wanted, stored) ??
     hostRefusal(table, wanted, stored, scope) ??
-    definitionRefusal(table, wanted, scope)
+    definitionRefusal(table, { ...wanted, middlewares }, scope)
   );
 }
 

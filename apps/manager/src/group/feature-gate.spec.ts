@@ -53,6 +53,13 @@ describe('the feature gate', () => {
     expect(gate.view().cluster?.features).to.deep.equal({ zoo: '0.3.0' });
   });
 
+  it("records the feature of a service's label, so that no older manager joins and ignores it", async () => {
+    const gate = new FeatureGate((await clusterOf([node(1, 'new', ['sites'])])).store, 'new');
+    const spec = { Name: 'web', Labels: { 'enxame.http.auth': 'users' }, TaskTemplate: {} };
+    await gate.propose([{ op: 'put', table: 'services', object: { id: 'web', spec } as never }]);
+    expect(gate.view().cluster?.features).to.deep.equal({ sites: '0.5.0' });
+  });
+
   it('names the manager that is behind, and puts nothing into the log', async () => {
     // m1 is of this build; an old leader has dropped its list of features.
     const { gate, hasRow } = await clusterOf([node(1, 'new'), node(2, 'old'), node(3, 'newer', ['zoo'])]);

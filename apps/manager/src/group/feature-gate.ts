@@ -3,6 +3,7 @@
  * applies an entry for an unknown table, and again at every restart, so the check has to happen before the entry exists.
  */
 import {
+  declaredLabels,
   EnxameError,
   featureOfTable,
   features as ownFeatures,
@@ -45,11 +46,26 @@ export class FeatureGate implements ReplicatedStore {
 
   propose(changes: Change[], options: { ifTerm?: number } = {}): Promise<{ index: number }> {
     let used: Set<string> | undefined;
-    for (const { table } of changes) {
-      const feature = featureOfTable(table);
+    for (const change of changes) {
+      const feature = featureOfTable(change.table);
       if (feature !== undefined) (used ??= new Set()).add(feature);
+      if (change.table === 'services')
+        for (const each of this.#labelFeatures(change)) (used ??= new Set()).add(each);
     }
     return used === undefined ? this.#store.propose(changes, options) : this.#gated(used, changes, options);
+  }
+
+  /**
+   * A label such as a route's password also marks its feature as used, so that no manager that would ignore it can join.
+   * Admission decides about labels while managers are behind.
+   */
+  #labelFeatures(change: Extract<Change, { table: 'services' }>): string[] {
+    const spec = change.op === 'put' ? change.object.spec : change.op === 'patch' && change.fields.spec;
+    if (!spec) return [];
+    const view = this.view();
+    return declaredLabels
+      .flatMap(({ feature, isSetOn }) => (feature && isSetOn(spec) ? feature : []))
+      .filter((feature) => !view.cluster?.features?.[feature] && managersWithout(view, feature).length === 0);
   }
 
   async #gated(

@@ -5,7 +5,7 @@ import { bucketCookie, bucketCount, versionHeader } from './backends.js';
 import { choiceRules } from './choice-rules.js';
 import { logRules } from './log-line.js';
 import { gatewayFiles, mapFiles, newSide, notFoundBackend } from './names.js';
-import { anySite, schemeLetters, type RouteMap } from './route-map.js';
+import { anySite, schemeLetters, toHttps, type RouteMap } from './route-map.js';
 import { answer, redirectRules, regsub, section, word } from './text.js';
 
 interface Context {
@@ -183,6 +183,7 @@ function isIn(map: string, key: string): string {
 
 function plainHttpRules({ httpChallengeSocket, binds }: GatewayHost): string[] {
   const isChallenge = `{ path_beg /.well-known/acme-challenge/ } { ${isIn(mapFiles.challenged, 'var(req.name)')} }`;
+  const isHttpsOnly = `{ var(txn.route) -m str ${toHttps} }`;
   const redirects = [
     `acl certified ${isIn(mapFiles.certified, 'var(req.name)')}`,
     `acl certified ${isIn(mapFiles.certified, 'var(req.name),regsub(^[^.]+,*)')}`,
@@ -193,10 +194,16 @@ function plainHttpRules({ httpChallengeSocket, binds }: GatewayHost): string[] {
       true,
       `{ ${isIn(mapFiles.redirects, 'var(txn.route)')} } certified !{ var(req.secure) -m found }`,
     ),
+    ...redirectRules(
+      'https://%[var(req.host)]%[pathq]',
+      true,
+      `${isHttpsOnly} !{ var(req.secure) -m found }`,
+    ),
   ];
   return [
     ...(httpChallengeSocket ? [`http-request set-var(txn.route) str(http-challenge) if ${isChallenge}`] : []),
     ...(binds.https.length > 0 ? redirects : []),
+    `http-request set-var(txn.route) str(${notFoundBackend}) if ${isHttpsOnly}`,
   ];
 }
 

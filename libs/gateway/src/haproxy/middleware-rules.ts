@@ -238,9 +238,12 @@ function clientOf({ depth }: ClientSource): string {
 
 function allowList(list: Of<'allow-list'>, id: string): string[] {
   const body = list.status === 403 ? 'Forbidden' : 'Refused';
+  const direct = list.admitsDirect ? list.ranges.map((range) => `acl ${id}.direct src ${word(range)}`) : [];
+  const orDirect = list.admitsDirect ? ` || ${id}.direct { req.hdr_cnt(x-forwarded-for) eq 1 }` : '';
   return [
     ...list.ranges.map((range) => `acl ${id} ${clientOf(list)} ${word(range)}`),
-    `http-request ${answer(list.status, body)} unless ${id}`,
+    ...direct,
+    `http-request ${answer(list.status, body)} unless ${id}${orDirect}`,
   ];
 }
 

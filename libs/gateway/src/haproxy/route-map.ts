@@ -18,6 +18,11 @@ import { digest, hex } from './text.js';
 export const anySite = '*';
 export const schemeLetters = { http: 'p', https: 's' } as const satisfies Record<Scheme, string>;
 
+/** Stands in for a backend in the map. The frontend answers these requests with a redirect. */
+export const toHttps = 'to-https';
+/** Below Traefik's priorities, which have 64 bits. */
+const redirectPriority = -(2 ** 64);
+
 export interface Choice {
   condition: Match;
   backend: string;
@@ -97,7 +102,10 @@ function settleSite(name: string, candidates: Candidate[]): Site {
   const isGuarded = candidates.some(({ route, needsPath }) => isGuard(route) && (needsPath || hasSeveral));
   const site: Site = { key: hex(name), candidates, isGuarded, entries: [], choices: [] };
   for (const scheme of ['http', 'https'] as const) {
-    const serving = candidates.filter(({ route }) => route.schemes.includes(scheme));
+    const serving = candidates.flatMap((each) => {
+      if (each.route.schemes.includes(scheme)) return each;
+      return scheme === 'http' ? { ...each, backend: toHttps, priority: redirectPriority } : [];
+    });
     for (const [path, contenders] of contendersByPath(serving)) {
       const value = settle(contenders, { site: name, scheme, path }, site.choices);
       site.entries.push([site.key + schemeLetters[scheme] + hex(path), value]);

@@ -10,6 +10,7 @@ export type Labels = Readonly<Record<string, string>>;
 export type Step =
   | Middleware
   | { kind: 'chain'; names: string[] }
+  | { kind: 'secret-auth'; secret: string }
   | { kind: 'allowed-hosts'; hosts: string[] };
 
 /** The place of a service in the cluster, which decides what the names in its labels refer to. */

@@ -46,6 +46,19 @@ export function hasTraefikLabels(labels: Readonly<Record<string, string>>): bool
   return Object.keys(labels).some((label) => /^traefik\./i.test(label));
 }
 
+/** The middlewares that the labels use without defining them, whether or not their routers are served. */
+export function borrowedMiddlewares(labels: Labels = {}): string[] {
+  const http = Options.of(labels).below('traefik.http');
+  const defined = http
+    .below('middlewares')
+    .groups()
+    .map(([name]) => name);
+  const lists = http.each(
+    (name, value) => (/\.middlewares$/i.test(name) && attempt(() => listOf(reference)(value)).value) || [],
+  );
+  return [...new Set(lists.flat())].filter((name) => !defined.includes(name));
+}
+
 export function traefikDeclaration(serviceName: string, labels: Labels, setup: TraefikSetup): Declaration {
   const all = Options.of(labels).below('traefik');
   const declaration: Declaration = { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
@@ -111,7 +124,7 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
   return declaration;
 }
 
-export function brokenRoute(name: string, error: string): DeclaredRoute {
+function brokenRoute(name: string, error: string): DeclaredRoute {
   return { name, rules: [], schemes: [], certificateNames: [], middlewares: [], error };
 }
 

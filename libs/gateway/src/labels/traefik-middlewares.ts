@@ -26,7 +26,7 @@ const skippedTypes = ['circuitbreaker', 'contenttype', 'errors', 'inflightreq', 
 const passwordHash =
   /^(?:\$2[abxy]\$(?:0[4-9]|1[0-5])\$[./\w]{53}|\$(?:apr1|1)\$[^$]{0,8}\$[./\w]{22}|\{SHA\}[\w+/]{27}=)$/;
 /** Prefixes of media types. Server-sent events are missing, because compression would hold them back. */
-const compressedTypes = [
+export const compressedTypes = [
   ...['css', 'csv', 'html', 'javascript', 'markdown', 'plain', 'xml'].map((type) => `text/${type}`),
   ...[
     'atom+xml',
@@ -112,7 +112,7 @@ const parsers: Record<string, (options: Options, usersFiles: UsersFiles) => Step
 
 /** The name of a middleware or service. Traefik 2 calls the Swarm provider `docker`. */
 export function reference(text: string): string {
-  return plainText(text).replace(/@(?:swarm|docker)$/, '');
+  return plainText(text).replace(/(?:@swarm|@docker)+$/, '');
 }
 
 export function parseMiddleware(options: Options, usersFiles: UsersFiles): Step[] {

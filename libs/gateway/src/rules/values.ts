@@ -1,10 +1,19 @@
 /** Checks of single values from labels. Each returns the value as the model keeps it, or throws `invalid-argument`. */
 import { invalidArgument, isEnxameError, labelValues } from '#libs/model';
-import { isIP } from 'node:net';
 
 // Traefik's labels take the same values as Enxame's own.
-export const { flag, hostName, integer, oneOf, pathBytesMax, plainText, portNumber, quoted, routePath } =
-  labelValues;
+export const {
+  addressRange,
+  flag,
+  hostName,
+  integer,
+  oneOf,
+  pathBytesMax,
+  plainText,
+  portNumber,
+  quoted,
+  routePath,
+} = labelValues;
 
 export type Parsed<T> = { value: T; error?: undefined } | { value?: undefined; error: string };
 
@@ -23,14 +32,6 @@ export function percentEncoded(text: string): string {
   return encodeURI(plainText(text))
     .replace(/%25([0-9a-f]{2})/gi, (_escape, digits: string) => `%${digits.toUpperCase()}`)
     .replaceAll('#', '%23');
-}
-
-export function addressRange(text: string): string {
-  const [, address = '', bits = '0'] = /^([\da-fA-F:.]+)(?:\/(0|[1-9]\d{0,2}))?$/.exec(text) ?? [];
-  const family = isIP(address);
-  if (family === 0 || Number(bits) > (family === 4 ? 32 : 128))
-    throw invalidArgument(`${quoted(text)} is not an IP address or a range such as 10.0.0.0/8`);
-  return text.toLowerCase();
 }
 
 /** The name of a header, cookie, query parameter or method. */

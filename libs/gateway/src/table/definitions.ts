@@ -1,12 +1,12 @@
-/** Looks up the Traefik middlewares and services that a route names. */
+/** Looks up the middlewares, secrets and Traefik services that a route names. */
 import { invalidArgument } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import type { ForwardAuth, Middleware } from '../contract.js';
-import type { Declaration, DeclaredRoute, Origin, Step, TargetOptions } from '../labels/declaration.js';
-import { reference } from '../labels/traefik-middlewares.js';
+import type { BasicAuth, ForwardAuth, Middleware } from '../contract.js';
+import type { DeclaredRoute, Origin, Step, TargetOptions } from '../labels/declaration.js';
+import { parseHtpasswd, reference } from '../labels/traefik-middlewares.js';
 import { importAdvice, type TraefikSetup } from '../labels/traefik-setup.js';
 import { hostsOf, requires } from '../rules/match.js';
-import { quoted, type Parsed } from '../rules/values.js';
+import { attempt, quoted, type Parsed } from '../rules/values.js';
 import type { ServiceFacts } from './service-facts.js';
 
 const stepsPerRouteMax = 50;
@@ -14,6 +14,7 @@ const stepsPerRouteMax = 50;
 /** The rest of the cluster. The table notes each question, to know whom a change affects. */
 export interface Others {
   traefik: TraefikSetup;
+  secretText(name: string): string | undefined;
   holderOf(claim: string): ServiceFacts;
   /** Services that offer a key of `offersOf`. */
   offering(key: string): readonly ServiceFacts[];
@@ -33,7 +34,13 @@ export function middlewaresOf(route: DeclaredRoute, service: ServiceFacts, other
           `the router has more than ${stepsPerRouteMax} middlewares, or a "chain" middleware includes itself`,
         );
       const { owner, value } = middlewareNamed(name, user, others);
-      return value.flatMap((step) => expand(step, owner));
+      const middlewares = value.flatMap((step) => expand(step, owner));
+      const isShared = owner === undefined || nearTo(user, [owner]).length === 0;
+      if (isShared && user?.limitedMiddlewares?.includes(name) && middlewares.some(maySendCredentials))
+        throw invalidArgument(
+          `a limited token cannot use the shared middleware ${quoted(name)}, because its request headers may hold credentials`,
+        );
+      return middlewares;
     });
   const expand = (step: Step, owner: Owner): Middleware[] => {
     switch (step.kind) {
@@ -41,6 +48,8 @@ export function middlewaresOf(route: DeclaredRoute, service: ServiceFacts, other
         return named(step.names, owner);
       case 'forward-auth':
         return [withService(step, owner ?? others.traefik.service ?? { networks: service.networks }, others)];
+      case 'secret-auth':
+        return [secretAuth(step.secret, service, others)];
       case 'allowed-hosts':
         requireHostsIn(step.hosts, route);
         return [];
@@ -83,13 +92,41 @@ function middlewareNamed(name: string, user: Owner, others: Others): { owner: Ow
   if (near.length > 0) return from(near);
   // While Traefik's service exists, its labels may be newer than the cluster's copy.
   const live = all.filter((each) => each.name === others.traefik.service?.name);
-  if (live.length > 0) return from(live);
   const kept = others.traefik.middlewares.get(name);
-  if (kept) return { owner: undefined, value: checked(subject, kept) };
+  const shared = live.length > 0 ? from(live) : kept && { owner: undefined, value: checked(subject, kept) };
+  if (shared) return shared;
+  if (user?.limitedMiddlewares?.includes(name))
+    throw invalidArgument(
+      `${subject} does not exist in this stack, and a limited token cannot use the middlewares of other stacks`,
+    );
   if (all.length === 0 && name.endsWith('@file'))
     throw invalidArgument(`${subject} does not exist. ${importAdvice}`);
   const nearTraefik = user ? [] : nearTo(others.traefik.service, all);
   return from(nearTraefik.length > 0 ? nearTraefik : all);
+}
+
+/** The task would receive these headers. */
+function maySendCredentials(middleware: Middleware): boolean {
+  const harmless = /^x-(?:forwarded-(?:proto|port|host|ssl|scheme)|scheme)$/;
+  return (
+    middleware.kind === 'headers' && middleware.request.some(([name, value]) => value && !harmless.test(name))
+  );
+}
+
+function secretAuth(name: string, { stack }: ServiceFacts, others: Others): BasicAuth {
+  const text = others.secretText(name);
+  if (text === undefined) {
+    const advice =
+      stack !== undefined && others.secretText(`${stack}_${name}`) !== undefined
+        ? `Use the secret's full name: ${stack}_${name}`
+        : `Create it with: htpasswd -nB USER | docker secret create ${name} -`;
+    throw invalidArgument(`the route is closed because secret ${name} does not exist. ${advice}`);
+  }
+  const users = checked(
+    `the route is closed because of secret ${name}`,
+    attempt(() => parseHtpasswd(text)),
+  );
+  return { kind: 'basic-auth', users, realm: 'Restricted', removesHeader: true };
 }
 
 function nearTo(user: Origin | undefined, all: readonly ServiceFacts[]): ServiceFacts[] {
@@ -148,14 +185,4 @@ function withService(auth: ForwardAuth, owner: Omit<Origin, 'name'>, others: Oth
     if (first) return { ...auth, serviceId: first.id };
   }
   throw invalidArgument(`the forwardauth address refers to service ${name}, which does not exist`);
-}
-
-/** The middlewares that a service's labels use without defining them. */
-export function borrowedMiddlewares({ routes, middlewares }: Declaration): string[] {
-  const steps = [...middlewares.values()].flatMap(({ value = [] }) => value);
-  const names = [
-    ...routes.flatMap((route) => route.middlewares),
-    ...steps.flatMap((step) => (step.kind === 'chain' ? step.names : [])),
-  ];
-  return [...new Set(names.map(reference))].filter((name) => !middlewares.has(name));
 }

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Middleware, Route, Rule, Scheme, Target } from '../contract.js';
 import type { DeclaredRoute } from '../labels/declaration.js';
 import { isOwnRoute } from '../labels/own-labels.js';
-import { hostsOf } from '../rules/match.js';
+import { hostsOf, wildcardOf } from '../rules/match.js';
 import { attempt } from '../rules/values.js';
 import { middlewaresOf, traefikServiceNamed, type Others } from './definitions.js';
 import { nameClaim, ruleClaims, type ServiceFacts } from './service-facts.js';
@@ -108,12 +108,14 @@ function gainsHttps(route: DeclaredRoute, middlewares: Middleware[] | undefined,
   const keys = siteKeys(route);
   const mayRedirect = middlewares?.some(({ kind }) => kind.startsWith('redirect-')) ?? true;
   if (mayRedirect && keys.includes('site *')) return false;
-  const neighbours = keys.flatMap((key) =>
+  const routesAt = (key: string): DeclaredRoute[] =>
     others
       .offering(key)
-      .flatMap(({ routes }) => routes.filter((each) => !each.mayServeHttps && siteKeys(each).includes(key))),
-  );
-  return !neighbours.some((other) => {
+      .flatMap(({ routes }) => routes.filter((each) => !each.mayServeHttps && siteKeys(each).includes(key)));
+  const wider = mayRedirect ? ['*', ...route.certificateNames.map(wildcardOf)] : [];
+  const isSecureGuard = (other: DeclaredRoute) => other.schemes.includes('https') && mayBeGuarded(other);
+  if (wider.some((host) => routesAt(`site ${host}`).some(isSecureGuard))) return false;
+  return !keys.flatMap(routesAt).some((other) => {
     const isSameRule = other.rules.some(({ match }) => isDeepStrictEqual(match, route.rules[0]?.match));
     // The route is either the plain half of a pair of routers, or stands beside a guard that exists only on port 80.
     return other.schemes.includes('https') ? isSameRule || mayRedirect : !isSameRule && mayBeGuarded(other);

@@ -1,7 +1,7 @@
 import type { ServiceId } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { ownRoute } from '../labels/own-labels.js';
+import { ownRoutes } from '../labels/own-labels.js';
 import { tableOf, type Labels } from '../testing/test-gateway.js';
 import { routed } from '../testing/traefik-cases.js';
 import { RouteTable } from './route-table.js';
@@ -19,7 +19,13 @@ describe('the route table', () => {
   const refusals: [Labels, string][] = [
     [{ 'enxame.http': '' }, 'expected a host name'],
     [{ 'enxame.http': 'true' }, 'expected host names'],
-    [{ 'enxame.http': 'a.test:8080' }, 'must not include a port'],
+    [{ 'enxame.http': 'a.test:0' }, 'from 1 to 65535'],
+    [{ 'enxame.http': 'a.test:1,a.test:2' }, 'two different ports'],
+    [{ 'enxame.http': '*/api' }, 'cannot have a path'],
+    [{ 'enxame.http.allow': '' }, 'IP addresses or ranges'],
+    [{ 'enxame.http.allow': '10.1/8' }, 'is not an IP address'],
+    [{ 'enxame.http.allow': '::1,010.0.0.1' }, 'is not an IP address'],
+    [{ 'enxame.http.redirect-from': 'a.test/x' }, 'is not a host name'],
     [{ 'enxame.http': 'a.*.test' }, 'is not a host name'],
     [{ 'enxame.http': '/api' }, 'is not a host name'],
     [{ 'enxame.http': 'a.test/x/../y' }, 'must be a plain prefix'],
@@ -31,9 +37,9 @@ describe('the route table', () => {
   ];
   it('refuses a wrong value of its own labels, and names the label', () => {
     for (const [labels, reason] of refusals) {
-      const check = () => ownRoute('web', labels);
-      expect(check).to.throw(`invalid label ${Object.entries(labels)[0]?.join('=')}: `);
-      expect(check).to.throw(reason);
+      expect(ownRoutes('web', { Labels: { 'enxame.http': 'a.test', ...labels } })[0]?.error)
+        .to.include(`invalid label ${Object.entries(labels)[0]?.join('=')}: `)
+        .and.include(reason);
     }
   });
 

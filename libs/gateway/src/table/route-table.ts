@@ -3,6 +3,7 @@ import { extended, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Route } from '../contract.js';
 import { unknownSetup } from '../labels/traefik-setup.js';
+import type { Others } from './definitions.js';
 import { offersOf, resolveService, type ServiceRoutes } from './resolve.js';
 import {
   claimedAtMs,
@@ -40,6 +41,9 @@ function reachedBy(routes: readonly Route[]): ServiceId[] {
     [target, ...middlewares].flatMap((each) => (each && 'serviceId' in each && each.serviceId) || []),
   );
 }
+
+type SecretText = Others['secretText'];
+const secretsKey = 'secrets';
 
 export class RouteTable {
   readonly reading: Reading;
@@ -112,14 +116,19 @@ export class RouteTable {
     if (facts) this.#enter(facts);
   }
 
+  /** The next `settle` reads the secrets of all routes again. */
+  secretsChanged(): void {
+    this.#touch(secretsKey);
+  }
+
   /** Returns the services whose routes may have changed, or for which `isReached` may have. */
-  settle(): Set<ServiceId> {
+  settle(secretText: SecretText = () => undefined): Set<ServiceId> {
     const changed = new Set<ServiceId>();
     for (const id of this.#stale) {
       const before = this.#resolved.get(id);
       for (const key of before?.keys ?? []) this.#readers.delete(key, id);
       for (const target of reachedBy(before?.routes ?? [])) this.#reached.delete(target, id);
-      const after = this.#resolve(id);
+      const after = this.#resolve(id, secretText);
       for (const key of after?.keys ?? []) this.#readers.add(key, id);
       for (const target of reachedBy(after?.routes ?? [])) this.#reached.add(target, id);
       if (after) this.#resolved.set(id, after);
@@ -132,12 +141,16 @@ export class RouteTable {
     return changed;
   }
 
-  #resolve(id: ServiceId): (ServiceRoutes & { keys: string[] }) | undefined {
+  #resolve(id: ServiceId, secretText: SecretText): (ServiceRoutes & { keys: string[] }) | undefined {
     const service = this.factsOf(id);
     if (service === undefined || service.routes.length === 0) return undefined;
     const keys: string[] = [];
     const resolved = resolveService(service, {
       traefik: this.reading.traefik ?? unknownSetup,
+      secretText: (name) => {
+        keys.push(secretsKey);
+        return secretText(name);
+      },
       holderOf: (claim) => {
         keys.push(claim);
         return this.#facts(this.#holders.get(claim) ?? id);

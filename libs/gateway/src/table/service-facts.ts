@@ -3,6 +3,7 @@ import {
   canScaleToZero,
   extended,
   serviceLabels,
+  settingsOf,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -10,10 +11,9 @@ import {
 import type { Rule, Scheme } from '../contract.js';
 import { digest } from '../haproxy/text.js';
 import type { Declaration, DeclaredRoute, Origin } from '../labels/declaration.js';
-import { isOwnRoute, ownRoute, ownRouteName } from '../labels/own-labels.js';
-import { brokenRoute, hasTraefikLabels, traefikDeclaration } from '../labels/traefik-labels.js';
+import { isOwnRoute, ownRoutes } from '../labels/own-labels.js';
+import { hasTraefikLabels, traefikDeclaration } from '../labels/traefik-labels.js';
 import { unknownSetup, type TraefikSetup } from '../labels/traefik-setup.js';
-import { attempt } from '../rules/values.js';
 
 export type RoutedService = Pick<Service, 'id' | 'spec' | 'createdAtMs' | 'traffic' | 'routeClaims'>;
 
@@ -26,6 +26,7 @@ export interface Reading {
 
 export interface ServiceFacts extends Declaration, Origin, Pick<Service, 'createdAtMs' | 'routeClaims'> {
   id: ServiceId;
+  limitedMiddlewares: readonly string[] | undefined;
   holds: boolean;
   splits: boolean;
 }
@@ -38,10 +39,7 @@ export function declarationOf(
     readsTraefikLabels && hasTraefikLabels(labels)
       ? traefikDeclaration(name, labels, traefik)
       : { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
-  if (!serviceLabels.http.sites.isSetOn({ Labels: labels })) return declaration;
-  // An earlier version may have stored a value that this one would refuse.
-  const { value, error } = attempt(() => ownRoute(name, labels));
-  declaration.routes.unshift(value ?? brokenRoute(ownRouteName(name), error as string));
+  declaration.routes.unshift(...ownRoutes(name, { Labels: labels }));
   return declaration;
 }
 
@@ -63,6 +61,7 @@ export function factsOf(service: RoutedService, reading: Reading): ServiceFacts 
     ...originOf(spec),
     createdAtMs,
     routeClaims,
+    limitedMiddlewares: settingsOf(spec).http.limitedMiddlewares,
     holds: canScaleToZero(spec),
     // By the label too, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || serviceLabels.rollout.strategy.isSetOn(spec),

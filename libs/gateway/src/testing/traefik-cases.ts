@@ -165,7 +165,7 @@ export const ruleCases: Case[] = [
     },
     requests: [
       ['https://a.test/', 'plain /'],
-      ['http://b.test/', '404'],
+      ['http://b.test/x?y', '301 https://b.test/x?y'],
       [
         'https://b.test/',
         'tls /',

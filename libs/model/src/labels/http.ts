@@ -1,9 +1,23 @@
 import { invalidArgument } from '../errors.js';
 import { label, type LabelGroup } from './label.js';
-import { duration, flag, hostName, oneOf, portNumber, quoted, routePath } from './values.js';
+import {
+  addressRange,
+  duration,
+  expected,
+  flag,
+  names,
+  hostName,
+  oneOf,
+  portNumber,
+  quoted,
+  routePath,
+} from './values.js';
 
 export interface HttpSite {
+  /** `*` for the default route. */
   host: string;
+  /** The port of the tasks. */
+  port?: number;
   /** Empty, or a prefix such as `/api`. */
   path: string;
 }
@@ -16,9 +30,13 @@ export const http = {
     sites: label({
       name: 'enxame.http',
       summary:
-        'Comma-separated host names. The gateway sends requests for these names to the service. Each name may start with `*.` and may be followed by a path.',
+        'Comma-separated host names. The gateway sends requests for these names to the service. Each name may start with `*.` and may be followed by the port of the tasks (`:9000`) and a path. `*` alone is the default route.',
       parse: parseSites,
-      samples: ['example.com,*.example.com,example.org/api', 'app.example.net'],
+      samples: [
+        'example.com,*.example.com,example.org/api',
+        'app.example.net',
+        's3.example.net:9000,console.example.net:9001',
+      ],
       scope: 'service',
       role: 'deployer',
     }),
@@ -67,18 +85,91 @@ export const http = {
       scope: 'service',
       role: 'deployer',
     }),
+    redirectFrom: label({
+      name: 'enxame.http.redirect-from',
+      summary: 'Host names that redirect to the first host name in `enxame.http`.',
+      parse: (text): readonly string[] =>
+        names('host names', /./, 100)(text).map((each) => hostName(each.replace(/^https?:\/\/|\/$/gi, ''))),
+      samples: ['www.example.com'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.http',
+      feature: 'sites',
+    }),
+    auth: label({
+      name: 'enxame.http.auth',
+      summary:
+        'The full name of a secret that holds an htpasswd file. Visitors must log in as one of its users.',
+      parse: (text) =>
+        /^[\w.-]{1,64}$/.test(text) ? text : expected('the name of a secret that holds an htpasswd file'),
+      isSensitive: true,
+      samples: ['shop_users'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.http',
+      feature: 'sites',
+    }),
+    allow: label({
+      name: 'enxame.http.allow',
+      summary: 'The IP addresses and CIDR ranges that may connect. Other clients get 403.',
+      parse: (text): readonly string[] => names('IP addresses or ranges', /./, 1_000)(text).map(addressRange),
+      samples: ['10.0.0.0/8,2001:db8::/32'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.http',
+      feature: 'sites',
+    }),
+    compresses: label({
+      name: 'enxame.http.compress',
+      summary: 'Compress responses of common text types with gzip.',
+      parse: flag,
+      default: 'false',
+      samples: ['true', 'false'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.http',
+      feature: 'sites',
+    }),
+    hasHsts: label({
+      name: 'enxame.http.hsts',
+      summary: 'Tell browsers to use only HTTPS for these host names, for one year.',
+      parse: flag,
+      default: 'false',
+      samples: ['true', 'false'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.http',
+      feature: 'sites',
+    }),
+    limitedMiddlewares: label({
+      name: 'enxame.http.limited-middlewares',
+      summary:
+        'Set by the cluster when a token that is limited to stacks deploys the service. These Traefik middlewares cannot come from other stacks.',
+      parse: (text): readonly string[] => text.split(','),
+      samples: ['login'],
+      scope: 'service',
+      role: 'deployer',
+      feature: 'sites',
+    }),
   },
 } satisfies LabelGroup;
 
 function parseSites(text: string): readonly HttpSite[] {
   const entries = text.split(/[\s,]+/).filter(Boolean);
   if (entries.length === 0) throw invalidArgument('expected a host name, such as app.example.com');
-  return entries.map((entry) => {
+  const sites = entries.map((entry): HttpSite => {
     if (/^(?:true|false)$/i.test(entry))
       throw invalidArgument('expected host names, such as app.example.com');
-    const [, name = '', written = ''] = /^(?:https?:\/\/)?([^/]*)(.*)$/is.exec(entry) ?? [];
-    return { host: hostName(name), path: written && pathOf(written) };
+    const [, name = '', port, written = ''] =
+      /^(?:https?:\/\/)?([^/]*?)(?::(\d+))?(\/.*)?$/is.exec(entry) ?? [];
+    const path = written && pathOf(written);
+    if (name === '*' && path) throw invalidArgument('the default route "*" cannot have a path');
+    return { host: name === '*' ? name : hostName(name), path, ...(port && { port: portNumber(port) }) };
   });
+  const unique = new Map(sites.map((site) => [site.host + site.path, site]));
+  const twice = sites.find(({ host, path, port }) => unique.get(host + path)?.port !== port);
+  if (twice) throw invalidArgument(`${twice.host}${twice.path} is listed with two different ports`);
+  return [...unique.values()];
 }
 
 /** Without the `/` or `/*` that people put at the end. */

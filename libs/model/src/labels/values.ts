@@ -80,6 +80,16 @@ export function hostName(text: string): string {
   return name;
 }
 
+export function addressRange(text: string): string {
+  const [, address = '', bits = '0'] = /^([\da-f:.]+)(?:\/(0|[1-9]\d{0,2}))?$/i.exec(text) ?? [];
+  const isIpv6 = address.includes(':');
+  // A URL accepts IPv4 addresses such as 10.1 and 010.0.0.1, except at the end of an IPv6 address.
+  const isValid = /[:.]/.test(address) && URL.canParse(`http://[${isIpv6 ? '' : '::'}${address}]`);
+  if (!isValid || Number(bits) > (isIpv6 ? 128 : 32))
+    throw invalidArgument(`${quoted(text)} is not an IP address or a range such as 10.0.0.0/8`);
+  return text.toLowerCase();
+}
+
 export function routePath(text: string): string {
   if (!text.startsWith('/')) throw invalidArgument(`path ${quoted(text)} does not start with "/"`);
   if (text.includes('?')) throw invalidArgument(`path ${quoted(text)} must not contain a query string ("?")`);

@@ -9,7 +9,13 @@ import { existingContainer } from '../events/container-lookup.js';
 import { exposedPorts } from './exposed-ports.js';
 import { randomContainerName } from './container-name.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
-import { checkRequest, configOf, hostLineOf, networkWarningsOf } from './request/container-config.js';
+import {
+  checkRequest,
+  configOf,
+  hostLineOf,
+  labelWarningsOf,
+  networkWarningsOf,
+} from './request/container-config.js';
 import { checkedBody } from './request/checked-body.js';
 import type { ContainerCreateDto } from './request/create-body.dto.js';
 import type { TaskPlaces } from '../networks/container-networks.js';
@@ -171,6 +177,7 @@ export async function createContainer(
     ...platformWarnings(options.platform ?? '', image),
     ...warningsOf(host),
     ...networkWarningsOf(host),
+    ...labelWarningsOf({ Labels: body.Labels ?? {} }),
   ];
   return { id, warnings };
 }

@@ -98,7 +98,8 @@ export function readSources(
   if (startup.length === 0 && spec) {
     if (file) startup = read(file).filter(isStartup);
     else if (!hidden) startup = (flags.length > 0 ? flags : optionsOfVariables(variables)).filter(isStartup);
-    if (!file && startup.length === 0)
+    const mayHaveFile = Mounts?.some(({ Target }) => Target && isIn('/etc/traefik', Target));
+    if (!file && (startup.length === 0 || mayHaveFile))
       missing(hidden ?? '/etc/traefik/traefik.yml', 'redirects, passwords or allow lists');
   }
 

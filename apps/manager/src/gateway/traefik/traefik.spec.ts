@@ -270,6 +270,10 @@ describe('moving from Traefik', () => {
           site({ ...secure, 'routers.r.rule': admin, ...using('redirectscheme.scheme', 'https') }),
         ),
       ).to.equal('http redirect-scheme; https');
+      const wildcard = { ...secure, 'routers.s.rule': 'Host(`*.test`)', 'routers.s.middlewares': 'login' };
+      expect(served(unknown, site({ ...wildcard, ...using('redirectscheme.scheme', 'https') }))).to.match(
+        /^http redirect-scheme;/,
+      );
       const guarded = {
         'routers.r.rule': admin,
         'routers.r.entrypoints': 'web',

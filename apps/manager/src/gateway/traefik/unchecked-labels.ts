@@ -10,9 +10,9 @@ import { refusalIn, type RouteScope } from '../route-policy.js';
 /** Describes the labels that a limited token may have deployed, and that it could not deploy today. */
 export function uncheckedLabels(view: ClusterView, config: TraefikConfig): string[] {
   const reading = { readsTraefikLabels: true, traefik: traefikSetup(config) };
-  const refusalOf = ({ id, spec }: Readonly<Service>, scope: RouteScope): string | undefined => {
+  const refusalOf = ({ spec }: Readonly<Service>, scope: RouteScope): string | undefined => {
     const table = routesIn(view, reading);
-    const foreign = borrowedMiddlewares(table.factsOf(id)!).find((name) => {
+    const foreign = borrowedMiddlewares(spec.Labels).find((name) => {
       const { definers } = table.referencesTo('middleware', name);
       const isOutside = definers.length > 0 && !definers.some((each) => scope.hasService(each.id));
       return isOutside && !reading.traefik.middlewares.has(name);

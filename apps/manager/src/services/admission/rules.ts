@@ -8,6 +8,7 @@ import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../autoscaling/label-rules.js';
 import { certificateRule } from '../../certificates/own-certificate.js';
 import { constraintRule } from '../service-rules.js';
+import { siteRule } from '../../gateway/site-rules.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 
 /** About one service and the features that it combines. These never refuse a rollback. */
@@ -15,6 +16,7 @@ export const specRules: readonly ServiceRule[] = [
   ({ spec }) => labelErrors(spec),
   constraintRule,
   ignoredLabelRule,
+  siteRule,
   certificateRule,
   rolloutRule,
   scaleRule,

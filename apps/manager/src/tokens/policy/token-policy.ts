@@ -1,6 +1,7 @@
 /** What a token below `admin` may write. Pure. */
 import {
   plainVolumeLabel,
+  settingsOf,
   shownServiceSpec,
   type ClusterView,
   type Mount,
@@ -20,8 +21,8 @@ import {
   type WritePolicy,
 } from '../../api/routing/index.js';
 import { certificateSecretsOf } from '../../certificates/own-certificate.js';
-import { routeRefusal } from '../../gateway/route-policy.js';
 import { essence, scaledLike } from '../../services/admission/scaled-spec.js';
+import { routeRefusal, withLimitedMiddlewares } from '../../gateway/route-policy.js';
 import type { Token } from '../token-table.js';
 import { imagesOf, Ownership } from './ownership.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
@@ -47,7 +48,7 @@ class TokenPolicy implements WritePolicy {
   admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec {
     this.checkNew(view, 'service', spec);
     this.#checkService(view, spec);
-    return withPlainVolumes(spec);
+    return this.#limited(withPlainVolumes(spec));
   }
 
   admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec {
@@ -71,14 +72,19 @@ class TokenPolicy implements WritePolicy {
       delete this.#access.audit.refusal;
       return scaled;
     }
-    return withPlainVolumes(spec);
+    return this.#limited(withPlainVolumes(spec), before);
   }
 
   admitRestore(view: ClusterView, spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
     this.#checkService(view, spec);
     // An admin may have removed a mount to revoke access to that volume.
     const mounted = namedVolumes(current).map(({ Source }) => Source);
-    return namedVolumes(spec).every(({ Source }) => mounted.includes(Source)) ? spec : withPlainVolumes(spec);
+    const isMounted = namedVolumes(spec).every(({ Source }) => mounted.includes(Source));
+    return this.#limited(isMounted ? spec : withPlainVolumes(spec), current);
+  }
+
+  #limited(spec: ServiceSpec, before?: ServiceSpec): ServiceSpec {
+    return this.#access.stacks ? withLimitedMiddlewares(spec, before) : spec;
   }
 
   #checkService(view: ClusterView, spec: ServiceSpec): void {
@@ -86,12 +92,13 @@ class TokenPolicy implements WritePolicy {
     requireInScope(access, 'service', spec);
     this.#refuse(serviceRefusal(view, spec));
     const { Networks = [], ContainerSpec: container } = spec.TaskTemplate;
+    const labelSecrets = certificateSecretsOf(spec).concat(settingsOf(spec).http.auth ?? []);
     const used = [
       ...Networks.map(({ Target = '' }) => ['network', view.networks.get(Target)] as const),
       ...(container?.Secrets ?? []).map(
         ({ SecretID = '' }) => ['secret', view.secrets.get(SecretID)] as const,
       ),
-      ...certificateSecretsOf(spec).map((name) => ['secret', view.secretByName(name)] as const),
+      ...labelSecrets.map((name) => ['secret', view.secretByName(name)] as const),
       ...(container?.Configs ?? []).map(
         ({ ConfigID = '' }) => ['config', view.configs.get(ConfigID)] as const,
       ),
@@ -103,8 +110,8 @@ class TokenPolicy implements WritePolicy {
     for (const { service } of [...near, ...apart])
       if (service) requireInScope(access, 'service', service.spec);
     const ownership = new Ownership(view, access);
-    // A certificate's secret may be created later, and then only its name says whose it is.
-    for (const name of certificateSecretsOf(spec)) ownership.requireOwnName('secret', name);
+    // A secret that a label names may be created later, and then only its name says whose it is.
+    for (const name of labelSecrets) ownership.requireOwnName('secret', name);
     for (const { Source } of namedVolumes(spec)) ownership.requireVolumeUse(Source ?? '', spec.Name);
     for (const image of imagesOf(spec)) {
       if (image.includes('{{'))

@@ -6,6 +6,8 @@ import {
   stopGracePeriodDefault,
   type ContainerId,
   invalidArgument,
+  serviceLabels,
+  type Labelled,
 } from '#libs/model';
 import {
   containerHealthOf,
@@ -243,4 +245,12 @@ export function hostLineOf(text: string, gateway: string): string {
   const address = given === 'host-gateway' ? gateway : given;
   if (!/^[0-9a-fA-F:.]+$/.test(address)) throw invalidArgument(`bad format for add-host: "${text}"`);
   return `${address} ${text.slice(0, at)}`;
+}
+
+export function labelWarningsOf(container: Labelled): string[] {
+  const { sites } = serviceLabels.http;
+  if (!sites.isSetOn(container)) return [];
+  return [
+    `The label ${sites.name} has no effect on a container. The gateway serves only services: use "docker service create" or "enxame deploy"`,
+  ];
 }
