@@ -171,9 +171,9 @@ describe('a database on a local volume', function () {
     await expectFailure(move(2), 'machine-2 already has a non-empty volume named shop_data');
   });
 
-  it('says where the data is when it starts elsewhere without the label, and can fetch it', async () => {
+  it('says where the data is when it starts elsewhere unpinned, and can fetch it', async () => {
     await client.stop();
-    await sh(`${update} --label-rm enxame.volumes shop_db`);
+    await sh(`${update} --label-add enxame.volumes=per-node shop_db`);
     await availability(1, 'pause');
     await availability(3, 'drain');
     expect(await until(`${tasks} | grep "^machine-2 Running"`)).to.contain('data is on machine-3');

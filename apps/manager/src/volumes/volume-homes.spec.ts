@@ -31,6 +31,7 @@ interface Options {
 }
 
 const pinned = { 'enxame.volumes': 'pinned' };
+const stack = { 'com.docker.stack.namespace': 'shop' };
 
 describe('the home of data', () => {
   let world: World;
@@ -157,9 +158,9 @@ describe('the home of data', () => {
     expect(places('web')).to.equal('n2 n2 n2');
   });
 
-  it('outlives its service and a lost label, but not an update that only removes the label', () => {
-    deploy('db', ['data']);
-    deploy('db', ['data'], { labels: {}, image: 'demo:2' });
+  it('outlives its service and a label that a stack loses, but not the removal of the label otherwise', () => {
+    deploy('db', ['data'], { labels: { ...stack, ...pinned } });
+    deploy('db', ['data'], { labels: stack });
     world.removeService('db' as ServiceId);
     expect(homeOf(world.view, 'data')?.node?.id).to.equal('n1');
     deploy('postgres', ['data']);
@@ -210,14 +211,16 @@ describe('the home of data', () => {
     const warnings = (Name: string, mount: Partial<Mount>, more: Partial<ServiceSpec> = {}): string => {
       const Mounts: Mount[] = [{ Type: 'volume', Source: 'data', Target: '/data', ...mount }];
       const spec = { Name, TaskTemplate: { ContainerSpec: { Image: 'demo:1', Mounts } }, ...more };
-      return [...volumeRule({ view: world.view, spec, before: undefined })].join();
+      return [...volumeRule({ view: world.view, spec, before: world.view.serviceByName(Name) })].join();
     };
     const reader = { ReadOnly: true };
     expect([
-      warnings('db', {}),
+      warnings('db', {}, { Labels: pinned }),
       warnings('backup', reader),
       warnings('other', { Source: 'loose' }),
     ]).to.deep.equal(['', '', '']);
+    expect(warnings('db', {})).to.contain('no longer pinned');
+    expect(warnings('db', {}, { Labels: stack })).to.contain('stays pinned');
     expect(warnings('postgres', {})).to.contain('service db already writes to volume data');
     expect(warnings('logs', reader, { Mode: { Global: {} } })).to.contain('will wait');
     expect(warnings('logs', reader, { Labels: { 'enxame.volumes': 'per-node' } })).to.contain(
@@ -236,6 +239,13 @@ describe('the home of data', () => {
     setNodes('active', 'n1');
     deploy('web', ['/srv/assets'], { image: 'demo:2' });
     expect(places('web', 'worker')).to.equal('n3 n1');
+  });
+
+  it('on a host path outlives a label that a stack loses', () => {
+    deploy('db', ['/srv/db'], { labels: { ...stack, ...pinned } });
+    deploy('db', ['/srv/db'], { labels: stack });
+    setNodes('drain', 'n1');
+    expect(places('db')).to.contain('waiting for n1');
   });
 
   it('in exclusive anonymous volumes turns a start-first update into a stop-first one', () => {

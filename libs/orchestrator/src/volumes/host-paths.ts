@@ -12,9 +12,9 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { dataMountsOf } from '../task-data.js';
+import { dataMountsOf, mayHaveData } from '../task-data.js';
 import { isLive, wasPrepared } from '../task-predicates.js';
-import { hasPinLabel, replicasMaxOf } from './pins.js';
+import { hasPinLabel, keepsEarlierPins, replicasMaxOf } from './pins.js';
 import {
   hasHomes,
   hostPaths,
@@ -45,7 +45,7 @@ export function hostPathClaimsOf(
   chosen: readonly Draft<HostPath>[] = [],
 ): HostPathClaim[] {
   const spec = view.services.get(task.serviceId)?.spec;
-  if (spec === undefined || !hasPinLabel(spec) || replicasMaxOf(spec) > 1) return [];
+  if (spec === undefined || !keepsEarlierPins(spec) || replicasMaxOf(spec) > 1) return [];
   const constraints = view.revisions.get(task.revisionId)?.taskTemplate.Placement?.Constraints ?? [];
   const allows = ({ node }: Draft<HostPath>): boolean => {
     const known = resolveNode(view, node);
@@ -58,6 +58,7 @@ export function hostPathClaimsOf(
     if (!isWritable || !key.startsWith('bind:') || systemPaths.test(path)) return [];
     const prefix = `${spec.Labels?.[stackLabel] ?? ''}:${path}:`;
     const id = prefix + spec.Name;
+    if (!hasPinLabel(spec) && hostPaths.rows(view).get(id) === undefined) return [];
     const stored = hostPaths
       .rows(view)
       .startingWith(prefix)
@@ -104,7 +105,7 @@ function excludesByName(constraints: readonly string[], node: NodeReference): bo
 export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>): Change[] {
   const changes = new Map<string, Change>();
   for (const serviceId of services) {
-    if (!hasPinLabel(view.services.get(serviceId)?.spec)) continue;
+    if (!view.revisionsOfService(serviceId).some(mayHaveData)) continue;
     const [task] = view
       .tasksOfService(serviceId)
       .filter((each) => (isLive(each) || each.desiredState === 'complete') && wasPrepared(each))

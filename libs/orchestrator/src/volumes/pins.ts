@@ -1,12 +1,5 @@
 /** What a service's spec says about its volumes. */
-import {
-  scaleRangeOf,
-  serviceLabels,
-  settingsOf,
-  type Service,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
+import { scaleRangeOf, stackLabel, settingsOf, type Service, type ServiceSpec, type Task } from '#libs/model';
 
 export function hasPinLabel(spec: Readonly<ServiceSpec> | undefined): boolean {
   return spec !== undefined && settingsOf(spec).volumes.policy === 'pinned';
@@ -43,19 +36,12 @@ export function pinsVolumes(spec: Readonly<ServiceSpec>): boolean {
   return hasPinLabel(spec) && !needsSeveralNodes(spec);
 }
 
-/**
- * True if the user has taken the pin back: with `per-node`, or with an update that only removes the label. A label that gets lost in a
- * larger update, as when `docker stack deploy` follows `enxame deploy`, leaves the volumes pinned.
- */
-export function hasUnpinned({
-  spec,
-  previousSpec,
-  revisionId,
-  previousRevisionId,
-}: Readonly<Service>): boolean {
-  if (isPerNode(spec)) return true;
-  if (hasPinLabel(spec) || !hasPinLabel(previousSpec) || revisionId !== previousRevisionId) return false;
-  return Object.entries(previousSpec?.Labels ?? {}).every(
-    ([name, value]) => name === serviceLabels.volumes.policy.name || spec.Labels?.[name] === value,
-  );
+/** `docker stack deploy` removes the labels that `enxame deploy` has added, so in a stack a missing label says nothing. */
+export function keepsEarlierPins(spec: Readonly<ServiceSpec>): boolean {
+  return hasPinLabel(spec) || (spec.Labels?.[stackLabel] !== undefined && !isPerNode(spec));
+}
+
+/** True if the user has taken the service's pins back. A new service that only has the name of an earlier one has not. */
+export function hasUnpinned({ spec, previousSpec }: Pick<Service, 'spec' | 'previousSpec'>): boolean {
+  return isPerNode(spec) || (hasPinLabel(previousSpec) && !keepsEarlierPins(spec));
 }
