@@ -1,6 +1,13 @@
 /** `npm run bench -- autoscale`: starting from zero, a jump in load and a steady load, with the demo image on three nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { autoscalingOf, createDemo } from '../harness/autoscaled.js';
+import {
+  autoscalingOf,
+  callFromContainer,
+  createDemo,
+  startCaller,
+  untilAsleep,
+  virtualIpOf,
+} from '../harness/autoscaled.js';
 import { eventually, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 import { machineLoad, spread, summarize } from './figures.js';
@@ -14,6 +21,7 @@ export async function benchAutoscale(isQuick: boolean): Promise<void> {
   try {
     await cluster.up();
     await cluster.loadDemo();
+    await fromContainer(cluster, isQuick ? 5 : 20);
     await fromZero(cluster, gateway, isQuick ? 5 : 20);
     await underLoad(cluster, gateway, isQuick ? 15_000 : 60_000);
     console.log(`load ${machineLoad()}`);
@@ -22,16 +30,40 @@ export async function benchAutoscale(isQuick: boolean): Promise<void> {
   }
 }
 
+async function untilQuiet(cluster: TestCluster, name: string): Promise<void> {
+  await untilAsleep(cluster, name);
+  await sleep(300);
+}
+
+async function fromContainer(cluster: TestCluster, runs: number): Promise<void> {
+  await startCaller(cluster);
+  await createDemo(
+    cluster,
+    'api',
+    ['enxame.scale=0..3', 'enxame.scale.idle=1s'],
+    '--network=inner',
+    '--replicas=3',
+  );
+  await untilQuiet(cluster, 'api');
+  for (const [how, host] of Object.entries({
+    name: 'api',
+    'virtual IP': await virtualIpOf(cluster, 'api'),
+  })) {
+    const times: number[] = [];
+    for (let run = 0; run < runs; run++) {
+      times.push(await callFromContainer(cluster, host));
+      await untilQuiet(cluster, 'api');
+    }
+    console.log(
+      `from zero tasks to the answer, for a container that calls by ${how}, ${runs} runs: ${spread(summarize(times))} ms (aim: under 500)`,
+    );
+  }
+  await cluster.docker(['service', 'rm', 'api']);
+}
+
 async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: number): Promise<void> {
   const url = 'https://sleepy.localhost/';
   const nodeOf = (turn: number) => ({ node: gateway.nodes[turn % gateway.nodes.length], waitMs: 70_000 });
-  const untilAsleep = async (): Promise<void> => {
-    await eventually('the last task to be gone', 60_000, async () => {
-      await sleep(200);
-      return (await cluster.tasks('sleepy')).length === 0;
-    });
-    await sleep(300);
-  };
   // With a replica on every node at first, each has the image, as after any deployment that has run there.
   await createDemo(
     cluster,
@@ -42,7 +74,7 @@ async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: numb
   await gateway.until(url);
   const times: number[] = [];
   for (let run = 0; run < runs; run++) {
-    await untilAsleep();
+    await untilQuiet(cluster, 'sleepy');
     const startedAt = performance.now();
     const { status } = await gateway.send(url, nodeOf(run));
     times.push(performance.now() - startedAt);
@@ -52,7 +84,7 @@ async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: numb
     `from zero tasks to the answer, with the TLS handshake, ${runs} runs: ${spread(summarize(times))} ms (aim: median under 150)`,
   );
 
-  await untilAsleep();
+  await untilQuiet(cluster, 'sleepy');
   const answers = await Promise.allSettled(
     Array.from({ length: 500 }, (_, turn) => gateway.send(url, nodeOf(turn))),
   );

@@ -1,5 +1,6 @@
 /** Services with labels on a test cluster, and what the autoscaler says about them. */
 import type { Operations } from '#libs/api-client';
+import { busyboxImage, loadBusybox } from './busybox-image.js';
 import { eventually, type TestCluster } from './cluster.js';
 
 type Page = Operations['listAutoscaling']['response'];
@@ -38,4 +39,40 @@ export function untilScaled(
     if (state.replicas !== count || state.runningTasks !== count) throw new Error(JSON.stringify(state));
     return state;
   });
+}
+
+/** Resolves when the service's last task has stopped. By then, every node has removed its endpoint. */
+export async function untilAsleep(cluster: TestCluster, name: string): Promise<void> {
+  await untilScaled(cluster, name, 0);
+  await eventually(`the tasks of ${name} to stop`, 60_000, async () =>
+    (await cluster.tasks(name)).every(({ Status }) => Status.State === 'shutdown'),
+  );
+}
+
+/** Creates the network `inner` with the container `caller` on node 1. */
+export async function startCaller(cluster: TestCluster): Promise<void> {
+  await loadBusybox(cluster);
+  await cluster.docker(['network', 'create', '--driver=overlay', '--attachable', 'inner']);
+  await cluster.docker([
+    'run',
+    '--detach',
+    '--name=caller',
+    '--network=inner',
+    '--stop-signal=KILL',
+    busyboxImage,
+    'sleep',
+    '10000',
+  ]);
+}
+
+/** Sends one request from `caller`, and returns how many milliseconds it took, to the nearest 10. Rejects if it fails. */
+export async function callFromContainer(cluster: TestCluster, host: string): Promise<number> {
+  const script = `busybox time -f %e wget -Y off -q -O /dev/null http://${host}:8080/ 2>&1`;
+  return 1000 * Number(await cluster.docker(['exec', 'caller', 'sh', '-c', script]));
+}
+
+export async function virtualIpOf(cluster: TestCluster, name: string): Promise<string> {
+  const network = await cluster.docker(['network', 'inspect', '--format={{.Id}}', 'inner']);
+  const format = `{{range .Endpoint.VirtualIPs}}{{if eq .NetworkID "${network}"}}{{.Addr}}{{end}}{{end}}`;
+  return (await cluster.docker(['service', 'inspect', '--format', format, name])).split('/')[0]!;
 }

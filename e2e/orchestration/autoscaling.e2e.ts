@@ -1,7 +1,15 @@
 /** Autoscaling, traffic figures and start order on a real cluster. The services are created together, so that their waits overlap. */
 import type { Operations } from '#libs/api-client';
 import { expect } from 'chai';
-import { autoscalingOf, createDemo, untilScaled } from '../harness/autoscaled.js';
+import {
+  autoscalingOf,
+  callFromContainer,
+  createDemo,
+  startCaller,
+  untilAsleep,
+  untilScaled,
+  virtualIpOf,
+} from '../harness/autoscaled.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 
@@ -26,7 +34,13 @@ describe('autoscaling and start order', function () {
     await Promise.all([
       createDemo(cluster, 'web', web),
       createDemo(cluster, 'queue', queue, '--env=DEMO_NUMBER=250'),
-      createDemo(cluster, 'busy', ['enxame.scale=1..2'], '--env=DEMO_BUSY=3', '--reserve-cpu=0.005'),
+      createDemo(
+        cluster,
+        'busy',
+        ['enxame.scale=1..2', 'enxame.scale.warm-up=1s'],
+        '--env=DEMO_BUSY=3',
+        '--reserve-cpu=0.005',
+      ),
       createDemo(
         cluster,
         'large',
@@ -67,6 +81,26 @@ describe('autoscaling and start order', function () {
     expect(metrics).to.match(
       /^traefik_service_requests_total\{code="200",method="GET",.*service="web@swarm"\} \d+$/m,
     );
+  });
+
+  it('wakes a service for a container that looks it up or connects, and keeps it awake meanwhile', async () => {
+    await startCaller(cluster);
+    const labels = ['enxame.scale=0..1', 'enxame.scale.idle=3s'];
+    const options = ['--network=inner', '--constraint=node.hostname==node-2'];
+    await createDemo(cluster, 'api', labels, ...options);
+    await createDemo(cluster, 'direct', labels, ...options, '--endpoint-mode=dnsrr');
+    await Promise.all(['api', 'direct'].map((name) => untilAsleep(cluster, name)));
+    expect(await cluster.tasks('api'), 'the history').to.have.length(1);
+
+    await callFromContainer(cluster, 'direct');
+    // One request that takes twice the idle time, without any lookup.
+    const url = `http://${await virtualIpOf(cluster, 'api')}:8080/?delay=6000`;
+    await cluster.docker(['exec', 'caller', 'wget', '-Y', 'off', '-q', '-O', '/dev/null', url]);
+    const [slept, woken] = (await untilScaled(cluster, 'api', 0)).decisions;
+    expect(woken?.reason).to.equal('a container is calling the service');
+    expect(Date.parse(slept!.time) - Date.parse(woken!.time)).to.be.above(6_000);
+    await cluster.docker(['service', 'rm', 'api', 'direct']);
+    await cluster.docker(['rm', '--force', 'caller']);
   });
 
   it('follows CPU, memory and a reported number, and says why', async () => {

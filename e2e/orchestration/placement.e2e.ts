@@ -153,6 +153,46 @@ describe('placement and scheduled services', function () {
     await cluster.docker(['service', 'rm', 'tick']);
   });
 
+  it('reports a job that hangs, and pauses, cancels, times out and unschedules it', async () => {
+    const update = (...options: string[]) =>
+      cluster.docker(['service', 'update', '--no-resolve-image', ...options, 'hung']);
+    await create(
+      'hung',
+      '--label=enxame.cron=* * * * * *',
+      '--stop-signal=KILL',
+      busyboxImage,
+      'sleep',
+      '1000',
+    );
+    await eventually('ten skipped runs', waitMs, async () => (await runsOf('hung')).length > 10);
+    await enxame('cron', 'pause', 'hung');
+    for (const { code, stdout } of await Promise.all([enxame('status'), enxame('why', 'hung')])) {
+      expect(stdout)
+        .to.match(/Run 1 has been running for .* runs were skipped/)
+        .and.contain('enxame cron resume hung');
+      expect(code).to.equal(1);
+    }
+    expect((await enxame('cron', 'cancel', 'hung')).stdout).to.contain('Cancelled run 1 of hung');
+    await eventually(
+      'the task to stop',
+      waitMs,
+      async () => (await cluster.tasks('hung'))[0]?.Status.State === 'shutdown',
+    );
+    const { length } = await runsOf('hung');
+    await update('--label-add=enxame.cron.timeout=2s');
+    expect((await enxame('cron', 'run', '--wait', 'hung')).stdout).to.contain('timed out after 2s');
+    expect(await runsOf('hung')).to.have.length(length + 1);
+    await enxame('cron', 'resume', 'hung');
+    await eventually('a scheduled run', waitMs, async () => (await runsOf('hung')).length > length + 1);
+
+    await update('--label-rm=enxame.cron', '--label-rm=enxame.cron.timeout');
+    await eventually('no tasks', waitMs, async () => (await cluster.tasks('hung')).length === 0);
+    expect((await enxame('why', 'hung')).stdout).to.contain('its schedule was removed');
+    await update('--detach', '--force');
+    await cluster.allRunning('hung', 1, waitMs);
+    await cluster.docker(['service', 'rm', 'hung']);
+  });
+
   it('places tasks near and apart from another service', async () => {
     await create('near', '--detach', '--replicas', '2', '--label', 'enxame.near=db', 'enxame/demo:1');
     await create('db', '--detach', 'enxame/demo:1');

@@ -12,5 +12,10 @@ describe("networks on Debian's kernel", function () {
       `$NODE node_modules/mocha/bin/mocha.js --no-config --exit ${kernelSpecs} | grep -E 'passing|pending|Error'`,
       /^ *20 passing \(\w+\)$/,
     ],
+    [
+      'holds connections to a sleeping service, with modules that load on demand',
+      `$NODE node_modules/mocha/bin/mocha.js --no-config --exit dist/libs/network/src/kernel/waking.system.spec.js | grep -E 'passing|pending|Error'`,
+      /^ *3 passing \(\w+\)$/,
+    ],
   ]);
 });

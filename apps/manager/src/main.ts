@@ -2,6 +2,8 @@
 import 'reflect-metadata';
 import { useProxies } from '#libs/http';
 import { ProcessFaults } from '#libs/faults';
+import { readZoneFile } from '#libs/files';
+import { TimeZone } from '#libs/orchestrator';
 import { createLog } from '#libs/log';
 import {
   describeError,
@@ -41,6 +43,7 @@ function leaveFailure(config: NodeConfig, error: unknown): void {
 async function main(): Promise<void> {
   const config = readConfig();
   useProxies(config.proxies);
+  TimeZone.useDatabase(readZoneFile);
   const log = createLog('manager', config);
   const fail = (error: unknown): void => {
     log('error', 'fatal error; the manager is exiting', { error });

@@ -11,3 +11,4 @@ export {
 } from './unix-listener.js';
 export { replaceWhole } from './whole.js';
 export { WriteBehind, type WriteBehindOptions } from './write-behind.js';
+export { readZoneFile } from './zone-files.js';

@@ -19,6 +19,7 @@ export const features = {
   'volume-homes': '0.5.0',
   stats: '0.3.0',
   cron: '0.4.0',
+  'cron-control': '0.5.0',
   placement: '0.4.0',
   rollouts: '0.4.0',
   autoscaling: '0.4.0',

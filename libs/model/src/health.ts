@@ -91,11 +91,20 @@ export interface GatheredHealth {
   health?: NodeHealth & { clockAheadMs: number };
 }
 
+/** Why a scheduled service is not getting its work done. `stopped`: a user asked for that. */
+export interface ScheduleNote {
+  kind: 'stuck' | 'failed' | 'stopped';
+  /** A sentence without its full stop. */
+  text: string;
+  fixes: { purpose: string; command: string }[];
+}
+
 /** What a service's tasks show beyond the number that are running. */
 export interface ServiceHealth {
   name: string;
   /** It runs on a schedule, and the other fields describe its last run. */
   isScheduled?: true;
+  scheduleNotes?: ScheduleNote[];
   /** Replicas that exited with code 0 and will not be restarted. */
   completed: number;
   /** Replicas that failed and will not be restarted. */

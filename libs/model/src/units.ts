@@ -12,3 +12,13 @@ export function parseDurationMs(text: string): number | undefined {
     sum += Number(count) * unitsMs[unit!]!;
   return Math.round(sum);
 }
+
+/** `1h30m` or `0.5s`: the form that `parseDurationMs` reads. */
+export function formatDuration(ms: number): string {
+  const parts = { h: Math.floor(ms / 3_600_000), m: Math.floor(ms / 60_000) % 60, s: (ms % 60_000) / 1000 };
+  return (
+    Object.entries(parts)
+      .map(([unit, count]) => (count === 0 ? '' : `${count}${unit}`))
+      .join('') || '0s'
+  );
+}

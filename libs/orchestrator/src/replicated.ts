@@ -1,5 +1,5 @@
 /** A replicated service has as many slots as its spec or its autoscaler says. Source: SwarmKit `orchestrator/replicated`. */
-import { isWanted, wantedReplicas, type NodeId } from '#libs/model';
+import { canScaleToZero, isWanted, wantedReplicas, type NodeId } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
 
 /**
@@ -10,7 +10,10 @@ const slotsPerPass = 2_000;
 
 export function planReplicas(board: ServiceBoard): void {
   const replicas = wantedReplicas(board.service) ?? 1;
-  const isOccupied = (slot: Slot) => slot.tasks.some(isWanted) || board.isFinished(slot);
+  const wokenAtMs = board.service.scaleDecisions?.findLast(({ from }) => from === 0)?.atMs ?? 0;
+  // A task that ended before the service slept must not keep the service from waking.
+  const isFinished = (slot: Slot) => board.isFinished(slot) && slot.tasks.at(-1)!.createdAtMs >= wokenAtMs;
+  const isOccupied = (slot: Slot) => slot.tasks.some(isWanted) || isFinished(slot);
   const occupied = board.sortedSlots().filter(isOccupied);
   const kept = new Set(
     occupied.length <= replicas ? occupied : inOrderOfWorth(board, occupied).slice(0, replicas),
@@ -18,7 +21,9 @@ export function planReplicas(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
     // The history of a slot goes with it: nobody asks what ran in replica 9 of 3.
     if (!kept.has(slot) && (isOccupied(slot) || slot.order > replicas)) {
-      for (const task of slot.tasks) board.desire(task, 'remove');
+      // A sleeping service keeps the logs of its first replica.
+      const keepsHistory = replicas === 0 && slot.order === 1 && canScaleToZero(board.service.spec);
+      for (const task of slot.tasks) board.desire(task, keepsHistory ? 'shutdown' : 'remove');
     }
   }
   const cause = board.slots.size === 0 ? 'create' : 'scale';

@@ -1,6 +1,15 @@
 /** Commands for services that run on a schedule. */
 import { Argument } from 'commander';
-import { listJobs, listRuns, printTimes, runJob, setSwarmCronjob } from '../cron/cron.js';
+import {
+  cancelRuns,
+  listJobs,
+  listRuns,
+  pauseJob,
+  printTimes,
+  resumeJob,
+  runJob,
+  setSwarmCronjob,
+} from '../cron/cron.js';
 import { wholeNumber, type CliCommand } from './command.js';
 
 export function addCronCommands(program: CliCommand): void {
@@ -23,6 +32,19 @@ export function addCronCommands(program: CliCommand): void {
     .option('--json', 'Print JSON', false)
     .example('enxame cron run --wait backup')
     .action(runJob);
+
+  for (const [name, description, action] of [
+    ['pause', "Pause a service's schedule. A run in progress continues", pauseJob],
+    ['resume', 'Resume a paused schedule. Runs that fell into the pause are left out', resumeJob],
+    ['cancel', "Stop a scheduled service's runs in progress", cancelRuns],
+  ] as const)
+    cron
+      .command(name)
+      .description(description)
+      .argument('<service>', 'Service name or ID')
+      .option('--json', 'Print JSON', false)
+      .example(`enxame cron ${name} backup`)
+      .action(action);
 
   cron
     .command('history')

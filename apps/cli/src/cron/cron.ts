@@ -1,6 +1,7 @@
 /** `enxame cron`. */
 import type { ApiClient, Operations } from '#libs/api-client';
-import { listTimes } from '#libs/orchestrator';
+import { readZoneFile } from '#libs/files';
+import { listTimes, TimeZone } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
@@ -16,13 +17,13 @@ export async function listJobs({ json }: { json: boolean }): Promise<void> {
   const list = await apiClient().call('listCronJobs');
   if (json) return printJson(list);
   const rows = list.items.map(
-    ({ service, schedule = '-', timezone = '-', overlap = '-', nextAt = '-', lastRun }) => [
+    ({ service, schedule = '-', timezone = '-', overlap = '-', nextAt = '-', pausedAt, lastRun }) => [
       service,
       schedule,
       timezone,
       overlap,
       lastRun === undefined ? '-' : `${toSecond(lastRun.scheduledAt)} ${lastRun.state}`,
-      nextAt,
+      pausedAt === undefined ? nextAt : 'paused',
     ],
   );
   console.log(
@@ -79,10 +80,32 @@ async function untilEnded(client: ApiClient, service: string, { number }: Run): 
   }
 }
 
+export async function pauseJob(service: string, { json }: { json: boolean }): Promise<void> {
+  const job = await apiClient().call('pauseCronJob', { params: { service } });
+  if (json) return printJson(job);
+  console.log(`Paused the schedule of ${service}. To resume it: enxame cron resume ${service}`);
+  if (job.running > 0) console.log(`A run is still in progress. To stop it: enxame cron cancel ${service}`);
+}
+
+export async function resumeJob(service: string, { json }: { json: boolean }): Promise<void> {
+  const job = await apiClient().call('resumeCronJob', { params: { service } });
+  if (json) printJson(job);
+  else console.log(`The next run of ${service} is at ${job.nextAt}.`);
+}
+
+export async function cancelRuns(service: string, { json }: { json: boolean }): Promise<void> {
+  const list = await apiClient().call('cancelCronRuns', { params: { service } });
+  if (json) return printJson(list);
+  if (list.items.length === 0) console.log(`No run of ${service} is in progress.`);
+  for (const { number } of list.items)
+    console.log(`Cancelled run ${number} of ${service}. Its tasks are being stopped.`);
+}
+
 export function printTimes(
   expression: string,
   { json, ...options }: { from?: string; count: number; timezone?: string; json: boolean },
 ): void {
+  TimeZone.useDatabase(readZoneFile);
   const times = listTimes({ expression, ...options }, Date.now());
   if (json) printJson({ times });
   else console.log(times.join('\n'));

@@ -77,7 +77,7 @@ const columns: Column<CronJob>[] = [
     title: 'Next run',
     width: 120,
     class: 'minor',
-    cell: ({ nextAt }) => (nextAt ? <Time at={nextAt} /> : '–'),
+    cell: ({ nextAt, pausedAt }) => (nextAt ? <Time at={nextAt} /> : pausedAt ? 'Paused' : '–'),
   },
   {
     title: 'Actions',

@@ -1,20 +1,26 @@
 /** The rules of `enxame.scale` that depend on the gateway. Pure. */
 import { hasTraefikLabels } from '#libs/gateway';
 import { canScaleToZero, serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
+import { scaleSettingsOf } from '#libs/orchestrator';
 import { gatewaySettings } from '../gateway/gateway-settings.js';
 
 export function* scaleRouteRule({ view, spec }: RuleInput): Objections {
   const labels = spec.Labels ?? {};
-  const { range, requests } = settingsOf(spec).scale;
+  const { range, requests, url } = settingsOf(spec).scale;
   if (range === undefined || serviceLabels.http.sites.isSetOn(spec)) return;
   if (hasTraefikLabels(labels) && gatewaySettings(view).readsTraefikLabels) return;
   const advice = hasTraefikLabels(labels)
     ? 'Run "enxame gateway enable --traefik-labels" first'
     : `Add the label ${serviceLabels.http.sites.name}`;
-  if (canScaleToZero(spec))
+  if (canScaleToZero(spec) && url !== undefined)
     yield serviceLabels.scale.range.invalid(
       spec,
-      `scaling to zero needs a gateway route, so that a request can start the service again. This service has no gateway route. ${advice}, or use a minimum of 1`,
+      `only running tasks are asked for ${serviceLabels.scale.url.name}, so a queue cannot start this service again. Use a minimum of 1`,
+    );
+  else if (canScaleToZero(spec) && scaleSettingsOf(spec)?.isCallable === false)
+    yield serviceLabels.scale.range.invalid(
+      spec,
+      `scaling to zero needs a gateway route or an overlay network, so that a caller can start the service again. This service has neither. ${advice}, attach a network, or use a minimum of 1`,
     );
   if (requests !== undefined)
     yield serviceLabels.scale.requests.invalid(

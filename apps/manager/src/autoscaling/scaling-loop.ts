@@ -1,7 +1,9 @@
 /** Runs the autoscaler on the leader: feeds it the nodes' reports, and writes its decisions. */
 import {
+  callReportKind,
   isEnxameError,
   loadReportKind,
+  type CallReport,
   type Change,
   type NodeId,
   type ServiceId,
@@ -33,14 +35,19 @@ export class ScalingLoop extends LeaderLoop {
   protected override begin(): (() => void)[] {
     const { leaderStore, traffic, reports, clock, log } = this.deps;
     this.#autoscaler = new Autoscaler();
+    // A write that fails is made again with the node's next report.
+    const wake = (changes: readonly Change[]): void =>
+      void this.#write(changes).catch((error: unknown) =>
+        log('warn', 'cannot start a service that was scaled to zero', { error }),
+      );
     return [
       reports.subscribe(loadReportKind, (nodeId, body) => this.#noteLoads(nodeId, body)),
-      // A write that fails is made again with the gateway's next report.
-      traffic.subscribe((_nodeId, report) => {
-        this.#write(this.#autoscaler.noteTraffic(leaderStore.view(), report, clock.nowMs())).catch(
-          (error: unknown) => log('warn', 'cannot start a service that was scaled to zero', { error }),
-        );
-      }),
+      reports.subscribe(callReportKind, (_nodeId, body) =>
+        wake(this.#autoscaler.noteCalls(leaderStore.view(), (body ?? {}) as CallReport, clock.nowMs())),
+      ),
+      traffic.subscribe((_nodeId, report) =>
+        wake(this.#autoscaler.noteTraffic(leaderStore.view(), report, clock.nowMs())),
+      ),
     ];
   }
 

@@ -3,6 +3,7 @@ import {
   EnxameError,
   invalidArgument,
   isEnxameError,
+  type Change,
   type ClusterStore,
   type ClusterView,
   type Service,
@@ -10,7 +11,9 @@ import {
 import {
   cronSettings,
   listTimes,
+  pauseSchedule,
   readCron,
+  resumeSchedule,
   RunHistory,
   runsOf,
   swarmCronjobSetting,
@@ -19,9 +22,18 @@ import {
 } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Put, Query } from '@nestjs/common';
 import { clockToken, storeToken } from '../api/edge/providers.js';
-import { Caller, inScope, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
+import {
+  authorOf,
+  Caller,
+  inScope,
+  Operation,
+  Permission,
+  requireInScope,
+  type Access,
+} from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
 import {
+  CronJobDto,
   CronJobListDto,
   CronRunDto,
   CronRunListDto,
@@ -31,7 +43,7 @@ import {
 } from './cron.dto.js';
 import { presentJob, presentRun } from './cron.presenter.js';
 
-const startAttemptsMax = 10;
+const attemptsMax = 10;
 
 @Controller('enxame/v1/cron')
 export class CronController {
@@ -94,27 +106,87 @@ export class CronController {
     summary: "Run a scheduled service now. Returns 409 if the service's overlap policy forbids the run",
     response: CronRunDto,
   })
-  async runCronJob(@Caller() access: Access, @Param('service') reference: string): Promise<CronRunDto> {
-    for (let attempt = 1; ; attempt++) {
-      const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
-      const { service, job } = findJob(view, access, reference);
-      const history = new RunHistory({ view, nowMs }, service, job);
+  runCronJob(@Caller() access: Access, @Param('service') reference: string): Promise<CronRunDto> {
+    return this.#change(access, reference, ({ service, history, nowMs }) => {
       const run = history.start({ trigger: 'manual', scheduledAtMs: nowMs });
       if (run.state === 'skipped')
         throw new EnxameError('conflict', `cannot run ${service.spec.Name}: ${run.reason}`);
-      // The empty patch refuses the transaction if the service is gone: nothing would delete the record.
+      return { changes: history.changes, answer: () => presentRun(run) };
+    });
+  }
+
+  @Post(':service/cancel')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({
+    summary: "Stop a scheduled service's runs in progress, record them as failed, and return them",
+    response: CronRunListDto,
+  })
+  cancelCronRuns(@Caller() access: Access, @Param('service') reference: string): Promise<CronRunListDto> {
+    return this.#change(access, reference, ({ history }) => {
+      const ended = history.running.map((run) =>
+        history.end(run, 'failed', `cancelled by ${authorOf(access)}`),
+      );
+      return { changes: history.changes, answer: () => ({ items: ended.map(presentRun).reverse() }) };
+    });
+  }
+
+  @Post(':service/pause')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: "Pause a service's schedule. Runs in progress continue", response: CronJobDto })
+  pauseCronJob(@Caller() access: Access, @Param('service') reference: string): Promise<CronJobDto> {
+    return this.#change(access, reference, ({ view, service }) => ({
+      changes: pauseSchedule(view, service, authorOf(access)),
+      answer: () => presentJob(this.store.view(), service)!,
+    }));
+  }
+
+  @Post(':service/resume')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: "Resume a service's schedule from now on", response: CronJobDto })
+  resumeCronJob(@Caller() access: Access, @Param('service') reference: string): Promise<CronJobDto> {
+    return this.#change(access, reference, ({ view, service, nowMs }) => ({
+      changes: resumeSchedule(view, service.id, nowMs),
+      answer: () => presentJob(this.store.view(), service)!,
+    }));
+  }
+
+  /** `plan` is called again if the leader or another request has changed the job meanwhile. */
+  async #change<Answer>(
+    access: Access,
+    reference: string,
+    plan: (job: JobNow) => { changes: Change[]; answer(): Answer },
+  ): Promise<Answer> {
+    for (let attempt = 1; ; attempt++) {
+      const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+      const { service, job } = findJob(view, access, reference);
+      const { changes, answer } = plan({
+        view,
+        nowMs,
+        service,
+        history: new RunHistory({ view, nowMs }, service, job),
+      });
+      // The empty patch refuses the transaction if the service is gone: nothing would delete the new rows.
       const guard = { op: 'patch', table: 'services', id: service.id, fields: {} } as const;
       try {
-        await this.store.propose([guard, ...history.changes]);
-        return presentRun(run);
+        if (changes.length > 0) await this.store.propose([guard, ...changes]);
+        return answer();
       } catch (error) {
-        // The leader has started or ended a run meanwhile.
         const isStale =
-          isEnxameError(error) && (error.code === 'conflict' || error.code === 'version-mismatch');
-        if (!isStale || attempt === startAttemptsMax) throw error;
+          isEnxameError(error) && ['conflict', 'version-mismatch', 'not-found'].includes(error.code);
+        if (!isStale || attempt === attemptsMax) throw error;
       }
     }
   }
+}
+
+interface JobNow {
+  view: ClusterView;
+  nowMs: number;
+  service: Readonly<Service>;
+  history: RunHistory;
 }
 
 function findJob(

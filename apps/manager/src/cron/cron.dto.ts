@@ -27,6 +27,11 @@ export class CronJobDto {
   @Field('string', { optional: true }) timezone?: string;
   @Field('string', { optional: true, values: overlapPolicies }) overlap?: (typeof overlapPolicies)[number];
   @Field('string', { optional: true }) nextAt?: string;
+  @Field('string', {
+    optional: true,
+    description: 'When the schedule was paused. A paused schedule has no next run',
+  })
+  pausedAt?: string;
   @Field('integer', { description: 'The number of runs in progress' }) running!: number;
   @Field(CronRunDto, { optional: true, description: 'The latest run that was not skipped' })
   lastRun?: CronRunDto;

@@ -1,6 +1,14 @@
 /** Scheduled services and their runs as the API shows them. */
 import type { ClusterView, Service } from '#libs/model';
-import { formatInstant, lastRunOf, nextRunAtMs, readCron, runsOf, type CronRun } from '#libs/orchestrator';
+import {
+  formatInstant,
+  cronPauses,
+  lastRunOf,
+  nextRunAtMs,
+  readCron,
+  runsOf,
+  type CronRun,
+} from '#libs/orchestrator';
 import { stackLabel } from '../api/routing/index.js';
 import type { CronJobDto, CronRunDto } from './cron.dto.js';
 
@@ -10,13 +18,15 @@ export function presentJob(view: ClusterView, service: Readonly<Service>): CronJ
   const { job, error } = readCron(view, spec);
   const names = { service: spec.Name, serviceId: id, stack: spec.Labels?.[stackLabel] };
   if (job === undefined) return error === undefined ? undefined : { ...names, running: 0, error };
+  const pause = cronPauses.rows(view).get(id);
   const last = lastRunOf(view, id);
   return {
     ...names,
     schedule: job.expression,
     timezone: job.schedule.zone.name,
     overlap: job.overlap,
-    nextAt: formatInstant(nextRunAtMs(view, service, job)),
+    pausedAt: pause && formatInstant(pause.createdAtMs),
+    nextAt: pause ? undefined : formatInstant(nextRunAtMs(view, service, job)),
     running: runsOf(view, id).filter(({ state }) => state === 'running').length,
     lastRun: last && presentRun(last),
   };

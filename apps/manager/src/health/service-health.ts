@@ -11,8 +11,9 @@ import {
   type Task,
   type TaskTrouble,
 } from '#libs/model';
-import { isScheduled, lastRunOf, rolloutWaitOf } from '#libs/orchestrator';
+import { lastRunOf, restsBetweenRuns, rolloutWaitOf } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
+import { scheduleNotes } from '../cron/schedule-health.js';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
 const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000 };
@@ -52,7 +53,9 @@ export function assessService(
   const rolloutWait = rolloutWaitOf(view, service);
   return {
     name: service.spec.Name,
-    ...(isScheduled(view, service) ? { isScheduled: true } : {}),
+    ...(restsBetweenRuns(view, service)
+      ? { isScheduled: true, scheduleNotes: scheduleNotes(view, service, nowMs) }
+      : {}),
     completed: completed.size,
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,

@@ -16,6 +16,7 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  cronPauses,
   cronRuns,
   cronSettings,
   isActiveMove,
@@ -67,6 +68,7 @@ export class Agenda {
     for (const change of changes) this.#note(view, change);
     this.#noteVolumes(view, changes);
     for (const { after } of cronRuns.changesIn({ changes })) if (after) this.#press(after.serviceId);
+    for (const { before, after } of cronPauses.changesIn({ changes })) this.#press((after ?? before)!.id);
     if (cronSettings.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
   }

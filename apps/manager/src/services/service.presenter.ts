@@ -15,7 +15,7 @@ import {
   type Task,
 } from '#libs/model';
 import { partWith, subnetsOf, twinAddress } from '#libs/network';
-import { isScheduled, lastRunOf, withReplicas } from '#libs/orchestrator';
+import { hasLostSchedule, lastRunOf, restsBetweenRuns, withReplicas } from '#libs/orchestrator';
 import { presentMeta } from '../api/edge/present.js';
 
 // Docker leaves out the durations that are 0.
@@ -38,7 +38,7 @@ export function presentService(
     ...(service.updateStatus === undefined
       ? {}
       : { UpdateStatus: presentUpdateStatus(service.updateStatus) }),
-    ...(isScheduled(view, service) ? { UpdateStatus: presentScheduled(service) } : {}),
+    ...(restsBetweenRuns(view, service) ? { UpdateStatus: presentScheduled(view, service) } : {}),
     ...presentJobStatus(view, service),
     ...(options.withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
   };
@@ -120,8 +120,11 @@ function presentUpdateStatus(status: NonNullable<Service['updateStatus']>): Reco
 }
 
 /** Deploying a scheduled service starts no task. Without a completed update, the docker CLI would wait for one. */
-function presentScheduled({ updatedAtMs: atMs }: Readonly<Service>): Record<string, unknown> {
-  const message = 'the service runs on a schedule: see "enxame cron ls"';
+function presentScheduled(view: ClusterView, service: Readonly<Service>): Record<string, unknown> {
+  const atMs = service.updatedAtMs;
+  const message = hasLostSchedule(view, service)
+    ? 'the service is stopped because its schedule was removed'
+    : 'the service runs on a schedule: see "enxame cron ls"';
   return presentUpdateStatus({ state: 'completed', startedAtMs: atMs, completedAtMs: atMs, message });
 }
 
@@ -137,7 +140,7 @@ interface ServiceStatus {
  */
 export function serviceStatus(view: ClusterView, service: Readonly<Service>): ServiceStatus {
   const all = view.tasksOfService(service.id);
-  const hasSchedule = isScheduled(view, service);
+  const hasSchedule = restsBetweenRuns(view, service);
   const lastRun = hasSchedule ? lastRunOf(view, service.id)?.number : undefined;
   const isOfRun = (task: Readonly<Task>): boolean =>
     hasSchedule ? task.run === lastRun || taskIsWanted(task) : task.revisionId === service.revisionId;

@@ -38,6 +38,7 @@ import {
   type Task,
   type TaskItem,
 } from '#libs/model';
+import { scaleSettingsOf } from '#libs/orchestrator';
 import { askedSubnets, subnetsOf } from '#libs/network';
 import { carriesAnonymousVolumes, guardedVolumesOf } from '#libs/orchestrator';
 import { hostnamesOf } from './hostnames.js';
@@ -83,7 +84,9 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     endpoints.push(endpoint);
   }
   const { virtualIps, ports } = service.endpoint;
-  const aliases = aliasesOf(view, service);
+  const scaling = scaleSettingsOf(service.spec);
+  const sleeps = scaling?.range.min === 0 && scaling.isCallable;
+  const aliases = aliasesOf(view, service, sleeps);
   if (endpoints.length + virtualIps.length + ports.length + Object.keys(aliases).length === 0)
     return undefined;
   return {
@@ -93,16 +96,22 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     endpoint: service.endpoint,
     aliases,
     endpoints,
+    ...(sleeps && { sleepsAfterMs: scaling.idleMs }),
     ...(service.traffic && { newPercent: service.traffic.percent }),
   };
 }
 
-function aliasesOf(view: ClusterView, service: Readonly<Service>): Record<NetworkId, string[]> {
+/** A service that `sleeps` lists all its networks: without tasks or a virtual IP, nothing else says where its name exists. */
+function aliasesOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  sleeps: boolean,
+): Record<NetworkId, string[]> {
   const aliases: Record<NetworkId, string[]> = {};
   const attachments = service.spec.TaskTemplate.Networks ?? service.spec.Networks ?? [];
   for (const { Target, Aliases = [] } of attachments) {
     const names = new Set([...Aliases, ...(settingsOf(service.spec).compose.aliases ?? [])]);
-    if (!Target || names.size === 0) continue;
+    if (!Target || (names.size === 0 && !sleeps)) continue;
     const network = view.networks.get(Target) ?? view.networkByName(Target);
     if (network) aliases[network.id] = [...names].sort();
   }

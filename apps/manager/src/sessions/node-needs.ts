@@ -389,9 +389,11 @@ function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): s
   return [runsService(serviceId), ...(isOnHost ? [unconfined] : own)];
 }
 
-function reachOf({ endpoint, endpoints }: BalanceItem, isRouted: boolean): Reach {
+function reachOf({ endpoint, endpoints, aliases, sleepsAfterMs }: BalanceItem, isRouted: boolean): Reach {
   const isPublished = isRouted || endpoint.ports.some(({ PublishMode }) => PublishMode !== 'host');
   const networks = new Set(endpoint.virtualIps.map(({ networkId }) => networkId));
+  // A lookup must be able to wake a service that has neither tasks nor a virtual IP.
+  if (sleepsAfterMs !== undefined) for (const id of Object.keys(aliases)) networks.add(id as NetworkId);
   const entries = new Set<NetworkId>();
   for (const { networks: own } of endpoints) {
     for (const { networkId } of own) networks.add(networkId);

@@ -1,6 +1,14 @@
 /** Why a service is not as declared: its update, its tasks and its ports. Pure. */
-import { isJob, isWanted, type ClusterView, type PortConflict, type Service, type Task } from '#libs/model';
-import { lastRunOf, readCron } from '#libs/orchestrator';
+import {
+  isJob,
+  isWanted,
+  type ClusterView,
+  type PortConflict,
+  type ScheduleNote,
+  type Service,
+  type Task,
+} from '#libs/model';
+import { readCron } from '#libs/orchestrator';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../services/service.presenter.js';
@@ -50,7 +58,7 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
       ? [rolloutWaitCause(name, health.rolloutWait)]
       : rolloutCauses(service, suspects.length > 0)),
     ...(desired === 0 && health.abandoned === 0 && !health.isScheduled ? globalCauses(view, service) : []),
-    ...scheduleCauses(view, service, suspects.length > 0),
+    ...scheduleCauses(view, service, health.scheduleNotes),
     ...placementCauses(view, service),
   ];
   const runsToCompletion = isJob(service.spec) || health.isScheduled;
@@ -115,20 +123,16 @@ function portCauses(service: string, conflicts: readonly NodePortConflict[]): Ca
 
 function scheduleCauses(
   view: ClusterView,
-  { id, spec }: Readonly<Service>,
-  hasSuspects: boolean,
+  { spec }: Readonly<Service>,
+  notes: readonly ScheduleNote[] = [],
 ): CauseDto[] {
   const { error } = readCron(view, spec);
   if (error !== undefined) return [cause('schedule', `The service does not run on its schedule: ${error}`)];
-  const run = lastRunOf(view, id);
-  if (run?.state !== 'failed') return [];
-  const suggestions = [
-    suggest('See the earlier runs', `enxame cron history ${spec.Name}`),
-    suggest('Run the service again now', `enxame cron run --wait ${spec.Name}`),
-  ];
-  return [
-    cause('schedule', `Run ${run.number} failed${hasSuspects ? '.' : `: ${run.reason}`}`, { suggestions }),
-  ];
+  return notes.map(({ text, fixes }) =>
+    cause('schedule', `${text}.`, {
+      suggestions: fixes.map(({ purpose, command }) => suggest(purpose, command)),
+    }),
+  );
 }
 
 /** The services that `enxame.near` and `enxame.apart` name may have moved since the task was placed. */

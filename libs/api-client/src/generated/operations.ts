@@ -144,6 +144,8 @@ export interface CronJob {
   timezone?: string;
   overlap?: 'skip' | 'allow' | 'replace';
   nextAt?: string;
+  /** When the schedule was paused. A paused schedule has no next run */
+  pausedAt?: string;
   /** The number of runs in progress */
   running: number;
   /** The latest run that was not skipped */
@@ -951,6 +953,33 @@ export interface Operations {
     };
     line: ChangeBatch;
   };
+  /** Stop a scheduled service's runs in progress, record them as failed, and return them */
+  cancelCronRuns: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: CronRunList;
+  };
+  /** Pause a service's schedule. Runs in progress continue */
+  pauseCronJob: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: CronJob;
+  };
+  /** Resume a service's schedule from now on */
+  resumeCronJob: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: CronJob;
+  };
   /** List a scheduled service's runs, including skipped runs */
   listCronRuns: {
     request: {
@@ -1361,6 +1390,9 @@ export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
   watchChanges: ['GET', '/enxame/v1/changes'],
+  cancelCronRuns: ['POST', '/enxame/v1/cron/{service}/cancel'],
+  pauseCronJob: ['POST', '/enxame/v1/cron/{service}/pause'],
+  resumeCronJob: ['POST', '/enxame/v1/cron/{service}/resume'],
   listCronRuns: ['GET', '/enxame/v1/cron/{service}/runs'],
   runCronJob: ['POST', '/enxame/v1/cron/{service}/runs'],
   listCronTimes: ['GET', '/enxame/v1/cron/next'],

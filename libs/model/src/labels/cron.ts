@@ -1,5 +1,5 @@
 import { label, type LabelGroup } from './label.js';
-import { oneOf } from './values.js';
+import { duration, oneOf } from './values.js';
 
 export const overlapPolicies = ['skip', 'allow', 'replace'] as const;
 
@@ -27,6 +27,16 @@ export const cron = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.cron',
+    }),
+    timeoutMs: label({
+      name: 'enxame.cron.timeout',
+      summary: 'Stop a run that takes longer than this, and record it as failed.',
+      parse: duration({ min: '1s' }),
+      samples: ['30m', '15s'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.cron',
+      feature: 'cron-control',
     }),
     overlap: label({
       name: 'enxame.cron.overlap',

@@ -73,6 +73,17 @@ export const scale = {
       role: 'deployer',
       needs: 'enxame.scale.url',
     }),
+    warmUpMs: label({
+      name: 'enxame.scale.warm-up',
+      summary:
+        "How long a new task's CPU use is ignored once the task is running. If the service's health start period is longer than the default, that period is the default.",
+      parse: duration(),
+      default: '30s',
+      samples: ['2m', '0'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.scale',
+    }),
     downAfterMs: label({
       name: 'enxame.scale.down-after',
       summary: 'How long to wait after the load drops before removing replicas.',
@@ -86,7 +97,7 @@ export const scale = {
     idleMs: label({
       name: 'enxame.scale.idle',
       summary:
-        'How long the service keeps running after its last request. Applies only if the minimum in `enxame.scale` is 0.',
+        'How long the service keeps running after its last request or connection. Applies only if the minimum in `enxame.scale` is 0.',
       parse: duration({ min: '1s' }),
       default: '5m',
       samples: ['30m', '5s'],

@@ -1,4 +1,4 @@
-/** Cron expressions in the dialect of swarm-cronjob, which is that of robfig/cron v3 with optional seconds. */
+/** Cron expressions in the dialect of swarm-cronjob, which is that of robfig/cron v3 with optional seconds, and in that of crontab. */
 import { invalidArgument, parseDurationMs, suggestion } from '#libs/model';
 import { nextWallTime, type Calendar } from './calendar.js';
 import { TimeZone } from './time-zone.js';
@@ -9,8 +9,10 @@ interface FieldRule {
   name: string;
   min: number;
   max: number;
-  /** The first one stands for `min`. */
+  /** The first one stands for `min`. Each may be shortened to three letters or more. */
   words?: readonly string[];
+  /** Another number for `min`: Sunday is both 0 and 7. */
+  alias?: number;
 }
 
 const expressionLengthMax = 500;
@@ -21,8 +23,19 @@ const fieldRules: readonly FieldRule[] = [
   { name: 'minute', min: 0, max: 59 },
   { name: 'hour', min: 0, max: 23 },
   { name: 'day of month', min: 1, max: 31 },
-  { name: 'month', min: 1, max: 12, words: 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ') },
-  { name: 'day of week', min: 0, max: 6, words: 'sun mon tue wed thu fri sat'.split(' ') },
+  {
+    name: 'month',
+    min: 1,
+    max: 12,
+    words: 'january february march april may june july august september october november december'.split(' '),
+  },
+  {
+    name: 'day of week',
+    min: 0,
+    max: 6,
+    alias: 7,
+    words: 'sunday monday tuesday wednesday thursday friday saturday'.split(' '),
+  },
 ];
 
 const descriptors = new Map([
@@ -48,7 +61,11 @@ export function parseSchedule(text: string, defaultZone = 'UTC'): CronSchedule {
   const prefix = /^(?:CRON_)?TZ=(.*)$/.exec(words[0] ?? '')?.[1];
   if (prefix !== undefined) words.shift();
   const zone = TimeZone.named(prefix ?? defaultZone);
-  const [first = ''] = words;
+  const first = words[0]?.toLowerCase() ?? '';
+  if (first === '@reboot')
+    throw invalidArgument(
+      '@reboot is not supported, because a cluster does not boot as a whole. To run a job once, use --mode replicated-job without a schedule',
+    );
   if (first === '@every') return { zone, everyMs: parseInterval(words.slice(1).join(' ')) };
   if (!first.startsWith('@')) return { zone, calendar: parseCalendar(words) };
   const meaning = descriptors.get(first);
@@ -101,19 +118,22 @@ function parseField(text: string, rule: FieldRule): Set<number> {
     const step = Number(stepText ?? 1);
     const first = from === undefined ? rule.min : parseValue(from, rule);
     const isSingle = from !== undefined && stepText === undefined;
-    const last = to === undefined ? (isSingle ? first : rule.max) : parseValue(to, rule);
+    const end = to === undefined ? (isSingle ? first : Math.max(first, rule.max)) : parseValue(to, rule);
+    const last = end === rule.min && first > end ? (rule.alias ?? end) : end;
     if (step === 0) refuse(rule, part, 'the step must be at least 1');
     if (first > last) refuse(rule, part, 'a range cannot wrap around; use two ranges separated by a comma');
-    for (let value = first; value <= last; value += step) values.add(value);
+    for (let value = first; value <= last; value += step) values.add(value === rule.alias ? rule.min : value);
   }
   return values;
 }
 
 function parseValue(text: string, rule: FieldRule): number {
-  const { min, max, words = [] } = rule;
-  const value = /^\d+$/.test(text) ? Number(text) : min + words.indexOf(text.toLowerCase());
+  const { min, words = [] } = rule;
+  const max = rule.alias ?? rule.max;
+  const isMeant = (word: string): boolean => text.length >= 3 && word.startsWith(text.toLowerCase());
+  const value = /^\d+$/.test(text) ? Number(text) : min + words.findIndex(isMeant);
   if (value >= min && value <= max) return value;
-  const names = words.length === 0 ? '' : ` or from ${words[0]} to ${words.at(-1)}`;
+  const names = words.length === 0 ? '' : ` or from ${words[0]?.slice(0, 3)} to ${words.at(-1)?.slice(0, 3)}`;
   return refuse(rule, text, `it must be from ${min} to ${max}${names}`);
 }
 

@@ -54,10 +54,12 @@ export class RunHistory {
     return this.#add({ ...occasion, state: 'skipped', reason });
   }
 
-  end(run: Readonly<CronRun>, state: CronRun['state'], reason?: string): void {
+  end(run: Readonly<CronRun>, state: CronRun['state'], reason?: string): Readonly<CronRun> {
     const fields = reason === undefined ? { state } : { state, reason };
     this.changes.push(cronRuns.patch(run, fields));
-    this.runs[this.runs.indexOf(run)] = { ...run, ...fields };
+    const ended = { ...run, ...fields, updatedAtMs: this.#nowMs };
+    this.runs[this.runs.indexOf(run)] = ended;
+    return ended;
   }
 
   /** The last scheduled record stays in any case: it says which times have been handled. */

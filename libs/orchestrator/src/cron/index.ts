@@ -5,3 +5,6 @@ export { nextRunAtMs } from './plan-cron.js';
 export * from './tables.js';
 export { TimeZone } from './time-zone.js';
 export { formatInstant, listTimes, timesListedMax } from './times.js';
+export { pauseSchedule, resumeSchedule } from './pause.js';
+export { hasLostSchedule, restsBetweenRuns } from './removed-schedule.js';
+export { whyStuck } from './stuck-runs.js';

@@ -23,6 +23,7 @@ export interface CronJob {
   expression: string;
   schedule: CronSchedule;
   overlap: (typeof overlapPolicies)[number];
+  timeoutMs?: number;
   size: CronRun['size'];
 }
 
@@ -63,13 +64,14 @@ function attempt(read: () => CronJob | undefined): Reading {
 }
 
 function ownJob(spec: ServiceSpec): CronJob {
-  const { schedule: expression = '', overlap, error } = settingsOf(spec).cron;
+  const { schedule: expression = '', overlap, timeoutMs, error } = settingsOf(spec).cron;
   if (error !== undefined) throw invalidArgument(error);
   const zone = readLabel(spec, labels.timezone.name, (text) => TimeZone.named(text).name);
   return {
     expression,
     schedule: readLabel(spec, labels.schedule.name, (text) => parseSchedule(text, zone))!,
     overlap,
+    timeoutMs,
     size: sizeOf(spec, Math.max(1, spec.Mode?.Replicated?.Replicas ?? 1)),
   };
 }

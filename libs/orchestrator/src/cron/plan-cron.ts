@@ -3,6 +3,7 @@
  * spec that they began with. A record reaches the store no later than its tasks, and a run without tasks gets them in the next pass.
  */
 import {
+  formatDuration,
   isWanted,
   managersWithout,
   taskHistoryRetentionDefault,
@@ -18,8 +19,10 @@ import { ServiceBoard, type RunOfBoard } from '../service-board.js';
 import { hasEnded, isDone, isLive, isUnplaceable } from '../task-predicates.js';
 import { RunHistory, runsKeptMax } from './history.js';
 import { readCron, type CronJob } from './labels.js';
+import { hasLostSchedule, removalMark } from './removed-schedule.js';
 import {
   cronFeature,
+  cronPauses,
   cronRuns,
   cronStarts,
   runId,
@@ -37,33 +40,54 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   const { job } = readCron(input.view, service.spec);
   const boards = new RunBoards(board, allTasks);
   if (job === undefined) {
-    board.write(forgetRuns(input.view, service.id));
     for (const run of boards.all()) for (const task of run.tasks()) run.desire(task, 'remove');
-    return false;
+    const staysStopped = hasLostSchedule(input.view, service);
+    board.write(staysStopped ? markRemoval(input.view, service) : forgetRuns(input.view, service.id));
+    if (!staysStopped) return false;
   }
   // Tasks and an update from before the service had a schedule.
   for (const task of board.tasks()) board.desire(task, 'remove');
   if (service.updateStatus ?? service.rollout ?? service.traffic)
     board.patchService({ updateStatus: undefined, rollout: undefined, traffic: undefined });
-  if (managersWithout(input.view, cronFeature).length > 0) return true;
+  if (job === undefined || managersWithout(input.view, cronFeature).length > 0) return true;
 
   const history = new RunHistory(input, service, job);
   for (const run of history.running) continueRun(history, run, boards.of(run));
+  endOverdueRuns(board, history, job);
   const start = startOf(input.view, service, job);
   if (start.change !== undefined) board.write([start.change]);
-  startDueRun(board, { job, history, boards }, handledUntilMs(start.sinceMs, history.runs));
-  board.wakeAt(nextTime(job.schedule, handledUntilMs(start.sinceMs, history.runs)));
+  if (cronPauses.rows(input.view).get(service.id) === undefined) {
+    startDueRun(board, { job, history, boards }, handledUntilMs(start.sinceMs, history.runs));
+    board.wakeAt(nextTime(job.schedule, handledUntilMs(start.sinceMs, history.runs)));
+  }
+  if (job.timeoutMs !== undefined)
+    for (const run of history.running) board.wakeAt(run.createdAtMs + job.timeoutMs);
   retireTasks(input.view, history, boards);
   history.trim();
   board.write(history.changes);
   return true;
 }
 
-/** For a service that was removed or has lost its schedule. */
+/** For a service that was removed, or is an ordinary service again. */
 export function forgetRuns(view: ClusterView, id: ServiceId): Change[] {
-  if (cronRuns.rows(view).size + cronStarts.rows(view).size === 0) return [];
+  if (cronRuns.rows(view).size + cronStarts.rows(view).size + cronPauses.rows(view).size === 0) return [];
   const changes = runsOf(view, id).map((run) => cronRuns.delete(run.id));
-  return cronStarts.rows(view).get(id) === undefined ? changes : [...changes, cronStarts.delete(id)];
+  for (const table of [cronStarts, cronPauses])
+    if (table.rows(view).get(id) !== undefined) changes.push(table.delete(id));
+  return changes;
+}
+
+function markRemoval(view: ClusterView, service: Readonly<Service>): Change[] {
+  const [start, schedule] = [cronStarts.rows(view).get(service.id)!, removalMark(service)];
+  const changes = forgetRuns(view, service.id).filter(({ table }) => table !== cronStarts.name);
+  return start.schedule === schedule ? changes : [...changes, cronStarts.patch(start, { schedule })];
+}
+
+function endOverdueRuns({ input }: ServiceBoard, history: RunHistory, { timeoutMs }: CronJob): void {
+  if (timeoutMs === undefined) return;
+  for (const run of history.running)
+    if (input.nowMs >= run.createdAtMs + timeoutMs)
+      history.end(run, 'failed', `timed out after ${formatDuration(timeoutMs)}`);
 }
 
 export function nextRunAtMs(view: ClusterView, service: Readonly<Service>, job: CronJob): number {

@@ -19,7 +19,7 @@ export interface CronRun extends ObjectMeta {
   number: number;
   trigger: (typeof runTriggers)[number];
   scheduledAtMs: number;
-  /** Writer: the leader, and the API when a manual run replaces this one. Only `running` changes. */
+  /** Writer: the leader, and the API when the run is cancelled or a manual run replaces it. Only `running` changes. */
   state: (typeof runStates)[number];
   reason?: string;
   /** Of a replicated service, as it was when the run began. */
@@ -56,15 +56,27 @@ export function lastRunOf(view: ClusterView, id: ServiceId): Readonly<CronRun> |
   return runsOf(view, id).findLast(({ state }) => state !== 'skipped');
 }
 
-/** Since when a service has had its schedule: earlier times were not missed. Writer: the leader. */
+/** Since when a service has had its schedule: earlier times were not missed. Writer: the leader, and the API on resuming. */
 export interface CronStart extends ObjectMeta {
   id: ServiceId;
-  /** The expression with its time zone. */
+  /** The expression with its time zone, or `removalMark` once the schedule has been removed. */
   schedule: string;
   sinceMs: number;
 }
 
 export const cronStarts = new FeatureTable<CronStart>({ name: 'cron/start' });
+
+/** Exists while a service's schedule is paused. It is no part of the spec, so a deployment does not end the pause. Writer: user. */
+export interface CronPause extends ObjectMeta {
+  id: ServiceId;
+  service: string;
+  author: string;
+}
+
+export const cronPauses = new FeatureTable<CronPause>({
+  name: 'cron-control/pause',
+  events: { type: 'cron', attributes: ({ service, author }) => ({ name: service, 'paused.by': author }) },
+});
 
 /** Exists while the cluster reads swarm-cronjob's labels. Writer: user. */
 export interface SwarmCronjobSetting extends ObjectMeta {

@@ -1,17 +1,27 @@
-/** A time zone's offsets from UTC, from the database that Node.js has built in. */
-import { invalidArgument, suggestion } from '#libs/model';
+/** A time zone's offsets from UTC, from the machine's database. The copy in Node.js, which is never updated, is the fallback. */
+import { invalidArgument, remembered, suggestion } from '#libs/model';
+import { parseZoneFile } from './zone-file.js';
 
 /** Clocks change only at whole quarters of an hour. */
 const quarterMs = 15 * 60_000;
 const offsetsKeptMax = 1000;
 /** By lower-case name. Creating a formatter takes a millisecond, and there are only a few hundred zones. */
 const zones = new Map<string, TimeZone>();
+const parsed = remembered((file: Buffer) => ({ offsets: parseZoneFile(file) }));
+let readFile: (name: string) => Buffer | undefined = () => undefined;
 
 export class TimeZone {
   readonly name: string;
   /** Absent for UTC, so that the database is loaded only when somebody needs it. */
   readonly #format: Intl.DateTimeFormat | undefined;
   readonly #offsetsMs = new Map<number, number>();
+  /** The name as the database spells it. */
+  readonly #fileName: string = 'UTC';
+
+  /** Call once when a program starts. `read` is called often, and should return the same buffer until the file may have changed. */
+  static useDatabase(read: typeof readFile): void {
+    readFile = read;
+  }
 
   /** Throws `invalid-argument` for a name that is not in the IANA database. */
   static named(name: string): TimeZone {
@@ -25,6 +35,7 @@ export class TimeZone {
     if (name === 'UTC') return;
     try {
       this.#format = new Intl.DateTimeFormat('en-US', { timeZone: name, timeZoneName: 'longOffset' });
+      this.#fileName = this.#format.resolvedOptions().timeZone;
     } catch {
       const nearest = suggestion(name, Intl.supportedValuesOf('timeZone'), { isCaseSensitive: false });
       throw invalidArgument(
@@ -36,6 +47,9 @@ export class TimeZone {
   /** What to add to an instant to get the zone's wall time. */
   offsetMs(atMs: number): number {
     if (this.#format === undefined) return 0;
+    const file = readFile(this.name) ?? readFile(this.#fileName);
+    const offsets = file && parsed(file).offsets;
+    if (offsets !== undefined) return offsets(atMs);
     const quarter = Math.floor(atMs / quarterMs);
     let offsetMs = this.#offsetsMs.get(quarter);
     if (offsetMs === undefined) {

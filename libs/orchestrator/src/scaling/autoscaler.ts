@@ -6,12 +6,14 @@ import {
   serviceLabels,
   trafficPeriodsMs,
   wantedReplicas,
+  type CallReport,
   type Change,
   type ClusterView,
   type NodeId,
   type Service,
   type ServiceId,
   type ServiceSpec,
+  type Task,
   type TaskId,
   type TaskLoad,
   type TrafficReport,
@@ -20,6 +22,7 @@ import { isRolloutActive } from '../rollout-status.js';
 import { withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
 import { scaleSettingsOf, type ScaleSettings } from './settings.js';
+import type { Tasks } from './task-metrics.js';
 
 export interface Gateways {
   /** The newest report of each gateway that still reports. */
@@ -59,6 +62,18 @@ export class Autoscaler {
     });
   }
 
+  /** The same for lookups and connections from other containers. */
+  noteCalls(view: ClusterView, report: CallReport, nowMs: number): Change[] {
+    return Object.entries(report).flatMap(([id, state]) => {
+      const service = view.services.get(id);
+      if (service === undefined || scaleRangeOf(service.spec) === undefined) return [];
+      this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
+      return state === 'waiting' && wantedReplicas(service) === 0
+        ? [scaleTo(service, 1, 'a container is calling the service', nowMs)]
+        : [];
+    });
+  }
+
   /** Call every `scalePeriodMs`. Each change is for one service and stands alone. */
   plan(view: ClusterView, gateways: Gateways, nowMs: number): Change[] {
     this.#follow(view, nowMs);
@@ -66,7 +81,11 @@ export class Autoscaler {
     if (this.#scaled.size === 0) return [];
     const reports = gateways.latestReports();
     const open = openRequestsOf(reports);
-    const trafficGap = trafficGapOf(view, gateways.silentGateways(), reports);
+    const trafficGap = trafficGapOf(view, gateways.silentGateways());
+    const noGateway = reports.length === 0 ? 'no gateway is reporting' : undefined;
+    const allReportCalls = [...view.nodes.all()].every(
+      ({ status, description }) => status.state === 'down' || description.features?.includes('waking'),
+    );
     const changes: Change[] = [];
     for (const [id, scaled] of this.#scaled) {
       const service = view.services.get(id)!;
@@ -75,15 +94,19 @@ export class Autoscaler {
       const running = view
         .tasksOfService(id)
         .filter((task) => isWanted(task) && task.status.state === 'running');
+      const { isCallable, warmUpMs } = scaled.settings;
+      // A node of an earlier version neither reports its containers' calls nor wakes a service for them.
+      if (isCallable && !allReportCalls) scaled.scaler.noteActivity(nowMs);
       const verdict = scaled.scaler.decide({
         nowMs,
         settings: scaled.settings,
         replicas,
-        loads: running.map((task) => this.#loads.get(task.id)?.load ?? {}),
+        loads: running.map((task) => this.#loadOf(task, warmUpMs, nowMs)),
         scaledAtMs: last?.atMs ?? 0,
         isRollingOut: isRolloutActive(service),
         openRequests: open.get(id) ?? 0,
-        trafficGap,
+        // A cluster without routes runs no gateway.
+        trafficGap: trafficGap ?? (isCallable ? undefined : noGateway),
       });
       scaled.verdict = verdict;
       if (verdict.replicas !== replicas)
@@ -105,6 +128,13 @@ export class Autoscaler {
   /** The latest decision about a service, including one to change nothing. */
   verdictOf(id: ServiceId): Verdict | undefined {
     return this.#scaled.get(id)?.verdict;
+  }
+
+  #loadOf(task: Readonly<Task>, warmUpMs: number, nowMs: number): Tasks['loads'][number] {
+    const { load, atMs = nowMs } = this.#loads.get(task.id) ?? {};
+    // A sample covers the period before it. A running task was last written when it started, by the managers' clock.
+    const ageMs = atMs - loadPeriodMs - task.updatedAtMs;
+    return { ...load, isWarmingUp: warmUpMs > 0 && ageMs < warmUpMs };
   }
 
   #follow({ services }: ClusterView, nowMs: number): void {
@@ -135,15 +165,10 @@ function openRequestsOf(reports: readonly TrafficReport[]): Map<string, number> 
   return sums;
 }
 
-function trafficGapOf(
-  view: ClusterView,
-  silent: readonly NodeId[],
-  reports: readonly TrafficReport[],
-): string | undefined {
+function trafficGapOf(view: ClusterView, silent: readonly NodeId[]): string | undefined {
   const [first] = silent;
   if (first !== undefined)
     return `the gateway on ${view.nodes.get(first)?.description.hostname ?? first} is not reporting`;
-  if (reports.length === 0) return 'no gateway is reporting';
   for (const { status, description } of view.nodes.all())
     if (status.state === 'unknown') return `node ${description.hostname} has not connected to the leader yet`;
   return undefined;

@@ -1,5 +1,6 @@
 /** The labels `enxame.scale*`. Pure. */
 import {
+  bridgeNetwork,
   hostNetwork,
   scaleRangeOf,
   serviceLabels,
@@ -23,6 +24,9 @@ export interface ScaleSettings {
   url: LoadRequestItem['url'];
   downAfterMs: number;
   idleMs: number;
+  warmUpMs: number;
+  /** Other containers can call the service, because it is attached to a network of the cluster. */
+  isCallable: boolean;
 }
 
 const labels = serviceLabels.scale;
@@ -39,7 +43,26 @@ export function scaleSettingsOf(spec: ServiceSpec): ScaleSettings | undefined {
     cpuMillicores: (reserved?.NanoCPUs || limit?.NanoCPUs || 1e9) / 1e6,
     memoryBytes: reserved?.MemoryBytes || limit?.MemoryBytes || 0,
   };
-  return { range, targets, full, url, downAfterMs, idleMs };
+  return {
+    range,
+    targets,
+    full,
+    url,
+    downAfterMs,
+    idleMs,
+    warmUpMs: warmUpMsOf(spec),
+    isCallable: isCallable(spec),
+  };
+}
+
+function warmUpMsOf(spec: ServiceSpec): number {
+  const { warmUpMs } = settingsOf(spec).scale;
+  const startPeriodMs = (spec.TaskTemplate.ContainerSpec?.Healthcheck?.StartPeriod ?? 0) / 1e6;
+  return labels.warmUpMs.isSetOn(spec) ? warmUpMs : Math.max(warmUpMs, startPeriodMs);
+}
+
+function isCallable({ TaskTemplate: { Networks = [] } }: ServiceSpec): boolean {
+  return Networks.some(({ Target }) => Target !== hostNetwork && Target !== bridgeNetwork);
 }
 
 export function* scaleRule({ spec }: RuleInput): Objections {

@@ -19,7 +19,7 @@ export interface Tasks {
   /** The replica count now. */
   replicas: number;
   /** One for each running task; empty if its node has not reported lately. */
-  loads: readonly TaskLoad[];
+  loads: readonly (TaskLoad & { isWarmingUp?: boolean })[];
 }
 
 const tolerance = 0.1;
@@ -31,7 +31,7 @@ export function readTaskMetric(
   { replicas, loads }: Tasks,
 ): Reading {
   const field = ({ cpu: 'cpuMillicores', memory: 'memoryBytes', url: 'value' } as const)[metric];
-  const values = loads.flatMap((load) => load[field] ?? []);
+  const values = loads.flatMap((load) => (metric === 'cpu' && load.isWarmingUp ? [] : (load[field] ?? [])));
   const base = { metric, target, ...missingOf(metric, loads, values.length) };
   if (values.length === 0) return { ...base, replicas, text: `no ${metric} samples` };
   if (field === 'value') {
@@ -54,9 +54,11 @@ function replicasFor(ratio: number, measured: number, replicas: number): number 
   return (ratio * measured) / replicas > 1 + tolerance ? roundedUp(ratio * measured) : replicas;
 }
 
-function missingOf(metric: ScaleMetric, loads: readonly TaskLoad[], samples: number): { missing?: string } {
+function missingOf(metric: ScaleMetric, loads: Tasks['loads'], samples: number): { missing?: string } {
   if (loads.length === 0) return { missing: 'no task is running' };
   if (samples === loads.length) return {};
+  const warming = metric === 'cpu' ? loads.filter((load) => load.isWarmingUp).length : 0;
+  if (warming > 0) return { missing: `${warming} of ${loads.length} tasks are warming up` };
   const problem = metric === 'url' ? loads.find((load) => load.problem !== undefined)?.problem : undefined;
   const missing = `no ${metric} sample from ${loads.length - samples} of ${loads.length} tasks`;
   return { missing: problem === undefined ? missing : `${missing}: ${problem}` };

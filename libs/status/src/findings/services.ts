@@ -7,11 +7,21 @@ import { advice, because, problem, type Found } from './finding.js';
 export function serviceStates({ services }: ClusterFacts): Found[] {
   return services.flatMap((service) => {
     const what = service.isJob ? jobProblem(service) : serviceProblem(service);
-    if (what === undefined) return [];
+    if (what === undefined) return scheduleFindings(service);
     const details = (service.health?.tasks ?? []).flatMap(taskLines);
     const found = { ...problem(what, ...commandsFor(service)), service: service.name };
     return [{ ...found, ...(details.length === 0 ? {} : { details }) }];
   });
+}
+
+function scheduleFindings({ name, health }: ServiceFacts): Found[] {
+  return (health?.scheduleNotes ?? []).map(({ kind, text, fixes }) => ({
+    ...(kind === 'stopped' ? advice : problem)(
+      `Job ${name} ${kind === 'stopped' ? 'does not run' : 'needs attention'}. ${text}.`,
+      ...fixes.map(({ command }) => command),
+    ),
+    service: name,
+  }));
 }
 
 export function replicasOnOneNode({ services }: ClusterFacts): Found[] {

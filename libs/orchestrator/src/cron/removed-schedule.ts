@@ -1,0 +1,23 @@
+/** A job whose schedule is removed stays stopped until its task template or its count changes. Otherwise it would run over and over. */
+import type { ClusterView, Service } from '#libs/model';
+import { readCron } from './labels.js';
+import { cronStarts } from './tables.js';
+
+const prefix = 'removed ';
+
+export function removalMark({ revisionId, spec }: Readonly<Service>): string {
+  return `${prefix}${revisionId} ${spec.Mode?.Replicated?.Replicas ?? 0}`;
+}
+
+export function hasLostSchedule(view: ClusterView, service: Readonly<Service>): boolean {
+  const start = cronStarts.rows(view).get(service.id);
+  if (start === undefined || readCron(view, service.spec).job !== undefined) return false;
+  if (start.schedule.startsWith(prefix)) return start.schedule === removalMark(service);
+  // Rolling back the update that added the schedule brings back the service that ran before.
+  return service.updateStatus?.state !== 'rollback_started';
+}
+
+/** True if the service has tasks only during runs, so that nobody should wait for its replicas. */
+export function restsBetweenRuns(view: ClusterView, service: Readonly<Service>): boolean {
+  return readCron(view, service.spec).job !== undefined || hasLostSchedule(view, service);
+}
