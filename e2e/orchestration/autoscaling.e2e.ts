@@ -148,6 +148,10 @@ describe('autoscaling and start order', function () {
       await inspect('queue', '{{.Spec.Mode.Replicated.Replicas}} [{{index .Spec.Labels "team"}}]'),
     ).to.equal('4 []');
     expect((await autoscalingOf(cluster, 'queue')).decisions[0]?.reason).to.equal('set by hand');
+    // The count that the service was created with.
+    await cluster.docker(['service', 'scale', '--detach', 'queue=1']);
+    const { decisions } = await autoscalingOf(cluster, 'queue');
+    expect(decisions.find(({ reason }) => reason === 'set by hand')?.to).to.equal(1);
   });
 
   it('starts a service after its dependencies, also when all nodes start again', async () => {

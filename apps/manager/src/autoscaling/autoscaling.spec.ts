@@ -71,6 +71,28 @@ describe('autoscaling in the API', () => {
     ]);
   });
 
+  it('does what `docker service scale` asks, or says why not', async () => {
+    const send = async (change: Partial<ServiceSpec>): Promise<string> => {
+      const { Spec, Version } = await inspect();
+      const { body } = await api.call('POST', `/services/web/update?version=${Version.Index}`, {
+        ...Spec,
+        ...change,
+      });
+      return `${(await inspect()).Spec.Mode?.Replicated?.Replicas} ${(body as { Warnings?: string[] }).Warnings?.join() ?? 'silently'}`;
+    };
+    const scale = (Replicas: number) => send({ Mode: { Replicated: { Replicas } } });
+    await create(specOf(Labels));
+    expect(await scale(50)).to.equal(
+      '20 service web was scaled to 20 instead of 50, because of its label enxame.scale=2..20',
+    );
+    expect(await scale(3)).to.equal('3 silently');
+    expect(await send({ Labels: { 'enxame.cron': '@daily' } })).to.equal('3 silently');
+    expect(await scale(0))
+      .to.contain('each run will have 1 task.')
+      .and.contain('enxame cron pause web');
+    expect(await send({ Labels: {} })).to.contain('stays stopped, because its schedule was removed');
+  });
+
   it('starts a service for a held request, and ignores malformed load reports', async () => {
     await create(specOf({ ...routed, 'enxame.scale': '0..3' }, 0));
     const { id } = api.store.view().serviceByName('web')!;

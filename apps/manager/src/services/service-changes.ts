@@ -23,6 +23,7 @@ import { routeClaimChanges } from '../gateway/cluster-routes.js';
 import { payloadGuards } from './payload-references.js';
 import { authorOf, hasRole, requireInScope, type Access } from '../api/routing/index.js';
 import { admit, type Admission } from './admission/admit.js';
+import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { inheritedLogin } from './registry-login.js';
 
 /** Tasks changed in one transaction: a log entry has a size limit, and the leader's loops do the rest. */
@@ -88,7 +89,9 @@ export function planUpdate(
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   // Scaling and restarting must not replace the login.
   const { auth, isAuthFromPrevious }: Partial<UpdateOptions> = hasRole(access, 'deployer') ? options : {};
-  const count = splitUpdate(service, admission.spec, { version: options.version, nowMs });
+  const isScaling = isScaleCommand(service, sent);
+  admission.warnings.push(...countWarnings(view, service, admission.spec, isScaling));
+  const count = splitUpdate(service, admission.spec, { version: options.version, nowMs, isScaling });
   if (count.countOnly !== undefined && auth === undefined) return { ...admission, changes: count.countOnly };
   const { spec } = count;
   // A job runs again for every update, and its runs are told apart by their revisions.

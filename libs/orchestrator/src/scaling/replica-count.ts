@@ -38,12 +38,13 @@ export interface SplitUpdate {
 
 /**
  * Separates an update into spec and count. Clients send a count with every update: the docker CLI the one it was shown, a stack the
- * one in its file. Only a count that is neither of these is a request to scale. `version` is the one that the client read.
+ * one in its file. Only a count that is neither of these is a request to scale, unless `isScaling` says that the client is no stack.
+ * `version` is the one that the client read.
  */
 export function splitUpdate(
   service: Readonly<Service>,
   sent: ServiceSpec,
-  { version, nowMs }: { version: number; nowMs: number },
+  { version, nowMs, isScaling }: { version: number; nowMs: number; isScaling?: boolean },
 ): SplitUpdate {
   const patch = (scaleDecisions: ScaleDecision[] | undefined) =>
     ({ op: 'patch', table: 'services', id: service.id, fields: { scaleDecisions } }) as const;
@@ -53,7 +54,9 @@ export function splitUpdate(
     return { spec: sent, countChanges: service.scaleDecisions === undefined ? [] : [patch(undefined)] };
   const declared = service.spec.Mode?.Replicated?.Replicas;
   const shownEarlier = version < service.version ? service.scaleDecisions?.at(-1)?.from : undefined;
-  const isRequest = ![declared, wantedReplicas(service), shownEarlier].includes(count);
+  const isRequest = ![isScaling ? undefined : declared, wantedReplicas(service), shownEarlier].includes(
+    count,
+  );
   const to = withinRange(range, count);
   const reason =
     to === count
