@@ -79,6 +79,14 @@ describe('the gateway', function () {
       .and.match(/^CapEff:\s+0+$/m);
   });
 
+  it("answers a load balancer's health check, and shows browsers an error page", async () => {
+    expect((await gateway.until('http://10.0.0.1/.well-known/enxame/health')).body).to.equal('ok\n');
+    const { body } = await gateway.until('https://unrouted.localhost/', 404, {
+      headers: { accept: 'text/html' },
+    });
+    expect(body).to.include('There is no site at this address');
+  });
+
   it('reaches tasks on an internal overlay and on the host network of another node', async () => {
     await cluster.docker(['network', 'create', '--driver', 'overlay', '--internal', 'private']);
     const onThird = ['--constraint', 'node.hostname==node-3'];

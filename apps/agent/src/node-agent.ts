@@ -300,10 +300,13 @@ export class NodeAgent {
     const { log } = this.#options;
     log('info', 'the machine is shutting down; stopping all containers', { reason });
     const { member } = this.#swarm;
+    // Containers do not wait for the load balancer: a cloud may cut the power soon, and their data comes first.
+    const announced = this.#gateway.announceShutdown();
     await member
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
     await this.#stopContainers(Infinity);
+    await announced;
     // The leader declares the node down right away, instead of waiting for its heartbeats.
     await member?.leave();
     await this.#end({ stopContainers: true });

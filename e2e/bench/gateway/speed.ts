@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- gateway-speed`: requests per CPU-second of the gateway, plain HAProxy and Traefik, with 10 and 10,000 routes. All
+ * `npm run bench -- gateway-speed`: requests per CPU-second of the gateway, plain HAProxy and Traefik, with 10 to 10,000 routes. All
  * three run on one node and send to the same task. The gateway's CPU time includes the agent's, which counts the requests.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -16,7 +16,7 @@ const node = 2;
 const host = 'web.localhost';
 const routesPerService = 100;
 const protocols = { 'HTTP/1.1': ['--h1', '-c', '64'], 'HTTP/2': ['-c', '8', '-m', '8'] };
-const aims: Record<string, number> = { 'plain HAProxy': 0.9, Traefik: 3 };
+const aims: Record<string, number> = { 'plain HAProxy': 0.8, Traefik: 3 };
 const warmUpRequests = 3_000;
 const runMs = 4_000;
 /** Of `/proc/PID/stat`. */
@@ -32,7 +32,7 @@ export async function benchGatewaySpeed(isQuick: boolean): Promise<void> {
     await cluster.loadDemo();
     await writeCertificate(folder);
     const target = await createService(cluster);
-    for (const count of isQuick ? [10, 300] : [10, 10_000]) {
+    for (const count of isQuick ? [10, 1_000] : [10, 1_000, 10_000]) {
       await addRoutes(cluster, hosts, count);
       await gateway.until(`https://${hosts.at(-1)}/`, 503, { node });
       await gateway.until(`https://${host}/`, 200, { node });

@@ -59,6 +59,8 @@ export interface ForwardAuth {
   responseHeaders: string[];
   /** The same, for all headers whose names start with this. All these names are in lower case. */
   responseHeaderPrefix?: string;
+  /** The names of the cookies of a 2xx answer that are passed on to the client, such as a renewed session. */
+  responseCookies?: string[];
   skipsTlsVerification: boolean;
 }
 
@@ -210,7 +212,7 @@ export interface GatewayHost {
   source?: string;
   /** HAProxy's `crt-list`. Its owner writes it, with the default certificate in the first line. */
   certificateList: string;
-  /** A unix socket that gets plain HTTP requests below `/.well-known/acme-challenge/` for `challengedNames`. */
+  /** A unix socket that gets the requests below `/.well-known/acme-challenge/` for `challengedNames`. */
   httpChallengeSocket?: string;
   /** A unix socket that gets TLS connections that offer `acme-tls/1`. It costs a quarter of the HTTPS throughput. */
   tlsChallengeSocket?: string;
@@ -226,6 +228,8 @@ export interface GatewayInput {
   certifiedNames: ReadonlySet<string>;
   /** Host names with an open HTTP-01 challenge. For all others, a service may answer challenges itself. */
   challengedNames: ReadonlySet<string>;
+  /** The health path fails. Routes are served as usual. */
+  isShuttingDown?: boolean | undefined;
 }
 
 /** Added with `add server BACKEND/NAME ADDRESS OPTIONS`. Until the next reload, one name means one address and options. */
@@ -272,12 +276,16 @@ export type Question =
 
 /** Without a verdict, the request fails with 503. A refused basic auth needs only `status: 401`: HAProxy writes the answer. */
 export type Verdict =
-  | { isAllowed: true; requestHeaders?: [string, string][] }
+  | { isAllowed: true; requestHeaders?: [string, string][]; cookies?: string[] }
   | { isAllowed: false; status: number; headers?: [string, string][]; body?: Uint8Array };
 
-/** One line of HAProxy's log, which it sends to `gatewayFiles.logSocket` when a request has ended. */
+/** From HAProxy's log, which sends a line to `gatewayFiles.logSocket` when a request has ended. */
 export interface RequestRecord {
+  /** The number of requests that the record stands for: 1 for a failure or a retry. The bytes are their sum. */
+  count: number;
   scheme: Scheme;
+  /** The request was for the gateway's health path. */
+  isHealthCheck?: true;
   /** Absent: no open route matched. */
   route?: string;
   serviceId?: ServiceId;

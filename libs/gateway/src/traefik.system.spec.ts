@@ -99,6 +99,21 @@ describe("Traefik's labels, in a real HAProxy", () => {
     await expectOutcome('http://a.test/', '503', { headers: { cookie: 'a=1' } });
   });
 
+  it("adds a forward auth's renewed cookies to the response, after the task's own", async () => {
+    const labels = {
+      'm.forwardauth.address': 'http://sso',
+      'm.forwardauth.addAuthCookiesToResponse': 'Session, b',
+    };
+    await gateway.serve({ services: { sso: {}, ...routed('web', 'Host(`a.test`)', labels) } });
+    expect([...gateway.state!.checks.values()][0]).to.deep.include({ responseCookies: ['Session', 'b'] });
+    const cookies = ['Session=%[src]; Expires=Fri, 01 Jan 2100 00:00:00 GMT', 'b=2'];
+    gateway.judge = () => ({ isAllowed: true, cookies });
+    gateway.intercept = (_seen, _request, response) => (response.setHeader('set-cookie', 'b=1'), false);
+    const { headers } = await gateway.send('http://a.test/');
+    gateway.intercept = () => false;
+    expect(headers['set-cookie']).to.deep.equal(['b=1', ...cookies]);
+  });
+
   it('refills a rate limit, and says when to come back', async () => {
     await gateway.serve({
       services: {

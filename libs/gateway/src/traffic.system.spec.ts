@@ -3,10 +3,11 @@ import { once } from 'node:events';
 import { createServer as createHttpServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2';
 import { connect, createServer } from 'node:net';
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { WebSocket, WebSocketServer } from 'ws';
-import { renderGateway, type DesiredState } from './index.js';
+import { healthPath, renderGateway, type DesiredState } from './index.js';
 import { TestGateway, type Answer, type Sent } from './testing/test-gateway.js';
 
 const web = { 'enxame.http': 'a.test' };
@@ -72,6 +73,67 @@ describe('traffic through a real HAProxy', () => {
     ];
     expect(String(await once(events, 'data'))).to.equal('data: 1\n\n');
     events.destroy();
+  });
+
+  it('keeps a paused download and a quiet stream for longer than an idle connection', async () => {
+    await gateway.serve({ services: { web } }, (file) => file.replaceAll(' 180s', ' 500ms'));
+    const download = Buffer.alloc(2 ** 20);
+    gateway.intercept = ({ url }, request, response) =>
+      Boolean(url === '/echo' ? request.pipe(response) : response.end(download));
+    const session = connectHttp2(`https://${gateway.address}:${gateway.ports.https}`, {
+      rejectUnauthorized: false,
+      servername: 'a.test',
+    });
+    try {
+      const paused = session.request({ ':authority': 'a.test' });
+      const quiet = session.request({ ':authority': 'a.test', ':method': 'POST', ':path': '/echo' });
+      quiet.write('a');
+      await Promise.all([once(paused, 'response'), once(quiet, 'response')]);
+      await sleep(1_500);
+      const [downloaded, echoed] = await Promise.all([buffer(paused), text(quiet.end('b'))]);
+      expect([downloaded.length, echoed]).to.deep.equal([download.length, 'ab']);
+    } finally {
+      session.destroy();
+    }
+  });
+
+  it('shows browsers a page for its own errors', async () => {
+    await gateway.serve({
+      services: {
+        web,
+        deaf: { 'enxame.http': 'deaf.test', 'enxame.http.port': '1' },
+        idle: { 'enxame.http': 'idle.test' },
+        asleep: { 'enxame.http': 'asleep.test', 'enxame.scale': '0..1' },
+      },
+      tasks: { idle: [], asleep: [] },
+    });
+    gateway.intercept = (_, request) => request.socket.destroy().destroyed;
+    gateway.judge = () => ({ isAllowed: false, status: 503 });
+    for (const [name, expected] of Object.entries({
+      unknown: 404,
+      a: 502,
+      deaf: 502,
+      idle: 503,
+      asleep: 503,
+    })) {
+      const { status, headers, body } = await gateway.send(`https://${name}.test/`, {
+        headers: { accept: 'text/html,*/*' },
+      });
+      expect([status, headers['content-type']], name).to.deep.equal([expected, 'text/html; charset=utf-8']);
+      expect(body).to.include(`<title>${expected} `);
+    }
+    expect((await gateway.send('https://unknown.test/')).body).to.equal('404 page not found\n');
+  });
+
+  it('answers the health path itself, for any host name or none', async () => {
+    const any = { 'traefik.enable': 'true', 'traefik.http.routers.any.rule': 'PathPrefix(`/`)' };
+    await gateway.serve({ services: { web, any }, certified: ['a.test'] });
+    for (const origin of ['http://a.test', 'https://a.test', 'http://10.0.0.1'])
+      expect(await gateway.send(origin + healthPath)).to.include({ status: 200, body: 'ok\n' });
+    const socket = connect(gateway.ports.http, gateway.address);
+    socket.write(`GET ${healthPath} HTTP/1.0\r\n\r\n`);
+    expect(await text(socket)).to.match(/^HTTP\S+ 200 .*ok\n$/s);
+    expect((await gateway.logged(4)).at(-1)).to.include({ isHealthCheck: true });
   });
 
   it('prefers the task with the fewest open requests', async () => {
@@ -256,8 +318,10 @@ describe('traffic through a real HAProxy', () => {
       certified: ['a.test'],
       challenged: ['a.test'],
     });
-    expect((await gateway.send('http://a.test/.well-known/acme-challenge/x')).body).to.equal('token');
-    expect((await gateway.send('http://b.test/.well-known/acme-challenge/x')).body).to.equal('ok');
+    for (const scheme of ['http', 'https']) {
+      expect((await gateway.send(`${scheme}://a.test/.well-known/acme-challenge/x`)).body).to.equal('token');
+      expect((await gateway.send(`${scheme}://b.test/.well-known/acme-challenge/x`)).body).to.equal('ok');
+    }
     expect((await send()).seen?.headers).to.include({ 'x-forwarded-for': '127.0.0.1' });
     const client = connectTls({
       host: gateway.address,

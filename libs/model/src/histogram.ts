@@ -13,11 +13,11 @@ export function emptyHistogram(): HistogramState {
   return { counts: [...secondsBounds, 0].map(() => 0), bounds: secondsBounds, sum: 0 };
 }
 
-export function observe(histogram: HistogramState, seconds: number): void {
+export function observe(histogram: HistogramState, seconds: number, times = 1): void {
   const above = histogram.bounds.findIndex((bound) => seconds <= bound);
   const index = above < 0 ? histogram.bounds.length : above;
-  histogram.counts[index] = (histogram.counts[index] ?? 0) + 1;
-  histogram.sum += seconds;
+  histogram.counts[index] = (histogram.counts[index] ?? 0) + times;
+  histogram.sum += seconds * times;
 }
 
 /** Estimates a quantile as Prometheus' `histogram_quantile` does: linear within a bucket, and the last bound at most. 0 if empty. */

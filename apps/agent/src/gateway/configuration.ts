@@ -15,6 +15,7 @@ export interface NodeFacts {
   connectionsMax: number;
   /** Tasks that this node does not use, although the leader lists them. */
   avoided: ReadonlySet<string>;
+  isShuttingDown?: boolean;
 }
 
 export function configurationOf(
@@ -50,6 +51,7 @@ export function configurationOf(
       settings,
       routes,
       endpoints: new Map(assignment.endpoints.map((item) => [item.id, without(item, node.avoided)])),
+      isShuttingDown: node.isShuttingDown,
       certifiedNames: new Set(certificates.flatMap(({ names }) => names)),
       challengedNames: new Set(challenges.filter(({ type }) => type === 'http-01').map(({ id }) => id)),
     },

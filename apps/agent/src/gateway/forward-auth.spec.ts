@@ -47,11 +47,17 @@ describe('forward auth', () => {
     server.close();
   });
 
-  it("describes the request to the service's task, and copies only the chosen headers back", async () => {
-    const chosen = { serviceId: webId, responseHeaders: ['x-user'], responseHeaderPrefix: 'remote-' };
+  it("describes the request to the service's task, and copies only the chosen headers and cookies back", async () => {
+    const chosen = {
+      serviceId: webId,
+      responseHeaders: ['x-user'],
+      responseHeaderPrefix: 'remote-',
+      responseCookies: ['b'],
+    };
     expect(await ask('http://auth:PORT/', chosen)).to.deep.equal({
       isAllowed: true,
       requestHeaders: Object.entries({ 'x-user': 'ana', 'remote-group': 'admins' }),
+      cookies: ['b=2'],
     });
     expect(asked[0]).to.include({ cookie: 'c', 'x-forwarded-method': 'POST', 'x-forwarded-uri': '/a?b' });
     expect(asked[0]).to.not.have.property('content-length');

@@ -58,7 +58,10 @@ export class ForwardAuthClient {
     const { responseHeaders, responseHeaderPrefix: prefix } = auth;
     const isCopied = (name: string): boolean =>
       responseHeaders.includes(name) || (prefix !== undefined && name.startsWith(prefix));
-    return { isAllowed: true, requestHeaders: headers.filter(([name]) => isCopied(name)) };
+    const cookies = (response.headers['set-cookie'] ?? []).filter((cookie) =>
+      auth.responseCookies?.includes(cookie.split('=')[0]!.trim()),
+    );
+    return { isAllowed: true, requestHeaders: headers.filter(([name]) => isCopied(name)), cookies };
   }
 
   stop(): void {

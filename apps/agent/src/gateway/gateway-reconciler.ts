@@ -47,6 +47,7 @@ export class GatewayReconciler {
   #assignment: GatewayAssignment | undefined;
   /** The assignment is an earlier agent's, and may be older than what HAProxy has. */
   #isRestored = false;
+  #isShuttingDown = false;
   /** Callers of `apply` whose assignment no run has taken yet. */
   #waiting: (() => void)[] = [];
   #rendered: DesiredState | undefined;
@@ -113,6 +114,12 @@ export class GatewayReconciler {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
+  /** Makes the health path fail from now on. */
+  announceShutdown(): void {
+    this.#isShuttingDown = true;
+    if (this.#assignment !== undefined) this.kick('shutdown');
+  }
+
   kick(cause: string): void {
     this.#reconciler.kick(cause);
   }
@@ -149,6 +156,7 @@ export class GatewayReconciler {
       source: config.network.linkLocalGateway,
       connectionsMax: connectionLimit(),
       avoided: avoided(assignment),
+      isShuttingDown: this.#isShuttingDown,
     };
     const wanted = configurationOf({ ...assignment, ...accepted }, node, this.#rendered);
     this.#rendered = wanted.state;
@@ -156,7 +164,7 @@ export class GatewayReconciler {
     if (pauseMs > 0) return sleep(pauseMs, 'again');
     let hasFailed = false;
     try {
-      if (!isRestored || !haproxy.isRunning) await this.#update(wanted);
+      if (!isRestored || !haproxy.isRunning || node.isShuttingDown) await this.#update(wanted);
     } catch (error) {
       if (error instanceof RefusedConfiguration && this.#quarantine.blame(error.alert, wanted, assignment))
         return 'again';

@@ -8,6 +8,7 @@ import type { NodeNetwork } from '#libs/network';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { TrafficCounter } from '../traffic/traffic-counter.js';
 import type { GatewayAssignment } from './assignment.js';
 import { PasswordChecker } from './basic-auth.js';
@@ -22,6 +23,10 @@ import { RequestMonitor } from './request-monitor.js';
 const saveDelayMs = 1_000;
 const connectMsMax = 1_000;
 const haproxyLogBytesMax = 2 ** 20;
+/** A request for the health path within this time means that a load balancer watches the node. */
+const healthCheckAgeMsMax = 60_000;
+/** The time that a load balancer gets to notice the failing health path. */
+const shutdownNoticeMs = 30_000;
 
 export interface GatewayOptions {
   config: NodeConfig;
@@ -52,6 +57,7 @@ export class Gateway {
   #endpoints: ReadonlyMap<ServiceId, EndpointsItem> = new Map();
   #withdrawn: ReadonlySet<string> = new Set();
   #isOn = false;
+  #healthCheckedAtMs = Number.NEGATIVE_INFINITY;
   #listener: GatewayListener | undefined;
   #unwatch: (() => void) | undefined;
   #saveTimer: NodeJS.Timeout | undefined;
@@ -81,7 +87,10 @@ export class Gateway {
     this.#callbacks = new HaproxyCallbacks({
       folder,
       answer: (question) => this.#answer(question),
-      finished: (record) => this.#monitor.finished(record),
+      finished: (record) => {
+        if (record.isHealthCheck) this.#healthCheckedAtMs = performance.now();
+        else this.#monitor.finished(record);
+      },
       challenges: () => new Map(this.#assignment?.challenges.map((item) => [item.id, item])),
       faults,
       log: this.#log,
@@ -135,6 +144,16 @@ export class Gateway {
     this.#take(assignment);
     if (assignment !== undefined) this.#saveTimer ??= setTimeout(() => this.#save(), saveDelayMs).unref();
     return this.#reconciler.apply(assignment).then(() => this.#held.recheck());
+  }
+
+  /** Makes the health path fail, and keeps serving. Resolves when a load balancer, if there is one, has had time to notice. */
+  async announceShutdown(): Promise<void> {
+    this.#reconciler.announceShutdown();
+    if (!this.#isOn || performance.now() - this.#healthCheckedAtMs > healthCheckAgeMsMax) return;
+    this.#log('info', 'the gateway keeps serving until its load balancer has noticed the shutdown', {
+      waitMs: shutdownNoticeMs,
+    });
+    await sleep(shutdownNoticeMs, undefined, { ref: false });
   }
 
   /** The agent ends. HAProxy keeps serving, unless it was turned off first. */

@@ -3,7 +3,7 @@ import { listenUnix } from '#libs/files';
 import {
   encodeVerdict,
   gatewayFiles,
-  parseLogLine,
+  parseLog,
   parseQuestion,
   type Question,
   type RequestRecord,
@@ -109,12 +109,10 @@ export class HaproxyCallbacks {
   #readLog(socket: Socket): void {
     let rest = '';
     socket.setEncoding('latin1').on('data', (chunk: string) => {
-      const lines = (rest + chunk).split('\n');
-      rest = lines.pop()!;
-      for (const line of lines) {
-        const record = parseLogLine(line);
-        if (record !== undefined) this.#options.finished(record);
-      }
+      const text = rest + chunk;
+      const end = text.lastIndexOf('\n') + 1;
+      rest = text.slice(end);
+      for (const record of parseLog(text.slice(0, end))) this.#options.finished(record);
       if (chunk.length >= backlogBytesMin) return;
       socket.pause();
       setTimeout(() => socket.resume(), logPauseMs).unref();

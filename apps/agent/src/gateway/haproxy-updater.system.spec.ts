@@ -162,6 +162,25 @@ describe('updating HAProxy', function () {
     warnings.length = 0;
   });
 
+  it('keeps serving while the master does not answer, and reloads when the master is back', async () => {
+    const impatient = new Haproxy(folder, findHaproxy(), 300);
+    impatient.adopt();
+    const master = Number(folder.read('master.pid'));
+    const routes = [...web, routeOf('late', ['late.test'])];
+    process.kill(master, 'SIGSTOP');
+    try {
+      const failed = new HaproxyUpdater(impatient, folder, () => undefined).update(
+        configure(assignmentOf(routes)),
+      );
+      expect(await failed.catch(String)).to.include('did not answer');
+      expect(await statusOf('web.test')).to.equal(200);
+    } finally {
+      process.kill(master, 'SIGCONT');
+    }
+    await update(routes);
+    expect([await statusOf('late.test'), Number(folder.read('master.pid'))]).to.deep.equal([200, master]);
+  });
+
   it('tells which task refused the connections that it retried', async () => {
     const [item] = tasks('a', 'dead');
     item!.endpoints[1]!.address = '127.0.0.2';

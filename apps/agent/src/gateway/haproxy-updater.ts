@@ -13,6 +13,8 @@ const commandsMax = 2_000;
 /** Changes that follow a reload within this time share the next one. */
 const reloadPauseMsMin = 200;
 const refusedRetryMs = 10_000;
+/** HAProxy is replaced after this many reloads in a row in which neither its master nor its worker answered. */
+const silencesMax = 3;
 /** For the requests in flight when the gateway is turned off. */
 const finishMsMax = 5_000;
 
@@ -27,6 +29,7 @@ export class HaproxyUpdater {
   #retired = new Set<string>();
   #refused: { key: string; error: unknown; retryAtMs: number } | undefined;
   #nextReloadAtMs = 0;
+  #silences = 0;
 
   constructor(haproxy: Haproxy, folder: GatewayFolder, log: Log) {
     this.#haproxy = haproxy;
@@ -108,6 +111,15 @@ export class HaproxyUpdater {
     this.#loaded = fallback;
   }
 
+  /** A worker serves without its master, so a slow master is no reason to cut the worker's connections. */
+  async #killIfHung(): Promise<void> {
+    // The master may still carry out the reload.
+    this.#needsReload = true;
+    const answers = await this.#haproxy.send(['show version']).catch(() => []);
+    this.#silences = answers.length > 0 ? 0 : this.#silences + 1;
+    if (this.#silences >= silencesMax) await this.#haproxy.kill();
+  }
+
   async #load(wanted: Configuration): Promise<void> {
     const key = [wanted.state.structure, ...wanted.certificates.keys()].join();
     const startedAtMs = performance.now();
@@ -120,16 +132,18 @@ export class HaproxyUpdater {
     } catch (error) {
       if (error instanceof RefusedConfiguration)
         this.#refused = { key, error, retryAtMs: startedAtMs + refusedRetryMs };
-      // It hangs. The next attempt starts a new one.
-      else await this.#haproxy.kill();
+      else await this.#killIfHung();
       throw error;
     }
     this.#loaded = wanted;
     this.#needsReload = false;
+    this.#silences = 0;
     this.#retired.clear();
     const nowMs = performance.now();
     this.#nextReloadAtMs = nowMs + Math.max(reloadPauseMsMin, nowMs - startedAtMs);
-    const cut = (await limitOldWorkers(this.#haproxy)).filter(({ hasRequests }) => hasRequests);
+    // The reload has worked even if the master is too slow for this. The next reload applies the limit again.
+    const ended = await limitOldWorkers(this.#haproxy).catch(() => []);
+    const cut = ended.filter(({ hasRequests }) => hasRequests);
     if (cut.length > 0)
       this.#log('warn', 'too many old HAProxy workers; closed the connections of the oldest workers', {
         workers: cut.length,

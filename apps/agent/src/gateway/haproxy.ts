@@ -15,7 +15,6 @@ import type { GatewayFolder } from './gateway-folder.js';
 export const haproxyLogFile = 'haproxy.log';
 const masterSocket = 'master.sock';
 const pidFile = 'master.pid';
-const commandMsMax = 10_000;
 /** For reading the configuration: 10,000 routes on a slow machine. */
 const loadMsMax = 120_000;
 const exitMsMax = 1_000;
@@ -39,9 +38,11 @@ export interface Workers {
 export class Haproxy {
   readonly #folder: GatewayFolder;
   readonly #binary: string | undefined;
+  readonly #commandMsMax: number;
   #pid: number | undefined;
 
-  constructor(folder: GatewayFolder, binary: string | undefined) {
+  constructor(folder: GatewayFolder, binary: string | undefined, commandMsMax = 10_000) {
+    this.#commandMsMax = commandMsMax;
     this.#folder = folder;
     this.#binary = binary;
   }
@@ -153,10 +154,13 @@ export class Haproxy {
     const isStopping = async (): Promise<boolean> =>
       !isAlive(previous) ||
       /^Stopping: 1$/m.test(await this.askWorker(previous, 'show info').catch(() => ''));
-    if (!(await until(commandMsMax, isStopping))) signal(previous, 'SIGKILL');
+    if (await until(this.#commandMsMax, isStopping)) return;
+    // The question passes through the master. If the master is the slow one, this call rejects and the worker is spared.
+    await this.workers();
+    if (!(await isStopping())) signal(previous, 'SIGKILL');
   }
 
-  #ask(file: string, line: string, waitMs = commandMsMax): Promise<string> {
+  #ask(file: string, line: string, waitMs = this.#commandMsMax): Promise<string> {
     const socket = createConnection(this.#folder.pathOf(file));
     socket.setTimeout(waitMs, () =>
       socket.destroy(new EnxameError('unavailable', `HAProxy did not answer within ${waitMs / 1000} s`)),

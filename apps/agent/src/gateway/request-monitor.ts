@@ -58,6 +58,7 @@ export class RequestMonitor {
     const service = serviceId && endpointsOf(serviceId);
     const latencyMs = record.responseMs ?? durationMs;
     traffic.record({
+      count: record.count,
       entrypoint: record.scheme === 'https' ? 'websecure' : 'web',
       route,
       serviceId,

@@ -7,6 +7,7 @@ import { GatewayMetrics, seriesIdleMs } from './gateway-metrics.js';
 const web = { serviceId: 'id' as ServiceId, serviceName: 'web', revisionId: 'r1' as RevisionId };
 const request: FinishedRequest = {
   ...web,
+  count: 1,
   entrypoint: 'websecure',
   route: 'shop',
   method: 'GET',
@@ -25,6 +26,14 @@ function scrape(metrics: GatewayMetrics, nowMs = 0): string[] {
 }
 
 describe("the gateway's metrics", () => {
+  it('count a record of two requests like two records', () => {
+    const [together, apart] = [new GatewayMetrics(), new GatewayMetrics()];
+    together.finished({ ...request, count: 2, requestBytes: 20, responseBytes: 200 });
+    apart.finished(request);
+    apart.finished(request);
+    expect(scrape(together)).to.deep.equal(scrape(apart));
+  });
+
   it("have Traefik's names and labels", () => {
     const metrics = new GatewayMetrics();
     metrics.finished(request);

@@ -40,10 +40,10 @@ export class GatewayMetrics implements TrafficObserver {
     const method = methods.has(request.method) ? request.method : 'EXTENSION_METHOD';
     const kind = `${entrypoint} ${serviceName} ${revisionId} ${status} ${method} ${protocol} ${route}`;
     for (const series of this.#seriesByKind.get(kind) ?? this.#addKind(kind, { ...request, method })) {
-      series.requests++;
+      series.requests += request.count;
       series.requestBytes += request.requestBytes;
       series.responseBytes += request.responseBytes;
-      observe(series.duration, request.durationMs / 1000);
+      observe(series.duration, request.durationMs / 1000, request.count);
     }
   }
 

@@ -6,6 +6,7 @@ const web = { serviceId: 'web' as ServiceId, serviceName: 'web' };
 const [old, canary] = ['old', 'canary'] as [RevisionId, RevisionId];
 const request: FinishedRequest = {
   ...web,
+  count: 1,
   entrypoint: 'web',
   route: 'shop',
   revisionId: old,
@@ -42,6 +43,15 @@ describe('the traffic counter', () => {
     reports.length = 0;
   });
   afterEach(() => counter.stop());
+
+  it('counts a record of three requests like three records', () => {
+    const slow = { ...request, latencyMs: 250 };
+    counter.record({ ...slow, count: 3 });
+    counter.report();
+    for (let sent = 0; sent < 3; sent++) counter.record(slow);
+    counter.report();
+    expect(reports[0]!.services).to.deep.equal(reports[1]!.services);
+  });
 
   it('counts what clients saw by route, and every try by revision', async () => {
     counter.recordRetry({ ...web, revisionId: canary, latencyMs: 1 });

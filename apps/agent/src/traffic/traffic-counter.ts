@@ -12,6 +12,8 @@ import {
 } from '#libs/model';
 
 export interface FinishedRequest {
+  /** How many such requests finished. The bytes are their sum. */
+  count: number;
   entrypoint: string;
   /** Empty if no route matched. */
   route: string;
@@ -112,9 +114,10 @@ export class TrafficCounter {
     const counts = this.#countsOf(serviceId);
     const isError = status >= 500 || status <= 0;
     // The earlier part of a long request was reported as an open request.
-    counts.busyMs += Math.min(request.durationMs, trafficPeriodsMs.busy);
-    count(entryOf(counts.routes, request.route), isError, latencyMs);
-    if (revisionId !== undefined) count(entryOf(counts.revisions, revisionId), isError, latencyMs);
+    counts.busyMs += request.count * Math.min(request.durationMs, trafficPeriodsMs.busy);
+    count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
+    if (revisionId !== undefined)
+      count(entryOf(counts.revisions, revisionId), isError, latencyMs, request.count);
   }
 
   /** Counts against the revision, but not against the route: the client saw no error. */
@@ -198,11 +201,11 @@ function entryOf(entries: Map<string, RevisionTraffic>, key: string): RevisionTr
   return entry;
 }
 
-function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number): void {
-  traffic.requests++;
-  if (isError) traffic.errors++;
+function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, times = 1): void {
+  traffic.requests += times;
+  if (isError) traffic.errors += times;
   // HAProxy logs -1 for a time that a request never reached.
-  observe(traffic.latency, Math.max(0, latencyMs) / 1000);
+  observe(traffic.latency, Math.max(0, latencyMs) / 1000, times);
 }
 
 function addOpen(traffic: RevisionTraffic, open: number): void {

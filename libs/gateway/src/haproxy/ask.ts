@@ -3,6 +3,8 @@
  *
  *     hold BACKEND                      allow
  *     check CHECK_ID METHOD TARGET      deny STATUS BODY_BYTES      (the body follows the empty line)
+ *
+ * The headers after `allow` are for the request. A line that starts with `+:` holds a cookie for the response.
  */
 import { invalidArgument } from '#libs/model';
 import type { Question, Verdict } from '../contract.js';
@@ -30,13 +32,19 @@ export function parseQuestion(received: Buffer): Question | undefined {
   return { kind, checkId: subject, method, target, headers };
 }
 
+function isHeaderValue(text: string): boolean {
+  return /^[\t -~\x80-\xff]*$/.test(text);
+}
+
 export function encodeVerdict(verdict: Verdict): Buffer {
   const given = verdict.isAllowed ? undefined : verdict.body;
   const body = given !== undefined && given.length <= verdictBodyBytesMax ? given : new Uint8Array();
   const lines = ((verdict.isAllowed ? verdict.requestHeaders : verdict.headers) ?? [])
-    .filter(([name, value]) => /^[\w.-]+$/.test(name) && /^[\t -~\x80-\xff]*$/.test(value))
+    .filter(([name, value]) => /^[\w.-]+$/.test(name) && isHeaderValue(value))
     .filter(([name]) => !framingHeaders.includes(name.toLowerCase()))
     .map(([name, value]) => `${name.toLowerCase()}:${value}`);
+  if (verdict.isAllowed)
+    lines.push(...(verdict.cookies ?? []).filter(isHeaderValue).map((cookie) => `+:${cookie}`));
   const first = verdict.isAllowed ? 'allow' : `deny ${verdict.status} ${body.length}`;
   return Buffer.concat([Buffer.from([first, ...lines, '', ''].join('\r\n'), 'latin1'), body]);
 }
@@ -80,7 +88,9 @@ end
 
 core.register_action("hold", { "http-req" }, function(txn)
   local verdict = ask("hold " .. txn:get_var("txn.route") .. "\r\n\r\n", ${verdictWaitMsMax.hold / 1_000})
-  if verdict and not verdict.allowed then refuse(txn, verdict) end
+  -- A browser goes on to the backend, which has the error page.
+  local is_browser = txn.sf:req_fhdr("accept"):find("text/html", 1, true)
+  if verdict and not verdict.allowed and not is_browser then refuse(txn, verdict) end
 end)
 
 core.register_action("verify", { "http-req" }, function(txn, id)
@@ -96,7 +106,18 @@ core.register_action("consult", { "http-req" }, function(txn, id)
 end, 1)
 
 core.register_action("grant", { "http-req" }, function(txn)
-  for _, header in ipairs(txn:get_priv()) do txn.http:req_add_header(header[1], header[2]) end
+  for _, header in ipairs(txn:get_priv()) do
+    if header[1] == "+" then
+      txn:set_var("txn.cookies", (txn:get_var("txn.cookies") or "") .. header[2] .. "\n")
+    else
+      txn.http:req_add_header(header[1], header[2])
+    end
+  end
+end)
+
+core.register_action("add_cookies", { "http-after-res" }, function(txn)
+  for cookie in txn:get_var("txn.cookies"):gmatch("[^\n]+") do txn.http:res_add_header("set-cookie", cookie) end
+  txn:unset_var("txn.cookies")
 end)
 
 local Limit = { id = "limit", flags = filter.FLT_CFG_FL_HTX }

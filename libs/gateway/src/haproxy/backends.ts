@@ -6,14 +6,18 @@
 import { joinHostPort, remembered } from '#libs/model';
 import type { Backend, EndpointsItem, GatewayEndpoint, Route, Server, Target } from '../contract.js';
 import { listenerKey, targetFor } from '../table/listeners.js';
+import { errorRules } from './error-pages.js';
 import { middlewareRules } from './middleware-rules.js';
-import { backendName, mapFiles, newSide, serverName } from './names.js';
+import { backendName, mapFiles, newSide, serverName, upgradeSide } from './names.js';
 import { answer, digest, formatWord, section, word } from './text.js';
 
 export const bucketCookie = 'enxame_bucket';
 export const bucketCount = 10_000;
 /** `new` or `old` picks a side, which is how a version without traffic is tested. */
 export const versionHeader = 'enxame-version';
+
+/** gRPC needs HTTP/2. Few servers can upgrade an HTTP/2 stream, so the servers of the backend for upgrades lack this option. */
+const offerHttp2 = ' alpn h2,http/1.1 ws h1';
 
 export interface RenderedRoute {
   backends: [name: string, backend: Backend][];
@@ -22,7 +26,7 @@ export interface RenderedRoute {
   picks?: [string, string][];
 }
 
-const sectionsOf = remembered((route: Route): { main: string; forNewSide?: string } => {
+const sectionsOf = remembered((route: Route): { main: string; forNewSide?: string; forUpgrades?: string } => {
   const name = backendName(route);
   const { target } = route;
   const { lines, tables } = middlewareRules(route.middlewares, name);
@@ -32,8 +36,15 @@ const sectionsOf = remembered((route: Route): { main: string; forNewSide?: strin
     };
   const shared = [...lines, ...targetLines(target)];
   const main = tables + section(`backend ${name}`, [...shared, stickyLine(target)]);
-  if (!target.splits) return { main };
-  return { main, forNewSide: section(`backend ${name}${newSide}`, [...shared, ...newSideLines(target)]) };
+  return {
+    main,
+    ...(target.splits && {
+      forNewSide: section(`backend ${name}${newSide}`, [...shared, ...newSideLines(target)]),
+    }),
+    ...(target.protocol === 'https' && {
+      forUpgrades: section(`backend ${name}${upgradeSide}`, [...shared, stickyLine(target)]),
+    }),
+  };
 });
 
 function targetLines(target: Target): (string | false | undefined)[] {
@@ -43,7 +54,7 @@ function targetLines(target: Target): (string | false | undefined)[] {
     // A running server cannot change its address or options, so these must cause a reload.
     `# servers: ${target.port ?? 'exposed port'} ${targetOptions(target).join(' ')}`,
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
-    `http-request ${answer(503, 'no available server\n', ['x-content-type-options', 'nosniff'])} if { nbsrv eq 0 }`,
+    ...errorRules(503, '{ nbsrv eq 0 }'),
     target.splits &&
       `http-after-response add-header set-cookie ${word(cookie)} if { var(txn.drawn) -m found }`,
     target.host && `http-request set-header host ${formatWord(target.host)}`,
@@ -78,8 +89,10 @@ function newSideLines({ sticky }: Target): string[] {
 function targetOptions({ protocol, healthCheck: check }: Target): string[] {
   return [
     // Tasks have no certificate that a gateway could verify.
-    ...{ http: [], h2c: ['proto h2'], https: ['ssl verify none'] }[protocol],
+    ...{ http: [], h2c: ['proto h2'], https: [`ssl verify none${offerHttp2}`] }[protocol],
     ...(check ? [`check inter ${check.intervalMs} fall 1 rise 1`] : []),
+    // A check does not inherit TLS if its server was added at run time, or if the check has its own port.
+    ...(check && protocol === 'https' ? ['check-ssl check-alpn h2,http/1.1'] : []),
     ...(check?.port ? [`port ${check.port}`] : []),
   ];
 }
@@ -87,7 +100,7 @@ function targetOptions({ protocol, healthCheck: check }: Target): string[] {
 export function renderRoute(route: Route, item: EndpointsItem | undefined, source?: string): RenderedRoute {
   const { target } = route;
   const name = backendName(route);
-  const { main, forNewSide } = sectionsOf(route);
+  const { main, forNewSide, forUpgrades } = sectionsOf(route);
   const backend = (text: string, servers: Server[]): Backend => ({
     route: route.name,
     ...(target && { serviceId: target.serviceId }),
@@ -118,6 +131,13 @@ export function renderRoute(route: Route, item: EndpointsItem | undefined, sourc
   const cookieOf = ({ taskId }: GatewayEndpoint) => target.sticky && `cookie ${digest(taskId)}`;
   const servers = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, cookieOf(endpoint)));
   const backends: RenderedRoute['backends'] = [[name, backend(main, servers)]];
+  if (forUpgrades !== undefined) {
+    const overHttp1 = servers.map((server) => ({
+      ...server,
+      options: server.options.replace(offerHttp2, ''),
+    }));
+    backends.push([name + upgradeSide, backend(forUpgrades, overHttp1)]);
+  }
   if (forNewSide === undefined) return { backends };
   const picked = isSplit ? fresh.map((endpoint) => serverOf(endpoint, 'weight 0', newSide)) : [];
   // Also without a split: a request may have chosen this backend just before the split ended.

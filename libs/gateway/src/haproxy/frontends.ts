@@ -3,8 +3,19 @@ import type { GatewayHost, GatewayItem, Scheme } from '../contract.js';
 import { pathBytesMax } from '../rules/values.js';
 import { bucketCookie, bucketCount, versionHeader } from './backends.js';
 import { choiceRules } from './choice-rules.js';
+import { errorRules, taskFailurePages } from './error-pages.js';
 import { logRules } from './log-line.js';
-import { gatewayFiles, mapFiles, newSide, notFoundBackend } from './names.js';
+import { badRequest, requestSyntaxRules, responseSyntaxRules, urlSyntaxRules } from './message-syntax.js';
+import {
+  gatewayFiles,
+  healthBackend,
+  healthPath,
+  mapFiles,
+  newSide,
+  notFoundBackend,
+  upgradeSide,
+} from './names.js';
+import { originalPathRules } from './original-paths.js';
 import { anySite, schemeLetters, toHttps, type RouteMap } from './route-map.js';
 import { answer, redirectRules, regsub, section, word } from './text.js';
 
@@ -14,12 +25,11 @@ interface Context {
 }
 
 const ports = { http: 80, https: 443 } as const;
-const origin = '^(?:https?://[^/?]++)?+';
+const origin = '^(?:https?://[^/?#]++)?+';
 /** A URL whose path reads the same for every server: no escapes, dot segments, empty segments or parameters. */
-const plainUrl = String.raw`${origin}(?=/)(?:/[^/.%\\;?][^/%\\;?]*+)*+/?(?:\?|$)`;
+const plainUrl = String.raw`${origin}(?=/)(?:/[^/.%\\;?#][^/%\\;?#]*+)*+/?(?:\?[^#]*+)?$`;
 /** RFC 3986's reserved characters, and `%`. Like Traefik, routing does not decode them. */
 const reservedEscape = '%(2[13-9A-CF]|3[ABDF]|40|5[BD])';
-const badRequest = `http-request ${answer(400, 'Bad Request')}`;
 
 export function fixedSections({ host, settings }: Context, choices: RouteMap['choices']): string {
   const schemes = (['http', 'https'] as const).filter((scheme) => host.binds[scheme].length > 0);
@@ -30,10 +40,13 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
       'expose-experimental-directives',
       `lua-load-per-thread ${gatewayFiles.lua}`,
       `maxconn ${host.connectionsMax}`,
-      // A request's headers may take 24 KiB, and the middlewares may add 8 KiB.
-      'tune.bufsize 32768',
+      // The headers of a request or response may take 32 KiB, and the middlewares may add 8 KiB.
+      'tune.bufsize 40960',
       'tune.maxrewrite 8192',
-      // Each thread keeps this much freed memory. The default holds only 16 such buffers, and the rest cost page faults.
+      'tune.http.maxhdr 1000',
+      // Matching a compiled expression is cheaper than looking for its result in this cache.
+      'tune.pattern.cache-size 0',
+      // Each thread keeps this much freed memory. The default holds only 12 such buffers, and the rest cost page faults.
       'tune.memory.hot-size 8388608',
       'ssl-default-bind-options ssl-min-ver TLSv1.2',
       // Nothing uses HAProxy's own HTTP client. Loading the system's CAs for it would take most of the time of a reload.
@@ -53,7 +66,10 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
     section('defaults own', [
       'mode http',
       'timeout connect 3s',
-      'timeout client 180s',
+      // A client may pause a download or keep a stream quiet. TCP keepalives find the clients that are gone.
+      'timeout client 1h',
+      'option clitcpka',
+      'clitcpka-idle 180',
       'timeout http-request 10s',
       'timeout http-keep-alive 180s',
       'timeout server 1h',
@@ -75,8 +91,11 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
     host.httpChallengeSocket === undefined
       ? ''
       : section('backend http-challenge', [`server agent unix@${word(host.httpChallengeSocket)}`]),
-    section(`backend ${notFoundBackend}`, [
-      `http-request ${answer(404, '404 page not found\n', ['x-content-type-options', 'nosniff'])}`,
+    section(`backend ${notFoundBackend}`, errorRules(404)),
+    section(`backend ${healthBackend}`, [
+      'http-after-response set-header cache-control no-store',
+      `http-request ${answer(503, 'shutting down\n')} if { ${isIn(mapFiles.node, 'str(shutting-down)')} }`,
+      `http-request ${answer(200, 'ok\n')}`,
     ]),
     section('backend logins', ['stick-table type binary len 32 size 100k expire 10m']),
   ].join('');
@@ -109,18 +128,23 @@ function frontend({ host, settings }: Context, scheme: Scheme, conditional: read
     ...trustedAcl(settings),
     proxyProtocolRule(settings),
     ...logRules(settings.writesAccessLog),
+    ...requestSyntaxRules,
+    `acl simple url -m reg ${word(plainUrl)}`,
     // Most requests are routed by these three rules.
-    `http-request set-var(req.path) path,${pathKey} if { url -m reg ${word(plainUrl)} }`,
+    `http-request set-var(req.path) path,${pathKey} if !http1 simple || { url_beg / } simple`,
     `http-request set-var(txn.route) req.fhdr(host),bytes(0,255),hex,${lookUp(scheme, 'req.path')}`,
     'http-request allow if { var(txn.route) -m beg route. } || { stopping }',
     ...normalizingRules(),
     ...lookupRules(scheme),
     ...(conditional.length > 0 ? ['http-request del-header x-forwarded- -m beg unless trusted'] : []),
     ...conditional,
+    ...ownPathRules(host),
+    ...originalPathRules,
     ...(scheme === 'http' ? plainHttpRules(host) : []),
     ...holdingRules(),
     ...splittingRules(),
     `use_backend successor-${scheme} if { stopping }`,
+    `use_backend %[var(txn.route)]${upgradeSide} if { req.fhdr(upgrade) -m found } { var(txn.route),concat(${upgradeSide}),nbsrv gt 0 }`,
     'use_backend %[var(txn.route)]',
   ]);
 }
@@ -143,8 +167,9 @@ function normalizingRules(): string[] {
   ];
   return [
     'acl plain var(req.path) -m found',
-    `${badRequest} if !plain !{ url -m reg ${word(`${origin}/`)} }`,
+    ...urlSyntaxRules,
     `http-request ${answer(414, 'URI Too Long')} if !plain { path -m len gt 8192 }`,
+    'http-request set-var(req.original) pathq if !plain',
     // The query is set aside, because normalizing it would break signed URLs.
     `http-request set-var(req.query) ${word(`pathq,${regsub('^[^?]*')}`)} if !plain`,
     'http-request set-pathq %[path] if !plain',
@@ -166,8 +191,9 @@ function lookupRules(scheme: Scheme): string[] {
     `http-request set-var(req.exact) ${word(`path,${regsub(reservedEscape, '%25', 1)},url_dec`)} if !plain`,
     `http-request set-var(req.key) var(req.exact),${pathKey}`,
     `http-request set-var(txn.route) var(req.site),hex,${lookUp(scheme, 'req.key')}`,
+    `acl guarded ${site} -m str guarded`,
     // Servers disagree on `%2F`, backslashes and `;`. Next to a password, both readings must lead to the same route.
-    `http-request set-var(req.loose) ${word(`path,${loose}`)} if !plain { ${site} -m str guarded }`,
+    `http-request set-var(req.loose) ${word(`path,${loose}`)} if !plain guarded`,
     'acl ambiguous var(req.loose) -m found',
     `${badRequest} if { var(req.loose) -m reg ${word(String.raw`/\.\.?(?:/|$)|\x00`)} }`,
     `http-request set-var(req.key) var(req.loose),${pathKey} if ambiguous`,
@@ -181,8 +207,16 @@ function isIn(map: string, key: string): string {
   return `${key},map_str(${map}) -m found`;
 }
 
-function plainHttpRules({ httpChallengeSocket, binds }: GatewayHost): string[] {
+/** These paths win over every route. A CA follows redirects, so a proxy in front of the gateway may bring its challenge to port 443. */
+function ownPathRules({ httpChallengeSocket }: GatewayHost): string[] {
   const isChallenge = `{ path_beg /.well-known/acme-challenge/ } { ${isIn(mapFiles.challenged, 'var(req.name)')} }`;
+  return [
+    `http-request set-var(txn.route) str(${healthBackend}) if { path ${healthPath} }`,
+    ...(httpChallengeSocket ? [`http-request set-var(txn.route) str(http-challenge) if ${isChallenge}`] : []),
+  ];
+}
+
+function plainHttpRules({ binds }: GatewayHost): string[] {
   const isHttpsOnly = `{ var(txn.route) -m str ${toHttps} }`;
   const redirects = [
     `acl certified ${isIn(mapFiles.certified, 'var(req.name)')}`,
@@ -201,7 +235,6 @@ function plainHttpRules({ httpChallengeSocket, binds }: GatewayHost): string[] {
     ),
   ];
   return [
-    ...(httpChallengeSocket ? [`http-request set-var(txn.route) str(http-challenge) if ${isChallenge}`] : []),
     ...(binds.https.length > 0 ? redirects : []),
     `http-request set-var(txn.route) str(${notFoundBackend}) if ${isHttpsOnly}`,
   ];
@@ -261,8 +294,8 @@ export function routeDefaults(settings: GatewayItem): string {
     'retries 2',
     'retry-on conn-failure empty-response',
     'option redispatch 1',
-    // HAProxy's own 503 means that no task accepted the connection, which other proxies call 502.
-    `errorfile 503 ${gatewayFiles.badGateway}`,
+    ...taskFailurePages,
+    ...responseSyntaxRules,
     ...(trustsAny ? trustedAcl(settings) : []),
     'http-request disable-l7-retry unless { method GET HEAD OPTIONS PUT DELETE }',
     `http-request del-header x-forwarded- -m beg${untrusted}`,
@@ -280,5 +313,3 @@ export function routeDefaults(settings: GatewayItem): string {
     'http-response set-timeout server 1h',
   ]);
 }
-
-export const badGatewayResponse = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 11\r\n\r\nBad Gateway';

@@ -1,7 +1,8 @@
 /** The line that HAProxy logs for each request, which feeds the metrics and the access log. */
 import type { RequestRecord } from '../contract.js';
-import { routeOfBackend, taskOfServer } from './names.js';
+import { healthBackend, routeOfBackend, taskOfServer } from './names.js';
 
+/** Workers outlive an upgrade, so the agent also reads the lines of the previous version's configuration. */
 const fields = '%f %[var(txn.route)] %s %[var(txn.picked)] %HM %HV %ST %rc %ts %Ta %Tr %U %B'.split(' ');
 const accessTexts = { host: 'req.fhdr(host)', target: 'pathq', agent: 'req.fhdr(user-agent)' };
 
@@ -16,8 +17,35 @@ export function logRules(writesAccessLog: boolean): string[] {
   ];
 }
 
+/**
+ * Parses whole lines. Successful requests that differ only in size share one record, so that a busy gateway pays for little more than
+ * one lookup per request, and its counts stay exact. No request moves past a failure, because ejection counts failures in a row.
+ */
+export function parseLog(lines: string): RequestRecord[] {
+  const records: RequestRecord[] = [];
+  const shared = new Map<string, RequestRecord>();
+  for (const line of lines.split('\n')) {
+    const sentAt = line.lastIndexOf(' ');
+    const receivedAt = line.lastIndexOf(' ', sentAt - 1);
+    const key = line.slice(0, receivedAt);
+    const known = shared.get(key);
+    if (known !== undefined) {
+      known.count++;
+      known.requestBytes += Number(line.slice(receivedAt + 1, sentAt));
+      known.responseBytes += Number(line.slice(sentAt + 1));
+      continue;
+    }
+    const record = parseLine(line);
+    if (record === undefined) continue;
+    records.push(record);
+    if (record.status >= 500 || record.retries > 0 || record.isTaskFailure) shared.clear();
+    else if (record.access === undefined) shared.set(key, record);
+  }
+  return records;
+}
+
 /** Undefined for lines about something else, and for requests that an old worker passed on to the current one. */
-export function parseLogLine(line: string): RequestRecord | undefined {
+function parseLine(line: string): RequestRecord | undefined {
   const [scheme, backend = '', server = '', picked = '', method = '', protocol = '', ...rest] =
     line.split(' ');
   if ((scheme !== 'http' && scheme !== 'https') || rest.length < 7 || server === 'successor')
@@ -28,9 +56,8 @@ export function parseLogLine(line: string): RequestRecord | undefined {
   const task = taskOfServer(server);
   const failed = retries > 0 && picked !== server ? taskOfServer(picked) : undefined;
   const record: RequestRecord = {
+    count: 1,
     scheme,
-    ...routeOfBackend(backend),
-    ...task,
     method,
     protocol,
     status: statusOf(Number(status), ending),
@@ -40,6 +67,8 @@ export function parseLogLine(line: string): RequestRecord | undefined {
     requestBytes: Number(received),
     responseBytes: Number(sent),
   };
+  Object.assign(record, routeOfBackend(backend), task);
+  if (backend === healthBackend) record.isHealthCheck = true;
   if (failed) record.failedRevisionId = failed.revisionId;
   if (Number(response) >= 0) record.responseMs = Number(response);
   if (client !== undefined) {

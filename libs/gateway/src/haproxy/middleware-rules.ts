@@ -59,7 +59,10 @@ function rulesOf(middleware: Exclude<Middleware, Of<'rate-limit'>>, id: string):
     case 'basic-auth':
       return { request: basicAuth(middleware) };
     case 'forward-auth':
-      return { request: forwardAuth(middleware) };
+      return {
+        request: forwardAuth(middleware),
+        response: middleware.responseCookies ? [['lua.add_cookies', '{ var(txn.cookies) -m found }']] : [],
+      };
     case 'redirect-scheme':
       return { request: redirectScheme(middleware, id) };
     case 'redirect-pattern':

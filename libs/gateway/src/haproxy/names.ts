@@ -6,7 +6,6 @@ import type { GatewayEndpoint, Route } from '../contract.js';
 export const gatewayFiles = {
   config: 'haproxy.cfg',
   lua: 'ask.lua',
-  badGateway: 'bad-gateway.http',
   apiSocket: 'api.sock',
   askSocket: 'ask.sock',
   logSocket: 'log.sock',
@@ -22,6 +21,10 @@ export const mapFiles = {
   /** While traffic is split: the new side's share of the buckets and its number of tasks, and those tasks by number. */
   splits: 'splits.map',
   picks: 'picks.map',
+  /** Backends whose tasks get the path as the client sent it. */
+  originals: 'originals.map',
+  /** Has the key `shutting-down` while the machine shuts down. */
+  node: 'node.map',
   certified: 'certified.map',
   challenged: 'challenged.map',
 } as const;
@@ -29,6 +32,11 @@ export const mapFiles = {
 export const notFoundBackend = 'none';
 /** Marks the backend and the servers of the new revision while traffic is split. */
 export const newSide = '.new';
+/** Marks the backend that takes a route's `Upgrade` requests to tasks with TLS. */
+export const upgradeSide = '.upgrade';
+export const healthBackend = 'health';
+/** For a load balancer in front of the gateways. */
+export const healthPath = '/.well-known/enxame/health';
 
 /** `route.SERVICE_ID.web:swarm`. Route names are unique, and contain only letters, digits, `-`, `_` and one `@`. */
 export function backendName({ name, target, isClosed }: Route): string {

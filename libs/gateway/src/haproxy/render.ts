@@ -4,8 +4,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Backend, DesiredState, EndpointsItem, GatewayInput, MapEntries, Route } from '../contract.js';
 import { luaScript } from './ask.js';
 import { renderRoute, type RenderedRoute } from './backends.js';
-import { badGatewayResponse, fixedSections, routeDefaults } from './frontends.js';
+import { errorPageFiles } from './error-pages.js';
+import { fixedSections, routeDefaults } from './frontends.js';
+import { repairScript } from './message-syntax.js';
 import { backendName, gatewayFiles, mapFiles } from './names.js';
+import { originalsMap } from './original-paths.js';
 import { routeMapOf, type RouteMap } from './route-map.js';
 import { digest } from './text.js';
 
@@ -45,6 +48,7 @@ export function renderGateway(input: GatewayInput, previous?: DesiredState): Des
   }
   const maps: [string, MapEntries][] = [
     ...layout.maps,
+    [mapFiles.node, new Map(input.isShuttingDown ? [['shutting-down', '1']] : [])],
     [mapFiles.picks, picks],
     [mapFiles.splits, splits],
     [mapFiles.certified, hostMap(input.certifiedNames, previous?.maps.get(mapFiles.certified))],
@@ -88,11 +92,12 @@ function layoutOf({ host, settings, routes: items }: GatewayInput, previous: Lay
     open,
     map,
     // The comment makes a new script or source address cause a reload.
-    head: `# ${digest([luaScript, host.source])}\n${fixedSections({ host, settings }, map.choices)}${routeDefaults(settings)}`,
+    head: `# ${digest([luaScript, repairScript, host.source])}\n${fixedSections({ host, settings }, map.choices)}${routeDefaults(settings)}`,
     maps: [
       [mapFiles.routes, map.routes],
       [mapFiles.sites, map.sites],
       [mapFiles.redirects, marked((route) => route.redirectsToHttps)],
+      [mapFiles.originals, originalsMap(open)],
       [mapFiles.holds, marked((route) => route.target?.holds)],
     ],
     checks: new Map(checks.map((check) => [digest(check), check])),
@@ -122,8 +127,8 @@ export function filesOf(state: DesiredState): Map<string, string> {
   const head = state.structure.slice(0, state.structure.length - sectionBytes);
   const files = new Map<string, string>([
     [gatewayFiles.config, head + backends.join('')],
-    [gatewayFiles.lua, luaScript],
-    [gatewayFiles.badGateway, badGatewayResponse],
+    [gatewayFiles.lua, luaScript + repairScript],
+    ...errorPageFiles,
   ]);
   for (const [file, entries] of state.maps)
     files.set(file, Array.from(entries, ([key, value]) => `${key} ${value}\n`).join(''));

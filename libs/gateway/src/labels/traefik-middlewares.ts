@@ -192,6 +192,7 @@ function forwardAuth(options: Options): ForwardAuth {
   options.ignore('trustForwardHeader');
   const names = listOf((name) => headerName(name).toLowerCase());
   const requestHeaders = options.get('authRequestHeaders', names);
+  const responseCookies = options.get('addAuthCookiesToResponse', listOf(plainText));
   const responseHeaderPrefix = options.get('authResponseHeadersRegex', (source) => {
     const prefix = /^\^([\w-]{1,100})(?:\.[*+]\$?)?$/.exec(source)?.[1];
     if (prefix === undefined)
@@ -207,6 +208,7 @@ function forwardAuth(options: Options): ForwardAuth {
     ...(requestHeaders && { requestHeaders }),
     responseHeaders: options.get('authResponseHeaders', names) ?? [],
     ...(responseHeaderPrefix && { responseHeaderPrefix }),
+    ...(responseCookies && { responseCookies }),
     skipsTlsVerification: options.isOn('tls.insecureSkipVerify'),
   };
 }

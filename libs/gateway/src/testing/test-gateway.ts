@@ -22,7 +22,7 @@ import {
   encodeVerdict,
   filesOf,
   gatewayFiles,
-  parseLogLine,
+  parseLog,
   parseQuestion,
   renderGateway,
   RouteTable,
@@ -120,7 +120,7 @@ export class TestGateway {
     );
     const readLog = (input: Socket) =>
       createInterface({ input })
-        .on('line', (line) => this.records.push(...[parseLogLine(line) ?? []].flat()))
+        .on('line', (line) => this.records.push(...parseLog(line)))
         .on('error', () => {});
     await this.listen(gatewayFiles.logSocket, createServer(readLog));
   }
@@ -171,7 +171,7 @@ export class TestGateway {
           https: [`${this.address}:${this.ports.https}`],
         },
         connectionsMax: 200,
-        globalLines: ['nbthread 1'],
+        globalLines: ['nbthread 1', 'max-spread-checks 10'],
         certificateList: 'certificates.list',
         ...host,
       },
@@ -196,7 +196,7 @@ export class TestGateway {
   }
 
   /** Starts a new HAProxy. Rejects with its complaints if it refuses the configuration. */
-  async serve(setup: Setup): Promise<void> {
+  async serve(setup: Setup, edit = (file: string) => file): Promise<void> {
     await this.#stop();
     this.records.length = this.questions.length = 0;
     this.state = renderGateway(this.inputOf(setup));
@@ -207,7 +207,8 @@ export class TestGateway {
         createHttpServer({ maxHeaderSize: 65_536 }, this.#task(address)),
       );
     }
-    for (const [name, content] of filesOf(this.state)) writeFileSync(join(this.directory, name), content);
+    for (const [name, content] of filesOf(this.state))
+      writeFileSync(join(this.directory, name), edit(content));
     const program = findHaproxy();
     if (program === undefined) throw new Error('HAProxy is missing: run "npm run setup"');
     const haproxy = spawn(program, ['-db', '-f', gatewayFiles.config], {
