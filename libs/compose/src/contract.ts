@@ -13,7 +13,10 @@ export interface ProjectFiles {
 export interface FileFacts {
   kind: 'file' | 'directory' | 'other';
   sizeBytes: number;
-  isExecutable: boolean;
+  /** The permission bits. */
+  mode: number;
+  uid: number;
+  gid: number;
 }
 
 export type Environment = ReadonlyMap<string, string>;

@@ -1,9 +1,11 @@
 export * from './contract.js';
+export type { ExistingData } from './convert/bind-volumes.js';
 export { convertProject } from './convert/convert.js';
 export { imageNameOf } from './convert/image.js';
 export * from './convert/stack.js';
-export { loadProject, type LoadOptions } from './load/project.js';
+export { loadProject, type LoadOptions, type Project } from './load/project.js';
 export type * from './plan/cluster.js';
+export type { DataPlan } from './plan/data.js';
 export type { Difference } from './plan/differences.js';
 export { runsSameImage, type Images, type ResolvedImage } from './plan/images.js';
 export * from './plan/plan.js';

@@ -76,8 +76,7 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
   const isOnHost = revision.taskTemplate.Networks?.some(({ Target }) => Target === hostNetwork) ?? false;
   return {
     Image: spec.Image,
-    // A command of the service replaces the image's entrypoint, and with it the image's command.
-    ...(spec.Command?.length ? { Entrypoint: spec.Command, Cmd: spec.Args ?? [] } : { Cmd: spec.Args }),
+    ...programOf(spec),
     Env: [...(spec.Env ?? []).map(expand), ...genericResourceVariables(place.task.genericResources ?? {})],
     WorkingDir: spec.Dir,
     User: spec.User,
@@ -93,6 +92,12 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
       ...(isOnHost ? { NetworkMode: 'host' } : {}),
     },
   };
+}
+
+/** A service's command replaces the image's entrypoint and command. One empty word only clears the entrypoint. */
+function programOf({ Command: command, Args }: ContainerSpec): Pick<ContainerCreateDto, 'Entrypoint' | 'Cmd'> {
+  if (!command?.length) return { Cmd: Args };
+  return { Entrypoint: command.length === 1 && command[0] === '' && !Args?.length ? [] : command, Cmd: Args ?? [] };
 }
 
 function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Record<string, string> {

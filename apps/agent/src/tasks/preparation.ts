@@ -7,6 +7,7 @@ import type { ContainerCreateDto } from '../engine/containers/request/create-bod
 import { containerSpecOf, contextOf, createRequestOf } from './create-request.js';
 import { nodeLocalPlacesOf, placesOf } from './network-places.js';
 import { payloadFilesOf } from './payload-files.js';
+import { isFirstFile, prepareProjectVolumes } from './project-volumes.js';
 import type { TaskDependencies } from './dependencies.js';
 
 export interface Preparation {
@@ -66,8 +67,15 @@ async function untilVolumesAreUsable(
   }
 }
 
-/** The task's secrets and configs. They are handed over with its start, and written down nowhere. */
-export function filesOf(
+/** Fills new volumes, and returns the other secrets and configs. Those are handed over with the start, and written down nowhere. */
+export function prepareFiles(deps: TaskDependencies, work: Pick<Preparation, 'task' | 'revision' | 'containerId'>): ContainerFile[] {
+  const files = filesOf(deps, work);
+  const { Mounts: asked = [] } = containerSpecOf(work.revision);
+  if (asked.length > 0) prepareProjectVolumes(asked, deps.runtime.get(work.containerId)?.config.mounts ?? [], files);
+  return files.filter((file) => !isFirstFile(file));
+}
+
+function filesOf(
   deps: TaskDependencies,
   work: Pick<Preparation, 'task' | 'revision'>,
 ): ContainerFile[] {

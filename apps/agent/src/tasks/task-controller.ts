@@ -27,8 +27,8 @@ import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
-import { filesOf, prepareContainer } from './preparation.js';
 import { describeFault } from './volume-guard.js';
+import { prepareContainer, prepareFiles } from './preparation.js';
 import { sharedVolumesOf } from './writable-data.js';
 
 /** Result of a step: go on with the next, or wait for a kick. */
@@ -227,7 +227,7 @@ export class TaskController {
       try {
         if (this.#task.hostPorts) await this.#deps.network.requireFreePorts(this.#task.hostPorts);
         const revision = this.#revision;
-        const files = revision && filesOf(this.#deps, { task: this.#task, revision });
+        const files = revision && prepareFiles(this.#deps, { task: this.#task, revision, containerId: this.#containerId });
         await this.#deps.runtime.run(this.#containerId, {
           ...(until ? { until } : {}),
           ...(files?.length ? { files } : {}),

@@ -47,7 +47,7 @@ export function addDeployCommand(program: CliCommand): void {
     .option('--no-build', 'Do not build; use existing images for services that have a build section')
     .option(
       '--binds-as-volumes',
-      'Use empty named volumes instead of bind mounts for writable data directories, such as ./data',
+      'Use named volumes instead of bind mounts for the directories and files that containers write to, such as ./data',
       false,
     )
     .addOption(

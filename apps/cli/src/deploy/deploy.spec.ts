@@ -1,4 +1,4 @@
-import { planStack, type Stack } from '#libs/compose';
+import { convertProject, planStack, type Stack } from '#libs/compose';
 import { expect } from 'chai';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { extract } from 'tar-stream';
 import { BuildContext } from './build-context.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
-import { readStack } from './read-project.js';
+import { readProject } from './read-project.js';
 import { RegistryLogins } from './registry-logins.js';
 
 describe("a project on the user's disk", () => {
@@ -25,7 +25,7 @@ describe("a project on the user's disk", () => {
 
   function stackOf(files: Record<string, string | Buffer>): Stack {
     write(files);
-    return readStack({ projectName: 'shop', projectDirectory: directory } as DeployOptions);
+    return convertProject(readProject({ projectName: 'shop', projectDirectory: directory } as DeployOptions));
   }
 
   it('may be saved with CRLF, a byte-order mark or as UTF-16', () => {

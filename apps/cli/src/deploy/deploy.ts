@@ -1,15 +1,16 @@
 /** `enxame deploy`: load, plan, ask, build, apply, wait. It keeps no state, so the same command continues after an interruption. */
 import { ApiError, type ApiClient } from '#libs/api-client';
-import { changeBetween, ComposeError, planStack } from '#libs/compose';
+import { changeBetween, ComposeError, convertProject, planStack } from '#libs/compose';
 import type { ClusterState, Leftover, Plan, Stack } from '#libs/compose';
 import { apiClient } from '../api.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
+import { readDataPlaces, readExistingData } from './existing-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
-import { readStack } from './read-project.js';
+import { readProject } from './read-project.js';
 import { RegistryLogins } from './registry-logins.js';
 import { printFailure, printSuccess } from './result.js';
 import { Rollout } from './rollout.js';
@@ -40,12 +41,17 @@ export async function deploy(options: DeployOptions): Promise<void> {
 
 async function planAndApply(options: DeployOptions): Promise<void> {
   const terminal = new Terminal(options.json ? process.stderr : process.stdout);
-  const stack = readStack(options);
+  const project = readProject(options);
+  const stack = convertProject(project, {
+    bindsAsVolumes: options.bindsAsVolumes,
+    existing: options.bindsAsVolumes ? await readExistingData(apiClient(), project.name) : undefined,
+    skipsBuilds: options.build === false,
+  });
   const logins = new RegistryLogins(options.withRegistryAuth);
   const images = new StackImages(stack, logins, options);
   await images.readSources();
   const client = new StackClient(apiClient(), stack, logins);
-  const cluster = await client.read();
+  const cluster = { ...(await client.read()), ...(await readDataPlaces(client.api)) };
   await images.lookUp(client.api, cluster, options.resolveImage);
   const plan = planStack(stack, cluster, images);
   const report: Report = {
@@ -60,6 +66,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   requireValidLabels(report);
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
+  if (!options.prune) refuseSecondWriters(plan);
   if (options.dryRun || (options.json && !options.yes)) return;
 
   const deployment = { stack, options, client, images, terminal };
@@ -103,6 +110,14 @@ function requireValidLabels({ plan, fit }: Report): void {
   for (const { spec, service } of plan.services) {
     const error = fit?.services.find(({ name }) => name === spec.Name)?.labelError;
     if (error !== undefined) throw new ComposeError(service.at, `service ${service.key}: ${error}`);
+  }
+}
+
+function refuseSecondWriters({ leftovers }: Plan): void {
+  for (const { name, takeover } of leftovers) {
+    if (takeover === undefined) continue;
+    const { by, data } = takeover;
+    throw new ComposeError(by.at, `service ${by.key} would write to ${data} at the same time as ${name}, which is no longer in the project. Nothing was changed. Add --prune to stop and remove ${name} first`);
   }
 }
 
@@ -161,7 +176,9 @@ async function prune({ client, terminal }: Deployment, leftovers: readonly Lefto
       terminal.print(`Removed ${leftover.kind} ${leftover.name}`);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      terminal.warn(`cannot remove ${leftover.kind} ${leftover.name}: ${error.message}`);
+      const message = `cannot remove ${leftover.kind} ${leftover.name}: ${error.message}`;
+      if (leftover.isInTheWay && error.status !== 404) throw new UserError(message);
+      terminal.warn(message);
     }
   }
 }

@@ -2,6 +2,7 @@
 import type { Operations } from '#libs/api-client';
 import type { Difference, Plan, ServicePlan, Stack, Warning } from '#libs/compose';
 import { isJob } from '#libs/model';
+import { dataLines } from './data-report.js';
 import { columns } from './terminal.js';
 
 export interface Report {
@@ -53,8 +54,8 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
             ({ payload, live }) => `  ${live ? 'update' : 'create'} ${payload.kind} ${payload.title}`,
           ),
         ];
-  const leftovers = plan.leftovers.map(({ kind, name }) =>
-    prunes ? `  remove ${kind} ${name}` : `  ${kind} ${name} is no longer in the project; --prune removes it`,
+  const leftovers = plan.leftovers.map(({ kind, name, takeover }) =>
+    prunes ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}` : `  ${kind} ${name} is no longer in the project; --prune removes it`,
   );
   const misfits = (fit?.services ?? [])
     .filter(({ fits }) => !fits)
@@ -67,6 +68,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
     ...services,
     ...resources,
     ...leftovers,
+    ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
     ...(isDetailed && fit?.fits ? ['All tasks fit.'] : misfits),
   ];
 }
@@ -119,7 +121,7 @@ export function planDocument(report: Report): object {
       name: spec.Name,
       action,
       ...(needsBuild && { build: service.build?.title }),
-      after: service.after.map(({ key }) => `${stack.name}_${key}`),
+      after: service.after.map(({ key }) => stack.services.find((each) => each.key === key)?.spec.Name),
       differences,
       spec,
     })),
@@ -131,6 +133,7 @@ export function planDocument(report: Report): object {
     secrets: payloads('secret'),
     configs: payloads('config'),
     leftovers: plan.leftovers.map(({ kind, name }) => ({ kind, name, action: prunes ? 'remove' : 'keep' })),
+    data: plan.data,
     fit,
     warnings,
   };

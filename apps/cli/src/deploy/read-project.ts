@@ -1,5 +1,5 @@
 /** Loads the project from this machine's disk. */
-import { convertProject, loadProject, type ProjectFiles, type Stack } from '#libs/compose';
+import { loadProject, type Project, type ProjectFiles } from '#libs/compose';
 import { readBuildText } from '#libs/images/build-context';
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -30,15 +30,15 @@ export const diskFiles: ProjectFiles = {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return undefined;
     const kind = stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'other';
-    return { kind, sizeBytes: stats.size, isExecutable: (stats.mode & 0o100) !== 0 };
+    return { kind, sizeBytes: stats.size, mode: stats.mode & 0o777, uid: stats.uid, gid: stats.gid };
   },
   list: (directory) => readdirSync(directory),
   bytes: readBounded,
   text: (path) => readBuildText(readBounded(path), basename(path)),
 };
 
-export function readStack(options: DeployOptions): Stack {
-  const project = loadProject(diskFiles, {
+export function readProject(options: DeployOptions): Project {
+  return loadProject(diskFiles, {
     workingDirectory: process.cwd(),
     environment: new Map(Object.entries(process.env as Record<string, string>)),
     files: options.file?.map((file) => (file === '-' ? '/dev/stdin' : file)),
@@ -46,9 +46,5 @@ export function readStack(options: DeployOptions): Stack {
     envFiles: options.envFile,
     profiles: options.profile,
     projectDirectory: options.projectDirectory,
-  });
-  return convertProject(project, {
-    bindsAsVolumes: options.bindsAsVolumes,
-    skipsBuilds: options.build === false,
   });
 }

@@ -1,6 +1,6 @@
 /** A service's `build` section. */
 import { compact, type Field } from './field.js';
-import { projectPath } from './project-binds.js';
+import { projectPath } from './project-files.js';
 import type { Resources } from './resources.js';
 import type { Build } from './stack.js';
 

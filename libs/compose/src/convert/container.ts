@@ -2,15 +2,14 @@
 import type { ContainerSpec, HealthConfig } from '#libs/model';
 import { byText, compact, unlessEmpty, type Field } from './field.js';
 import { hostSettingsOf } from './host-config.js';
-import { filesOf } from './mounts.js';
-import type { BindContext } from './project-binds.js';
+import { filesOf, type MountContext } from './mounts.js';
 
-export function containerOf(service: Field, image: string, context: BindContext): ContainerSpec {
+export function containerOf(service: Field, image: string, context: MountContext): ContainerSpec {
   const { labels, privileges } = hostSettingsOf(service, context.resources.project);
   return compact({
     Image: image,
     Labels: context.resources.labels(labels),
-    Command: service.get('entrypoint').texts(),
+    Command: entrypointOf(service.get('entrypoint')),
     Args: service.get('command').texts(),
     Hostname: service.get('hostname').text(),
     Env: environmentOf(service.get('environment').children()),
@@ -25,7 +24,7 @@ export function containerOf(service: Field, image: string, context: BindContext)
     OpenStdin: service.get('stdin_open').flag() || undefined,
     ReadOnly: service.get('read_only').flag() || undefined,
     Healthcheck: healthcheckOf(service.get('healthcheck')),
-    Hosts: service.get('extra_hosts').children().map(hostsLineOf),
+    Hosts: service.get('extra_hosts').children().flatMap(hostsLinesOf),
     DNSConfig: unlessEmpty({
       Nameservers: service.get('dns').texts(),
       Search: service.get('dns_search').texts(),
@@ -72,10 +71,14 @@ function healthcheckOf(field: Field): HealthConfig | undefined {
   });
 }
 
-function hostsLineOf(field: Field): string {
-  const [, host, address] =
-    /^([^=]*)=\[?([^\]]*)\]?$/s.exec(field.required()) ?? field.fail('expected HOST=ADDRESS');
-  return `${address} ${host}`;
+/** In Docker's API an empty list means "as in the image", and one empty word clears the entrypoint. */
+function entrypointOf(field: Field): string[] {
+  return field.isSet && field.texts().length === 0 ? [''] : field.texts();
+}
+
+function hostsLinesOf(field: Field): string[] {
+  const [, host, addresses = ''] = /^([^=]*)=(.*)$/s.exec(field.required()) ?? field.fail('expected HOST=ADDRESS');
+  return addresses.split(',').map((address) => `${address.trim().replace(/^\[|\]$/g, '')} ${host}`);
 }
 
 function capabilitiesOf(service: Field): Pick<ContainerSpec, 'CapabilityAdd' | 'CapabilityDrop'> {

@@ -5,20 +5,27 @@
 import { isJob, serviceLabels, serviceNameLengthMax, type ServiceSpec } from '#libs/model';
 import { ComposeError } from '../contract.js';
 import type { Project } from '../load/project.js';
+import type { ExistingData } from './bind-volumes.js';
 import { buildOf } from './build.js';
 import { containerOf } from './container.js';
 import { aliasesOf, dependenciesOf, type Dependency } from './dependencies.js';
 import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from './deploy-section.js';
 import { endpointOf, networksOf } from './endpoints.js';
 import { compact, Field, unlessEmpty } from './field.js';
-import { withHooks } from './hooks.js';
+import { hookKeyPrefix, withHooks } from './hooks.js';
 import { imageNameOf, imageOf } from './image.js';
+import type { MountContext } from './mounts.js';
+import { ProjectBinds } from './project-binds.js';
 import { Resources } from './resources.js';
+import { pinLabelOf, withVolumeGroups } from './service-data.js';
+import { startFirstDefaults } from './update-order.js';
 import { imageLabel, type Build, type Stack, type StackService } from './stack.js';
 
 export interface ConvertOptions {
   /** Writable data directories of the project become named volumes. */
   bindsAsVolumes?: boolean;
+  /** With `bindsAsVolumes`: binds stay in the volumes that they have filled. */
+  existing?: ExistingData;
   /** The images of services with `build` exist already. */
   skipsBuilds?: boolean;
 }
@@ -36,6 +43,8 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
   const declared = root.get('services');
   const dependencies = dependenciesOf(declared, project.inactive);
   const aliases = aliasesOf(declared);
+  const { existing = { volumes: [], services: [] } } = options;
+  const binds = new ProjectBinds(declared, resources, options.bindsAsVolumes ? existing : undefined);
   const awaited = new Set(
     [...dependencies.values()]
       .flat()
@@ -44,7 +53,7 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
   const services = [...dependencies].flatMap(([key, own]) => {
     const relations = { dependencies: own, aliases: aliases.get(key) ?? [], isAwaited: awaited.has(key) };
     return withHooks(
-      serviceOf(declared.get(key), relations, resources, options),
+      serviceOf(declared.get(key), relations, { resources, binds }, options),
       declared.get(key),
       resources,
     );
@@ -55,11 +64,11 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
   root.warnOfUnread();
   return {
     name: project.name,
-    services: withSharedBuilds(services),
+    services: withVolumeGroups(withSharedBuilds(services)),
     networks: [...resources.networks.values()],
     payloads: [...resources.payloads.values()],
     externals: [...resources.externals.values()],
-    inactive: project.inactive.map((key) => resources.scoped(key)),
+    inactive: project.inactive.flatMap((key) => [key, hookKeyPrefix(key)]).map((key) => resources.serviceName(key)),
     warnings: project.sources.warnings,
   };
 }
@@ -67,12 +76,15 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
 function serviceOf(
   service: Field,
   relations: Relations,
-  resources: Resources,
+  context: MountContext,
   options: ConvertOptions,
 ): StackService {
+  const { resources } = context;
   const { dependencies, isAwaited } = relations;
   const [deploy, logging, image] = [service.get('deploy'), service.get('logging'), service.get('image')];
-  const Name = resources.scoped(service.key);
+  const Name = resources.serviceName(service.key);
+  if (Name !== resources.scoped(service.key))
+    service.warn(`the cluster does not allow this name, so the service is called ${Name}. Other services still reach it as ${service.key}`);
   if (service.get('provider').isSet)
     service.get('provider').fail('services that use "provider" are not supported');
   if (options.skipsBuilds) service.get('build').skip();
@@ -80,11 +92,6 @@ function serviceOf(
   const sources = service.get('build').get('context');
   if (image.text() === undefined && !sources.isSet) service.fail('the service needs "image" or "build"');
   const written = image.text() ?? Name.toLowerCase();
-  const bindContext = {
-    resources,
-    buildContext: sources.isSet ? sources.path() : undefined,
-    bindsAsVolumes: options.bindsAsVolumes ?? false,
-  };
   const Mode = modeOf(service, isAwaited);
   const rolloutOf = (key: string): ServiceSpec['UpdateConfig'] => {
     if (!isJob({ Mode })) return updateConfigOf(deploy.get(key));
@@ -94,7 +101,7 @@ function serviceOf(
   const spec: ServiceSpec = compact({
     Name,
     TaskTemplate: compact({
-      ContainerSpec: containerOf(service, imageOf(image, written), bindContext),
+      ContainerSpec: containerOf(service, imageOf(image, written), context),
       Resources: resourcesOf(service),
       RestartPolicy: restartPolicyOf(service, isAwaited),
       Placement: placementOf(service),
@@ -111,7 +118,9 @@ function serviceOf(
     RollbackConfig: rolloutOf('rollback_config'),
     EndpointSpec: endpointOf(service),
   });
-  spec.Labels = resources.labels({ ...labelsOf(service, spec, relations), [imageLabel]: written });
+  spec.Labels = resources.labels({ ...labelsOf(service, relations, resources), [imageLabel]: written });
+  Object.assign(spec.Labels, pinLabelOf(spec));
+  Object.assign(spec, startFirstDefaults(spec, service));
   noteLocalKeys(service);
   const after = dependencies.map(({ key, isRequired }) => ({ key, isRequired }));
   return { key: service.key, at: service.at, spec, after, ...(build && { build }) };
@@ -120,24 +129,19 @@ function serviceOf(
 /** What the user wrote under `deploy.labels` wins. */
 function labelsOf(
   service: Field,
-  spec: ServiceSpec,
   { dependencies, aliases }: Relations,
+  resources: Resources,
 ): Record<string, string> {
   const deploy = service.get('deploy');
   // The cluster reads service labels, but a file written for one machine has routes among the container's labels.
   const lifted = Object.entries(service.get('labels').mapping()).filter(
-    ([name]) => name.startsWith('enxame.') || (name.startsWith('traefik.') && !deploy.isSet),
+    ([name]) => name.startsWith('enxame.') || name.startsWith('traefik.'),
   );
   const own = { ...Object.fromEntries(lifted), ...deploy.get('labels').mapping() };
   const required = dependencies.filter(({ isRequired }) => isRequired);
-  const hasLocalVolume = spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type, Source, VolumeOptions }) => {
-    const { Name: driver = 'local', Options } = VolumeOptions?.DriverConfig ?? {};
-    return Type === 'volume' && Source !== undefined && driver === 'local' && Options === undefined;
-  });
-  const isSingle = spec.Mode?.Replicated?.Replicas === 1 && own['enxame.scale'] === undefined;
+  const nameOf = (key: string): string => resources.serviceName(key).slice(resources.scoped('').length);
   const added = compact({
-    'enxame.depends-on': required.map(({ key, condition }) => `${key}:${condition}`).join(',') || undefined,
-    'enxame.volumes': isSingle && hasLocalVolume ? 'pinned' : undefined,
+    'enxame.depends-on': required.map(({ key, condition }) => `${nameOf(key)}:${condition}`).join(',') || undefined,
     [serviceLabels.compose.aliases.name]: [...aliases].sort().join(',') || undefined,
   });
   return { ...(added as Record<string, string>), ...own };
@@ -162,14 +166,9 @@ function checkNames(services: readonly StackService[]): void {
     if (name.length > serviceNameLengthMax)
       throw new ComposeError(
         at,
-        `the service name ${name} is longer than ${serviceNameLengthMax} characters`,
+        `the service name ${name} is longer than ${serviceNameLengthMax} characters. Choose a shorter project name with -p`,
       );
-    if (!/^[\w-]+(?<![-_])$/.test(name))
-      throw new ComposeError(
-        at,
-        `the service name ${name} may contain only letters, digits, "-" and "_", and must end with a letter or digit`,
-      );
-    if (names.has(name)) throw new ComposeError(at, `a service and a pre_start hook are both named ${name}`);
+    if (names.has(name)) throw new ComposeError(at, `two services or pre_start hooks would both be named ${name}. Rename one`);
     names.add(name);
   }
 }

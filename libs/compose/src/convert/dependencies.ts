@@ -29,10 +29,35 @@ export function dependenciesOf(services: Field, inactive: readonly string[]): Ma
         field.fail(`dependencies form a cycle: ${[...path.slice(path.indexOf(next)), next].join(' -> ')}`);
       visit(next, path);
     }
+    // A link implies an order. Stack files may have links in both directions, because `docker stack deploy` ignores them.
+    for (const field of services.get(key).get('links').children()) {
+      const next = linkedKey(field);
+      if (!services.get(next).isSet || own.some((each) => each.key === next)) continue;
+      if (leadsTo(services, next, key)) field.warn('the services depend on each other, so this link sets no start order');
+      else {
+        visit(next, path);
+        own.push({ key: next, condition: 'started', isRequired: true, field });
+      }
+    }
     ordered.set(key, own);
   };
-  for (const { key } of services.children()) visit(key, []);
+  // The first task that mounts a volume decides its node, so services with constraints go first.
+  const constrained = services.children().filter((service) => service.get('volumes').isSet && service.get('deploy').get('placement').get('constraints').isSet);
+  for (const { key } of [...constrained, ...services.children()]) visit(key, []);
   return ordered;
+}
+
+function linkedKey(link: Field): string {
+  return link.required().replace(/:.*/s, '');
+}
+
+function leadsTo(services: Field, from: string, to: string): boolean {
+  const reached = new Set([from]);
+  for (const key of reached) {
+    for (const dependency of services.get(key).get('depends_on').children()) reached.add(dependency.key);
+    for (const link of services.get(key).get('links').children()) reached.add(linkedKey(link));
+  }
+  return reached.has(to);
 }
 
 function declaredBy(service: Field): Dependency[] {

@@ -22,6 +22,7 @@ export function modeOf(service: Field, isAwaited: boolean): ServiceMode {
 export function restartPolicyOf(service: Field, isAwaited: boolean): RestartPolicy | undefined {
   const [policy, restart] = [service.get('deploy').get('restart_policy'), service.get('restart')];
   if (policy.isSet) {
+    restart.ignore('deploy.restart_policy takes precedence');
     return compact({
       Condition: policy.get('condition').oneOf('none', 'on-failure', 'any'),
       Delay: policy.get('delay').nanoseconds(),
@@ -39,11 +40,7 @@ export function restartPolicyOf(service: Field, isAwaited: boolean): RestartPoli
     });
   if (text !== undefined && text !== 'no' && text !== 'false')
     restart.fail('expected "no", "always", "unless-stopped" or "on-failure[:ATTEMPTS]"');
-  if (isAwaited) return { Condition: 'none' };
-  restart.ignore(
-    'as with "docker stack deploy", tasks restart unless deploy.restart_policy.condition is "none"',
-  );
-  return undefined;
+  return isAwaited || text !== undefined ? { Condition: 'none' } : undefined;
 }
 
 export function updateConfigOf(field: Field): UpdateConfig | undefined {

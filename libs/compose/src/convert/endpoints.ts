@@ -54,7 +54,7 @@ function portsOf(field: Field): PortConfig[] {
   const address = field.get('host_ip').text() ?? '0.0.0.0';
   if (/^(127\.|::1$|localhost$)/.test(address)) {
     field.ignore(
-      `a cluster cannot limit a port to ${address}, so the port is not published. Remove the address to publish the port on all addresses`,
+      `a cluster cannot limit a port to ${address}, so the port is not published. Other services still reach it by the service's name. If it serves a website, add the label enxame.http=HOSTNAME`,
     );
     return [];
   }
@@ -69,5 +69,6 @@ function portsOf(field: Field): PortConfig[] {
     TargetPort: field.get('target').integer(1, 65_535) ?? field.fail('"target" is required'),
     PublishMode: field.get('mode').oneOf('ingress', 'host') ?? 'ingress',
   };
-  return numbers.map((number) => compact({ ...port, PublishedPort: number || undefined }));
+  if (numbers.length > 1) field.warn(`Compose picks one free port of this range. The cluster publishes ${numbers[0]}, for all replicas`);
+  return [compact({ ...port, PublishedPort: numbers[0] || undefined })];
 }

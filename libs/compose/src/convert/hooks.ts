@@ -4,6 +4,7 @@ import { environmentOf } from './container.js';
 import { compact, type Field } from './field.js';
 import { imageOf } from './image.js';
 import type { Resources } from './resources.js';
+import { pinLabelOf } from './service-data.js';
 import { imageLabel, type StackService } from './stack.js';
 
 export const hookKeyPrefix = (key: string): string => `${key}-pre-start`;
@@ -19,7 +20,7 @@ export function withHooks(owner: StackService, service: Field, resources: Resour
     const job = {
       key,
       at: hook.at,
-      spec: jobOf(hook, service, owner.spec, resources.scoped(key), resources),
+      spec: jobOf(hook, service, owner.spec, resources.serviceName(key), resources),
       after,
     };
     after = [{ key, isRequired: true }];
@@ -28,7 +29,7 @@ export function withHooks(owner: StackService, service: Field, resources: Resour
   return [...jobs, { ...owner, after }];
 }
 
-/** The job has the service's mounts, networks, secrets and placement, but not its names, ports and labels. */
+/** The job has the service's mounts, networks, secrets and placement, but not its names, ports and routes. */
 function jobOf(
   hook: Field,
   service: Field,
@@ -53,7 +54,7 @@ function jobOf(
   });
   return {
     Name: name,
-    Labels: resources.labels({ [imageLabel]: image.text() ?? owner.Labels?.[imageLabel] ?? '' }),
+    Labels: resources.labels({ ...pinLabelOf(owner), [imageLabel]: image.text() ?? owner.Labels?.[imageLabel] ?? '' }),
     TaskTemplate: {
       ...template,
       ContainerSpec,

@@ -1,43 +1,48 @@
 /** A service's `volumes`, `secrets` and `configs`. */
-import type { ConfigReference, ContainerSpec, FileTarget, Mount } from '#libs/model';
+import type { ContainerSpec, FileTarget, Mount } from '#libs/model';
 import { posix } from 'node:path';
 import { byText, compact, parseBytes, unlessEmpty, type Field } from './field.js';
-import { convertProjectBind, isWithin, type BindContext } from './project-binds.js';
+import type { ConvertedMount, ProjectBinds } from './project-binds.js';
+import { isWithin, type SentFile } from './project-files.js';
+import type { Resources } from './resources.js';
+import type { PayloadKind } from './stack.js';
 
-export function filesOf(
-  service: Field,
-  context: BindContext,
-): Pick<ContainerSpec, 'Mounts' | 'Secrets' | 'Configs'> {
-  const { resources } = context;
+export interface MountContext {
+  resources: Resources;
+  binds: ProjectBinds;
+}
+
+export function filesOf(service: Field, { resources, binds }: MountContext): Pick<ContainerSpec, 'Mounts' | 'Secrets' | 'Configs'> {
   const declared = service.get('volumes').children();
-  const converted = declared.map((field) => mountOf(field, context));
   const targets = declared.map((field) => posix.join(field.get('target').required(), '/'));
-  // As with real mounts, one that lies inside a shipped directory hides that part of it.
-  const shipped = converted.flatMap((each, index) => {
-    if (!Array.isArray(each)) return [];
+  const converted = declared.map((field, index): ConvertedMount => {
+    const { mounts, files } = binds.convert(field) ?? { mounts: [mountOf(field, resources)], files: [] };
+    // As with real mounts, one that lies inside a bound directory hides that part of it.
     const own = targets[index] as string;
     const inner = targets.filter((target) => target !== own && target.startsWith(own));
-    return each.filter(({ File }) => !inner.some((target) => `${File?.Name}/`.startsWith(target)));
+    const isVisible = (path = ''): boolean => !inner.some((target) => `${path}/`.startsWith(target));
+    return {
+      mounts: uniqueBy(mounts, ({ Target }) => Target).filter(({ Target }) => isVisible(Target)),
+      files: files.filter(({ File }) => isVisible(File.Name)),
+    };
   });
-  const references = (kind: 'secret' | 'config'): { File: FileTarget; name: string }[] =>
+  const sent = uniqueBy(converted.flatMap(({ files }) => files), ({ File }) => File.Name);
+  const references = (kind: PayloadKind): SentFile[] =>
     service
       .get(`${kind}s`)
       .children()
-      .map((field) => ({
-        File: fileTargetOf(field),
-        name: resources.payload(kind, field.get('source').required(), field),
-      }));
-  const configs = references('config').map(({ File, name }): ConfigReference => ({ File, ConfigName: name }));
+      .map((field) => ({ kind, File: fileTargetOf(field), name: resources.payload(kind, field.get('source').required(), field) }))
+      .concat(sent.filter((file) => file.kind === kind))
+      .sort(byText(({ name }) => name));
   return {
-    Mounts: [
-      ...converted.flatMap((each) => (Array.isArray(each) ? [] : [each])),
-      ...service.get('tmpfs').children().map(tmpfsOf),
-    ],
-    Secrets: references('secret')
-      .map(({ File, name }) => ({ File, SecretName: name }))
-      .sort(byText(({ SecretName }) => SecretName)),
-    Configs: [...configs, ...shipped].sort(byText(({ ConfigName }) => ConfigName)),
+    Mounts: [...converted.flatMap(({ mounts }) => mounts), ...service.get('tmpfs').children().map(tmpfsOf)],
+    Configs: references('config').map(({ File, name }) => ({ File, ConfigName: name })),
+    Secrets: references('secret').map(({ File, name }) => ({ File, SecretName: name })),
   };
+}
+
+function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string | undefined): T[] {
+  return [...new Map(items.map((item) => [keyOf(item), item])).values()];
 }
 
 function fileTargetOf(field: Field): FileTarget {
@@ -49,8 +54,7 @@ function fileTargetOf(field: Field): FileTarget {
   };
 }
 
-/** A bind of the project's files becomes configs instead of a mount. */
-function mountOf(field: Field, context: BindContext): Mount | ConfigReference[] {
+function mountOf(field: Field, resources: Resources): Mount {
   const source = field.get('source');
   const common = compact({
     Type: field.get('type').oneOf('bind', 'volume', 'tmpfs', 'image') ?? field.fail('"type" is required'),
@@ -60,10 +64,10 @@ function mountOf(field: Field, context: BindContext): Mount | ConfigReference[] 
   });
   switch (common.Type) {
     case 'bind':
-      return bindOf(field, common, context);
+      return bindOf(field, common, resources);
     case 'volume': {
       if (source.text() === undefined) return common;
-      const { Source, VolumeOptions: declared } = context.resources.volume(source.required(), field);
+      const { Source, VolumeOptions: declared } = resources.volume(source.required(), field);
       const options = field.get('volume');
       const VolumeOptions = compact({
         ...declared,
@@ -88,28 +92,10 @@ function mountOf(field: Field, context: BindContext): Mount | ConfigReference[] 
   }
 }
 
-function bindOf(field: Field, common: Mount, context: BindContext): Mount | ConfigReference[] {
-  const { resources } = context;
+function bindOf(field: Field, common: Mount, resources: Resources): Mount {
   const { environment, directory } = resources.project;
   const [source, options] = [field.get('source'), field.get('bind')];
   const written = source.required();
-  if (!/^[/~]/.test(written)) {
-    options.skip();
-    const bind = {
-      field,
-      source: source.path(),
-      target: common.Target,
-      isReadOnly: common.ReadOnly === true,
-    };
-    const outcome = convertProjectBind(bind, context);
-    if ('configs' in outcome) return outcome.configs;
-    return {
-      Type: 'volume',
-      Source: outcome.volume,
-      Target: common.Target,
-      VolumeOptions: { Labels: resources.labels() },
-    };
-  }
   const Source = written.startsWith('~')
     ? posix.join(environment.get('HOME') ?? '/root', written.slice(1))
     : written;

@@ -1,158 +1,132 @@
-/**
- * Bind mounts of the project's own files. Those paths do not exist on the nodes, so files and small directories are shipped as
- * configs, and data directories must become volumes.
- */
-import type { ConfigReference } from '#libs/model';
-import { createHash } from 'node:crypto';
-import { basename, isAbsolute, join, posix, relative, sep } from 'node:path';
-import type { FileFacts } from '../contract.js';
-import type { Field } from './field.js';
-import { dataOf, payloadBytesMax, type Resources } from './resources.js';
+/** Bind mounts of the project's own files. Those paths do not exist on the nodes, so they become sent files or volumes. */
+import { firstFilesDirectory, volumePathsLabel, type Mount } from '#libs/model';
+import { posix } from 'node:path';
+import { projectBindsOf, type ProjectBind } from './bind-usage.js';
+import { BindVolumes, type ExistingData, type VolumePlace } from './bind-volumes.js';
+import { compact, type Field } from './field.js';
+import { directoryLimits, isWithin, pathFrom, projectPath, sendFile, slug, type SentFile } from './project-files.js';
+import type { Resources } from './resources.js';
 
-const entriesMax = 100;
-const directoryBytesMax = 4 * 1024 * 1024;
-const nameLengthMax = 64;
-
-/** Names that mark a writable directory as one that the container fills, on either side of the mount. */
-const dataName = /(^|[-_.])(\w*data|db|storage|uploads?|logs?|backups?|cache|media|letsencrypt)$/i;
-const dataTarget = /^\/(var\/(lib|log|opt|spool)|data|bitnami)(\/|$)/;
-
-export interface BindContext {
-  resources: Resources;
-  /** The service's build context, if it has one on this machine. */
-  buildContext: string | undefined;
-  /** Data directories become named volumes instead of being refused. */
-  bindsAsVolumes: boolean;
+/** What one entry under `volumes` becomes. */
+export interface ConvertedMount {
+  mounts: Mount[];
+  files: SentFile[];
 }
 
-export interface ProjectBind {
-  field: Field;
-  /** Absolute, on the user's machine. */
-  source: string;
-  target: string;
-  isReadOnly: boolean;
-}
+export class ProjectBinds {
+  readonly #resources: Resources;
+  readonly #services: Field;
+  readonly #binds: ReadonlyMap<Field, ProjectBind>;
+  readonly #volumes: BindVolumes | undefined;
+  readonly #places: ReadonlyMap<ProjectBind, VolumePlace>;
 
-export type BindOutcome = { configs: ConfigReference[] } | { volume: string };
+  /** Without `existing`, no bind becomes a volume. */
+  constructor(services: Field, resources: Resources, existing: ExistingData | undefined) {
+    const binds = services.children().flatMap((service) => projectBindsOf(service, resources));
+    this.#resources = resources;
+    this.#services = services;
+    this.#binds = new Map(binds.map((bind) => [bind.field, bind]));
+    this.#volumes = existing && new BindVolumes(binds, existing, resources);
+    this.#places = this.#volumes?.places ?? new Map();
+  }
 
-interface ShippedFile {
-  path: string;
-  target: string;
-  facts: FileFacts;
-}
+  /** Undefined if the entry is not a relative bind. */
+  convert(field: Field): ConvertedMount | undefined {
+    const bind = this.#binds.get(field);
+    if (bind === undefined) return undefined;
+    for (const key of ['bind', 'consistency']) field.get(key).skip();
+    const place = this.#places.get(bind);
+    const inner = bind.usage === 'image' && place === undefined ? [] : this.#volumesInside(bind);
+    const mounts = inner.map((each) => this.#mount(bind, each.place, posix.join(bind.target, each.path)));
+    const firstFiles = [place ?? [], inner.map((each) => each.place)].flat().flatMap(({ volume }) => this.#firstFiles(volume));
+    if (place === undefined) return { mounts, files: [...this.#send(bind), ...firstFiles] };
+    this.#explain(bind, place);
+    const mountPoints = inner.filter(({ isFile }) => !isFile).map(({ path }) => posix.join(place.subpath, path));
+    return { mounts: [this.#mount(bind, place, bind.target, mountPoints), ...mounts], files: firstFiles };
+  }
 
-export function isWithin(path: string, directory: string): boolean {
-  const rest = relative(directory, path);
-  return rest !== '..' && !rest.startsWith(`..${sep}`) && !isAbsolute(rest);
-}
+  #mount({ isReadOnly }: ProjectBind, { volume, subpath }: VolumePlace, Target: string, mountPoints: string[] = []): Mount {
+    const paths = [subpath, ...mountPoints].filter((path) => path !== '');
+    const Labels = this.#resources.labels(paths.length === 0 ? {} : { [volumePathsLabel]: paths.map(encodeURIComponent).join() });
+    // A reader that starts first must not fill the writer's volume from its own image.
+    const VolumeOptions = compact({ Labels, Subpath: subpath || undefined, NoCopy: isReadOnly || undefined });
+    return compact({ Type: 'volume', Source: volume, Target, ReadOnly: isReadOnly || undefined, VolumeOptions });
+  }
 
-export function convertProjectBind(bind: ProjectBind, context: BindContext): BindOutcome {
-  const { field, source, target, isReadOnly } = bind;
-  const { resources, buildContext } = context;
-  const { sources } = resources.project;
-  const shown = projectPath(source, resources);
-  const facts = sources.stat(source, field.at);
-  if (facts?.kind === 'other')
-    field.fail(`${shown} is a socket, pipe or device, which cannot be sent to the nodes`);
-  if (facts?.kind === 'file') {
-    if (!isReadOnly)
-      field.warn(`${shown} is sent to the nodes as a read-only file. Add ":ro" to silence this warning`);
-    return { configs: [ship({ path: source, target, facts }, field, resources)] };
+  /** Parts of a bound directory that are in other volumes. Mounted inside it, they show the service the whole directory. */
+  #volumesInside(bind: ProjectBind): { path: string; isFile: boolean; place: VolumePlace }[] {
+    const own = this.#places.get(bind);
+    const mounted = this.#volumes?.mountedBy(bind.service) ?? [];
+    const others = [...this.#places].filter(([{ path }, { volume }]) => isWithin(path, bind.path) && volume !== own?.volume);
+    return others.flatMap(([{ path, isFile }, place]) => {
+      const wouldHideData = own && !bind.isReadOnly && mounted.includes(own.volume) && !mounted.includes(place.volume);
+      if (!wouldHideData && !(own && isFile && bind.isReadOnly)) return { path: pathFrom(bind.path, path), isFile, place };
+      bind.field.warn(`this mount does not show ${this.#shown(path)}, which an earlier deployment put in the separate volume ${place.volume}. To see it, add a mount for it`);
+      return [];
+    });
   }
-  if (
-    facts === undefined &&
-    (isReadOnly || /\.(conf|cnf|ya?ml|json|toml|ini|sql|sh|pem|crt|key|xml)$/.test(source))
-  )
-    field.fail(`${shown} does not exist`);
-  if (facts !== undefined && buildContext !== undefined && isWithin(buildContext, source)) {
-    field.ignore(
-      `${shown} contains the build context, so it is not mounted. The container uses the files in its image`,
-    );
-    return { configs: [] };
-  }
-  const looksLikeData =
-    dataTarget.test(target) || [basename(source), posix.basename(target)].some((name) => dataName.test(name));
-  const files = facts === undefined || (looksLikeData && !isReadOnly) ? [] : filesIn(bind, resources);
-  if (files === undefined && buildContext !== undefined && isWithin(source, buildContext)) {
-    field.ignore(
-      `${shown} is too large to send to the nodes. It is part of the build context, so the container uses the files in its image`,
-    );
-    return { configs: [] };
-  }
-  const isData =
-    files === undefined || files.every(({ path }) => /^\.(git)?(keep|ignore)$/.test(basename(path)));
-  if (isData && !isReadOnly && context.bindsAsVolumes) {
-    const volume = resources.scoped(slug(shown) || 'data');
-    field.warn(
-      `${shown} is replaced by the named volume ${volume}. Files in ${shown} are not copied to the volume`,
-    );
-    return { volume };
-  }
-  if (files === undefined) {
-    const limits = `${entriesMax} entries or ${directoryBytesMax >> 20} MB`;
-    return field.fail(
-      `${shown} has more than ${limits}, so it cannot be sent to the nodes. Copy it into an image, or use a named volume if it holds data`,
-    );
-  }
-  if (isData && !isReadOnly) {
-    const advice = `Use a named volume ("${slug(shown) || 'data'}:${target}") or --binds-as-volumes`;
-    field.fail(
-      `${shown} looks like a data directory, but tasks cannot write to your project directory. ${advice}. If the container only reads the directory, add ":ro"`,
-    );
-  }
-  if (!isReadOnly)
-    field.warn(
-      `each file in ${shown} is sent to the nodes as a read-only file. If the container adds files to the directory, they are not kept. Add ":ro" to silence this warning`,
-    );
-  return { configs: files.map((file) => ship(file, field, resources)) };
-}
 
-/** Undefined if the directory is too large. The limit also ends cycles of symbolic links. */
-function filesIn({ field, source, target }: ProjectBind, resources: Resources): ShippedFile[] | undefined {
-  const { sources } = resources.project;
-  const files: ShippedFile[] = [];
-  const directories = [{ path: source, target }];
-  let [entries, bytes] = [0, 0];
-  for (const directory of directories) {
-    for (const name of sources.list(directory.path, field.at)) {
-      const entry = { path: join(directory.path, name), target: posix.join(directory.target, name) };
-      const facts = sources.stat(entry.path, field.at);
-      if (facts?.kind === 'directory') directories.push(entry);
-      else if (facts?.kind === 'file') {
-        files.push({ ...entry, facts });
-        bytes += facts.sizeBytes;
-      } else
-        field.warn(
-          `${projectPath(entry.path, resources)} is not a regular file, so it is not sent to the nodes`,
-        );
-      if (++entries > entriesMax || bytes > directoryBytesMax) return undefined;
+  /** Every service that mounts the volume has them all, because any of them may be the first to start. */
+  #firstFiles(volume: string): SentFile[] {
+    return [...this.#places].flatMap(([bind, place]) => {
+      if (place.volume !== volume || bind.usage !== 'edited') return [];
+      return (bind.files ?? []).map((file) => {
+        const target = posix.join(firstFilesDirectory, volume, place.subpath, pathFrom(bind.path, file.path));
+        return sendFile({ ...file, target }, bind, this.#resources);
+      });
+    });
+  }
+
+  #explain({ field, path, usage, exists, isReadOnly }: ProjectBind, { volume, subpath }: VolumePlace): void {
+    const shown = this.#shown(path);
+    const isCopied = usage === 'edited' && exists;
+    const content = isCopied
+      ? `. It is copied there once, and later changes to ${shown} are not deployed. If the program only reads it, add ":ro"`
+      : `. Files in ${shown} are not copied to the volume`;
+    field.warn(`${shown} is replaced by ${subpath && `${subpath} in `}the named volume ${volume}${isReadOnly ? '' : content}`);
+    if (!this.#resources.volumeNames().has(volume)) return;
+    const namesakes = this.#services.children().flatMap((service) =>
+      service.get('volumes').children().flatMap((mount) => {
+        const source = mount.get('source').text();
+        if (mount.get('type').text() !== 'volume' || !source || this.#resources.volume(source, mount).Source !== volume) return [];
+        return { mount, isNew: !this.#volumes?.mountedBy(this.#resources.serviceName(service.key), mount.get('target').text()).includes(volume) };
+      }),
+    );
+    if (namesakes.every(({ isNew }) => isNew)) namesakes[0]?.mount.fail(`${volume} already holds the data of ${shown}. Give this volume another name`);
+    else field.warn(`an earlier deployment made ${shown} and the named volume ${volume} one directory. They stay one, so that no data is lost`);
+  }
+
+  #send(bind: ProjectBind): SentFile[] {
+    const { field, target, usage, files, isFile } = bind;
+    const shown = this.#shown(bind.path);
+    if (usage === 'image') {
+      field.ignore(
+        files === undefined
+          ? `${shown} is too large to send to the nodes. It is part of the build context, so the container uses the files in its image`
+          : `${shown} contains the build context, so it is not mounted. The container uses the files in its image`,
+      );
+      return [];
     }
+    if (files === undefined)
+      return field.fail(`${shown} has more than ${directoryLimits}, so it cannot be sent to the nodes. Copy it into an image. If it holds data, use a named volume or --binds-as-volumes`);
+    if (usage === 'data') {
+      const advice = `Use a named volume ("${slug(shown) || 'data'}:${target}") or --binds-as-volumes`;
+      field.fail(`${shown} looks like a data directory, but tasks cannot write to your project directory. ${advice}. If the container only reads the directory, add ":ro"`);
+    }
+    if (!bind.exists) {
+      const isFilled = [...this.#binds.values()].some((other) => ['data', 'edited'].includes(other.usage) && (isWithin(other.path, bind.path) || isWithin(bind.path, other.path)));
+      field.fail(`${shown} does not exist${isFilled ? '. To keep it in a volume, use --binds-as-volumes' : ''}`);
+    }
+    if (files.length === 0) field.warn(`${shown} is empty, so nothing is mounted`);
+    else if (!bind.isReadOnly) {
+      const sent = isFile ? `${shown} is sent to the nodes as a read-only file` : `each file in ${shown} is sent to the nodes as a read-only file, and files that the container adds are not kept`;
+      field.warn(`${sent}. If the program writes there, use ${usage === 'read' ? '":rw" and ' : ''}--binds-as-volumes. Otherwise add ":ro"`);
+    }
+    const inVolumes = [...this.#places.keys()].filter(({ path }) => isWithin(path, bind.path));
+    return files.filter((file) => !inVolumes.some(({ path }) => isWithin(file.path, path))).map((file) => sendFile(file, bind, this.#resources));
   }
-  return files;
-}
 
-function ship({ path, target, facts }: ShippedFile, field: Field, resources: Resources): ConfigReference {
-  const title = projectPath(path, resources);
-  // The hash keeps apart equal names in different directories.
-  const hash = createHash('sha256').update(title).digest('hex').slice(0, 8);
-  const name = `${resources.scoped(slug(basename(path))).slice(0, nameLengthMax - hash.length - 1)}-${hash}`;
-  if (!resources.payloads.has(`config ${name}`)) {
-    const content = resources.project.sources.bytes(path, field.at, payloadBytesMax.config);
-    const spec = { Name: name, Labels: resources.labels(), ...dataOf(content) };
-    resources.payloads.set(`config ${name}`, { kind: 'config', at: field.at, title, spec });
+  #shown(path: string): string {
+    return projectPath(path, this.#resources);
   }
-  return {
-    File: { Name: target, UID: '0', GID: '0', Mode: facts.isExecutable ? 0o555 : 0o444 },
-    ConfigName: name,
-  };
-}
-
-/** `./conf/nginx.conf`: the same on every machine that has the project. */
-export function projectPath(path: string, { project }: Resources): string {
-  const rest = relative(project.directory, path).replaceAll(sep, '/');
-  return rest === '' ? '.' : rest.startsWith('../') || rest === '..' ? rest : `./${rest}`;
-}
-
-function slug(text: string): string {
-  return text.replace(/[^\w.-]+/g, '-').replace(/^[-._]+/, '');
 }

@@ -1,5 +1,6 @@
 /** The networks, volumes, secrets and configs of a project. Services ask for them by key, and only then do they count. */
-import { hostNetwork, type Mount, type NetworkSpec, type PayloadSpec } from '#libs/model';
+import { hostNetwork, serviceNameLengthMax, type Mount, type NetworkSpec, type PayloadSpec } from '#libs/model';
+import { createHash } from 'node:crypto';
 import type { Project } from '../load/project.js';
 import { quoted } from '../load/value.js';
 import { compact, unlessEmpty, type Field } from './field.js';
@@ -23,6 +24,19 @@ export class Resources {
 
   scoped(key: string): string {
     return `${this.project.name}_${key}`;
+  }
+
+  /** A service's name must be one DNS label. Other services still reach it by its key, which is an alias. */
+  serviceName(key: string): string {
+    const name = this.scoped(key.replaceAll('.', '-'));
+    if (name.length <= serviceNameLengthMax && !/[-_]$/.test(name)) return name;
+    const hash = shortHash(key);
+    return `${name.slice(0, Math.max(this.scoped('').length, serviceNameLengthMax - hash.length - 1))}-${hash}`;
+  }
+
+  /** Of all top-level volumes, used or not. */
+  volumeNames(): Set<string> {
+    return new Set(this.#root.get('volumes').children().map((declared) => this.#nameOf(declared)));
   }
 
   labels(own: Record<string, string> = {}): Record<string, string> {
@@ -92,10 +106,14 @@ export class Resources {
       user.fail(`${kind} ${quoted(key)} is not defined: add it to the top-level "${kind}s"`);
     this.#used.add(declared);
     const isExternal = declared.get('external').flag() ?? false;
-    const name = declared.get('name').text() ?? (isExternal ? key : this.scoped(key));
+    const name = this.#nameOf(declared);
     if (isExternal && kind !== 'volume')
       this.externals.set(`${kind} ${name}`, { kind, name, at: declared.at });
     return { declared, name, isExternal };
+  }
+
+  #nameOf(declared: Field): string {
+    return declared.get('name').text() ?? (declared.get('external').flag() ? declared.key : this.scoped(declared.key));
   }
 
   #networkSpec(declared: Field, name: string): NetworkSpec {
@@ -154,4 +172,8 @@ export class Resources {
 export function dataOf(content: Uint8Array): Pick<PayloadSpec, 'Templating'> & { Data: string } {
   if (content.length > 0) return { Data: Buffer.from(content).toString('base64') };
   return { Data: Buffer.from('{{""}}').toString('base64'), Templating: { Name: 'golang' } };
+}
+
+export function shortHash(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 8);
 }

@@ -71,7 +71,7 @@ export function parseMount(text: string, at: Origin): Value {
       type: isPath ? 'bind' : 'volume',
       source: drive + first,
       target,
-      read_only: options.lastIndexOf('ro') > options.lastIndexOf('rw') ? 'true' : undefined,
+      read_only: options.lastIndexOf('ro') > options.lastIndexOf('rw') ? 'true' : options.includes('rw') ? 'false' : undefined,
       bind: propagation || selinux ? { propagation, selinux } : undefined,
       volume: options.includes('nocopy') ? { nocopy: 'true' } : undefined,
     },
@@ -79,7 +79,7 @@ export function parseMount(text: string, at: Origin): Value {
   );
 }
 
-/** Splits a command as `docker stack deploy` does: quotes, backslashes and comments count, and `&&` or `>` are plain words. */
+/** Splits a command into words. Quotes and backslashes count, and `#`, `&&` or `>` are plain words. */
 export function splitWords(text: string, at: Origin): string[] {
   const words: string[] = [];
   let word: string | undefined;
@@ -90,9 +90,7 @@ export function splitWords(text: string, at: Origin): string[] {
     else if (character === quote) quote = undefined;
     else if (quote !== undefined) word += character;
     else if (character === '"' || character === "'") [quote, word] = [character, word ?? ''];
-    else if (character === '#' && word === undefined) {
-      while (index < text.length && text[index] !== '\n') index++;
-    } else if (!' \t\r\n'.includes(character)) word = (word ?? '') + character;
+    else if (!' \t\r\n'.includes(character)) word = (word ?? '') + character;
     else if (word !== undefined) {
       words.push(word);
       word = undefined;

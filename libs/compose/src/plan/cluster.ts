@@ -43,6 +43,13 @@ export interface LivePayload {
   isOutdated: boolean;
 }
 
+/** A local volume that a service has used. */
+export interface LiveVolume {
+  name: string;
+  /** Host names. */
+  nodes: string[];
+}
+
 export interface ClusterState {
   /** Of the stack. */
   services: readonly LiveService[];
@@ -50,6 +57,9 @@ export interface ClusterState {
   /** The stack's own, and others that it names. */
   networks: readonly LiveNetwork[];
   payloads: readonly LivePayload[];
+  /** These two only add detail to the plan's data. */
+  volumes?: readonly LiveVolume[];
+  hostnames?: ReadonlyMap<string, string>;
 }
 
 /** The cluster starts such a service's tasks by its schedule, so a deployment neither runs nor awaits them. */

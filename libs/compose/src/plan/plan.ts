@@ -9,6 +9,7 @@ import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../
 import type { StackPayload, StackService } from '../convert/stack.js';
 import { hasFailed, isActive, isRunComplete, isScheduled, tasksOfRun } from './cluster.js';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
+import { findTakeover, planData, type DataPlan, type Takeover } from './data.js';
 import { differences, type Difference, type Names } from './differences.js';
 import { chooseImage, type ImageChoice, type Images } from './images.js';
 
@@ -20,6 +21,7 @@ export interface Plan {
   payloads: { payload: StackPayload; live: LivePayload | undefined }[];
   /** Parts of the stack that are no longer in the project, in the order of their removal. */
   leftovers: Leftover[];
+  data: DataPlan[];
   warnings: Warning[];
 }
 
@@ -38,8 +40,9 @@ export interface Leftover {
   kind: ResourceKind | 'service';
   name: string;
   id: string;
-  /** A service that publishes a port which the project now gives to another one, as after renaming it. */
+  /** A service whose port or data the project now gives to another one, as after renaming it. It is removed first. */
   isInTheWay?: boolean;
+  takeover?: Takeover;
 }
 
 /** Throws `ComposeError` if the project needs something that the cluster lacks. */
@@ -72,18 +75,22 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     const live = payloads.get(`${kind} ${name}`);
     return live?.isOutdated ? undefined : live?.ID;
   };
-  return {
-    services: stack.services.map((service) => {
+  const planned = stack.services.map((service) => {
       const live = services.get(service.spec.Name);
       const image = chooseImage(service, live, cluster.services, images);
       const spec = wantedSpec(service.spec, live?.Spec, image, idOf);
       return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
-    }),
+    });
+  const leftovers = leftoversOf(stack, planned, cluster);
+  const departed = cluster.services.filter(({ ID }) => leftovers.some(({ id }) => id === ID));
+  return {
+    services: planned,
     networks: stack.networks.filter(({ spec }) => !networks.has(spec.Name)),
     payloads: stack.payloads
       .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
       .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack)),
-    leftovers: leftoversOf(stack, cluster),
+    leftovers,
+    data: planData(planned, departed, cluster),
     warnings: stack.networks.flatMap(({ at, spec }) => {
       const live = networks.get(spec.Name);
       const message = `network ${spec.Name} already exists with different settings, and networks cannot be updated. Rename the network in the Compose file`;
@@ -185,7 +192,7 @@ function isSameNetwork(spec: NetworkSpec, live: LiveNetwork): boolean {
   );
 }
 
-function leftoversOf(stack: Stack, cluster: ClusterState): Leftover[] {
+function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: ClusterState): Leftover[] {
   const wanted = new Set(stack.services.map(({ spec }) => spec.Name));
   const isInactive = ({ Spec: { Name: name } }: LiveService): boolean =>
     stack.inactive.some((each) => name === each || name.startsWith(hookKeyPrefix(each)));
@@ -213,13 +220,11 @@ function leftoversOf(stack: Stack, cluster: ClusterState): Leftover[] {
     ...cluster.services
       .filter((live) => !wanted.has(live.Spec.Name) && !isInactive(live))
       .map(
-        ({ ID, Spec }): Leftover => ({
-          kind: 'service',
-          name: Spec.Name,
-          id: ID,
-          isInTheWay: portsOf(Spec).some((port) => ports.has(port)),
-        }),
-      ),
+(live): Leftover => {
+ const takeover = findTakeover(live, planned, cluster);
+ const isInTheWay = takeover !== undefined || portsOf(live.Spec).some((port) => ports.has(port));
+ return compact({ kind: 'service', name: live.Spec.Name, id: live.ID, isInTheWay, takeover });
+}      ),
     ...resources
       .filter(
         ({ kind, name, labels }) => labels?.[stackLabel] === stack.name && !inUse.has(`${kind} ${name}`),

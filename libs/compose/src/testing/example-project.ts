@@ -6,6 +6,7 @@ import type { Stack } from '../convert/stack.js';
 import { loadProject, type LoadOptions, type Project } from '../load/project.js';
 
 const directory = '/home/shop';
+const owner = { uid: 1000, gid: 1000 };
 
 export type Files = string | Record<string, string>;
 export type Options = Partial<Omit<LoadOptions, 'environment'>> &
@@ -26,8 +27,8 @@ export function projectOf(files: Files, { shell = {}, ...options }: Options = {}
     stat(path) {
       const text = texts.get(path);
       if (text !== undefined)
-        return { kind: 'file', sizeBytes: text.length, isExecutable: text.startsWith('#!') };
-      return list(path).length === 0 ? undefined : { kind: 'directory', sizeBytes: 0, isExecutable: true };
+        return { kind: 'file', sizeBytes: text.length, mode: text.startsWith('#!') ? 0o755 : text.startsWith('private') ? 0o600 : 0o644, ...owner };
+      return list(path).length === 0 ? undefined : { kind: 'directory', sizeBytes: 0, mode: 0o755, ...owner };
     },
     list,
     bytes: (path) => Buffer.from(texts.get(path) ?? ''),

@@ -1,0 +1,33 @@
+/** The plan's section "Data". */
+import type { DataPlan } from '#libs/compose';
+import { columns } from './terminal.js';
+
+export function dataLines(data: readonly DataPlan[]): string[] {
+  return data.length === 0 ? [] : ['Data:', ...columns(data.map((each) => [each.name, describe(each)]))];
+}
+
+function describe({ kind, state, nodes, isPerNode, hasFirstFiles }: DataPlan): string {
+  const where = nodes.length === 0 ? '' : ` on ${nodes.join(', ')}`;
+  if (state === 'unmounted')
+    return kind === 'anonymous'
+      ? 'no longer mounted; the data of an anonymous volume is lost'
+      : `no longer mounted; its data stays${where || ' where it is'}`;
+  const fate = state === 'kept' ? `kept${where}` : hasFirstFiles ? 'starts with files from the project' : 'starts empty';
+  switch (kind) {
+    case 'volume':
+      if (isPerNode) return `${fate}; each node has its own copy`;
+      if (nodes.length > 1) return `${fate}; these copies differ, see "enxame status"`;
+      return state === 'new' ? `${fate}, on the node of its first task` : fate;
+    case 'template':
+      return 'one volume for each name that the template gives; not pinned to a node';
+    case 'shared':
+      return 'kept by its volume driver; not pinned to a node';
+    case 'anonymous':
+      return `${fate}; anonymous, so it is lost if the service is renamed or changes nodes`;
+    case 'host-path':
+      if (isPerNode) return 'a host path; it must exist on each node, and each node has its own files';
+      return state === 'kept'
+        ? `${fate}; a host path, so its service stays on that node`
+        : 'a host path, local to one node; it must exist there, and its service stays on that node';
+  }
+}

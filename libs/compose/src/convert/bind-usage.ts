@@ -1,0 +1,97 @@
+/** Guesses what a relative bind mount is for. Compose files rarely say so: most binds of settings lack `:ro`. */
+import { basename, posix } from 'node:path';
+import type { Field } from './field.js';
+import { filesIn, isWithin, projectPath, type ProjectFile } from './project-files.js';
+import type { Resources } from './resources.js';
+
+/** Names that mark a writable directory as one that the container fills, on either side of the mount. */
+const dataName = /(^|[-_.])(\w*data|db|storage|uploads?|logs?|backups?|cache|media|letsencrypt)$/i;
+const dataTarget = /^\/(var\/(lib|log|opt|spool)|data|bitnami)(\/|$)/;
+const dataFile = /(\.(db|sqlite3?|log)|acme\.json)$/;
+const placeholder = /^\.(git)?(keep|ignore)$/;
+/** Programs only read these. */
+const sourceFile = /(\.(sql|sh|py|rb|php|exs|lua|[cm]?js|[jt]sx?|html|css|md|template|tmpl|pem|crt|key)|Caddyfile)$/;
+const sourceTarget = /^\/(etc\/|usr\/(share|local\/(etc|share|s?bin))\/|docker-entrypoint)/;
+/** Programs only read these if they are bound one by one. A whole directory of them is often one that the program manages. */
+const settingsFile = /\.(conf|cnf|cfg|ini|ya?ml|toml|xml|env|properties)$/;
+
+export interface ProjectBind {
+  field: Field;
+  /** The service's name in the cluster. */
+  service: string;
+  user: string | undefined;
+  /** Absolute, on the user's machine. */
+  path: string;
+  target: string;
+  isReadOnly: boolean;
+  isFile: boolean;
+  /**
+   * - `image`: source code that the service's image has too.
+   * - `read`: files that the program only reads.
+   * - `edited`: a few files that the program may change.
+   * - `data`: what the program fills. Its content on the user's machine is not sent.
+   */
+  usage: 'image' | 'read' | 'edited' | 'data';
+  exists: boolean;
+  /** Undefined if there are too many. */
+  files: ProjectFile[] | undefined;
+}
+
+export function projectBindsOf(service: Field, resources: Resources): ProjectBind[] {
+  return service
+    .get('volumes')
+    .children()
+    .filter((field) => field.get('type').text()?.trim().toLowerCase() === 'bind' && !/^[/~]/.test(field.get('source').required()))
+    .map((field) => bindOf(field, service, resources));
+}
+
+function bindOf(field: Field, service: Field, resources: Resources): ProjectBind {
+  const [path, target] = [field.get('source').path(), field.get('target').required()];
+  const facts = resources.project.sources.stat(path, field.at);
+  if (facts?.kind === 'other') field.fail(`${projectPath(path, resources)} is a socket, pipe or device, which cannot be sent to the nodes`);
+  const readOnly = field.get('read_only').flag();
+  const isReadOnly = readOnly === true;
+  const isFile = facts ? facts.kind === 'file' : /(\.(json|sqlite3?|sql|sh|pem|crt|key|conf|cnf|ini|ya?ml|toml|xml)|Caddyfile)$/.test(path);
+  const bind = { field, path, target, isReadOnly, isFile, exists: facts !== undefined, service: resources.serviceName(service.key), user: service.get('user').text() };
+  if (facts === undefined) {
+    if (isReadOnly || (isFile && !dataFile.test(path))) return { ...bind, usage: 'read', files: [] };
+    const empty = { path, target, facts: { kind: 'file', sizeBytes: 0, mode: path.endsWith('acme.json') ? 0o600 : 0o644, uid: 0, gid: 0 } } as const;
+    return isFile ? { ...bind, usage: 'edited', files: [empty] } : { ...bind, usage: 'data', files: [] };
+  }
+  const context = service.get('build').get('context');
+  if (!isFile && context.isSet && isWithin(context.path(), path)) return { ...bind, usage: 'image', files: [] };
+  const looksLikeData = dataTarget.test(target) || [basename(path), posix.basename(target)].some((name) => dataName.test(name));
+  if (!isFile && !isReadOnly && looksLikeData) return { ...bind, usage: 'data', files: [] };
+  const files = isFile ? [{ path, target, facts }] : filesIn({ path, target }, field, resources);
+  const isBuiltIn = !isFile && context.isSet && isWithin(path, context.path());
+  if (files === undefined && isBuiltIn) return { ...bind, usage: 'image', files };
+  if (isReadOnly) return { ...bind, usage: 'read', files };
+  const content = contentOf({ files });
+  if (!isFile && content.length === 0) return { ...bind, usage: 'data', files };
+  const isRead = isBuiltIn ? content.some(isSource) : content.every((file) => isSource(file) || (isFile && isSettings(file)));
+  const isEdited = readOnly === false || !isRead || content.some((file) => dataFile.test(file.path));
+  return { ...bind, usage: isEdited ? 'edited' : 'read', files };
+}
+
+/** Without the files that only keep an empty directory in git. */
+export function contentOf({ files = [] }: Pick<ProjectBind, 'files'>): ProjectFile[] {
+  return files.filter(({ path }) => !placeholder.test(basename(path)));
+}
+
+/** True if the bind brings files that the user maintains, so that a volume around it would not have them. */
+export function bringsOwnFiles(bind: ProjectBind): boolean {
+  const content = contentOf(bind);
+  return (
+    bind.usage === 'read' &&
+    content.length > 0 &&
+    content.every((file) => (bind.isFile ? !dataFile.test(file.path) : sourceFile.test(file.path) || isSettings(file) || file.target.startsWith('/etc/')))
+  );
+}
+
+function isSource({ path, target }: ProjectFile): boolean {
+  return sourceFile.test(path) || sourceTarget.test(target);
+}
+
+function isSettings({ path, target }: ProjectFile): boolean {
+  return settingsFile.test(path) || settingsFile.test(target);
+}

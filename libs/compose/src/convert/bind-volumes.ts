@@ -1,0 +1,92 @@
+/**
+ * Chooses the volumes for `--binds-as-volumes`. A path belongs to the volume of the outermost bound directory around it. But data
+ * never moves: a path whose volume exists stays in it, whatever binds have been added or removed since.
+ */
+import type { ServiceSpec } from '#libs/model';
+import { basename, dirname } from 'node:path';
+import { bringsOwnFiles, contentOf, type ProjectBind } from './bind-usage.js';
+import { isWithin, pathFrom, projectPath, slug } from './project-files.js';
+import { shortHash, type Resources } from './resources.js';
+
+/** What earlier deployments have left in the cluster. */
+export interface ExistingData {
+  volumes: readonly string[];
+  services: readonly ServiceSpec[];
+}
+
+export interface VolumePlace {
+  volume: string;
+  /** Empty for the whole volume. */
+  subpath: string;
+}
+
+export class BindVolumes {
+  /** Has no entry for binds that stay out of volumes. */
+  readonly places = new Map<ProjectBind, VolumePlace>();
+  readonly #resources: Resources;
+  readonly #services: ReadonlyMap<string, ServiceSpec>;
+  readonly #existing: ReadonlySet<string>;
+  readonly #declared: ReadonlySet<string>;
+  readonly #members: readonly ProjectBind[];
+
+  constructor(binds: readonly ProjectBind[], existing: ExistingData, resources: Resources) {
+    this.#resources = resources;
+    this.#services = new Map(existing.services.map((spec) => [spec.Name, spec]));
+    this.#existing = new Set([...existing.volumes, ...existing.services.flatMap(({ Name }) => this.mountedBy(Name))]);
+    this.#declared = resources.volumeNames();
+    const written = binds.filter(
+      (bind) => bind.usage === 'data' || bind.usage === 'edited' || (!bind.isReadOnly && this.#namesFor(bind.path).some((name) => this.#isMounted(bind, name))),
+    );
+    this.#members = binds.filter((bind) => written.includes(bind) || showsWrittenFiles(bind, written));
+    for (const bind of this.#members) this.places.set(bind, this.#placeOf(bind));
+  }
+
+  /** The volumes that a deployed service has now. */
+  mountedBy(service: string, target?: string): string[] {
+    const mounts = this.#services.get(service)?.TaskTemplate.ContainerSpec?.Mounts ?? [];
+    return mounts.flatMap(({ Type, Source, Target }) => (Type === 'volume' && Source && (target ?? Target) === Target ? Source : []));
+  }
+
+  #placeOf(bind: ProjectBind): VolumePlace {
+    const place = (root: string, volume: string): VolumePlace => ({
+      volume,
+      subpath: pathFrom(root, bind.path) || (bind.isFile ? basename(root) : ''),
+    });
+    const { directory } = this.#resources.project;
+    let outermost = bind.path;
+    for (let path = bind.path; path !== dirname(path); path = dirname(path)) {
+      if (this.#members.some((other) => other.path === path)) outermost = path;
+      else if (isWithin(directory, path)) continue;
+      const volume = this.#nameOf(path);
+      if (this.#existing.has(volume)) return place(path, volume);
+    }
+    return place(outermost, this.#nameOf(outermost));
+  }
+
+  /** The plain name, unless a named volume or another path has a claim to it. */
+  #nameOf(path: string): string {
+    const [plain, unique] = this.#namesFor(path);
+    if (this.#existing.has(unique)) return unique;
+    if (this.#members.some((bind) => isWithin(bind.path, path) && this.#isMounted(bind, plain))) return plain;
+    const isContested = this.#members.some((other) => other.path !== path && this.#namesFor(other.path)[0] === plain && !this.#existing.has(this.#namesFor(other.path)[1]));
+    return isContested || this.#declared.has(plain) ? unique : plain;
+  }
+
+  #namesFor(path: string): [plain: string, unique: string] {
+    const shown = projectPath(path, this.#resources);
+    const plain = this.#resources.scoped(slug(shown) || 'data');
+    return [plain, `${plain}-${shortHash(shown)}`];
+  }
+
+  #isMounted({ service, target }: ProjectBind, volume: string): boolean {
+    return this.mountedBy(service, target).includes(volume);
+  }
+}
+
+/** True for a view of what another bind writes: the same path, a part of it, or a directory that holds nothing else. */
+function showsWrittenFiles(bind: ProjectBind, written: readonly ProjectBind[]): boolean {
+  const around = written.filter(({ path }) => isWithin(bind.path, path));
+  if (around.length > 0) return around.some(({ path, usage }) => path === bind.path || usage === 'edited') || !bringsOwnFiles(bind);
+  const inside = written.filter(({ path }) => isWithin(path, bind.path));
+  return bind.usage === 'read' && inside.length > 0 && contentOf(bind).every((file) => inside.some(({ path }) => isWithin(file.path, path)));
+}

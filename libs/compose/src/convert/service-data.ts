@@ -1,0 +1,78 @@
+/** The data that a service mounts, and the labels that keep its tasks with that data. */
+import { scaleRangeOf, type Mount, type ServiceSpec } from '#libs/model';
+import { posix } from 'node:path';
+import type { StackService } from './stack.js';
+
+const volumesLabel = 'enxame.volumes';
+const togetherLabel = 'enxame.volumes.together';
+
+/** Every machine has its own, and they hold no data of a service. */
+const systemPath = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)(\/|$)|\.sock$/;
+
+export interface ServiceData {
+  /** `volume`: a directory on a node's disk. `template`: one for each name that results. `shared`: NFS or a plugin. */
+  kind: 'volume' | 'template' | 'shared' | 'anonymous' | 'host-path';
+  /** A volume's name, a host path, or `SERVICE:TARGET` for an anonymous volume. */
+  name: string;
+  isWritable: boolean;
+}
+
+export function mountedDataOf({ Name, TaskTemplate }: ServiceSpec): ServiceData[] {
+  return (TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap((mount) => {
+    const data = identify(mount, Name);
+    return data === undefined ? [] : { ...data, isWritable: mount.ReadOnly !== true };
+  });
+}
+
+function identify({ Type, Source, Target, VolumeOptions }: Mount, service: string): Omit<ServiceData, 'isWritable'> | undefined {
+  const driver = VolumeOptions?.DriverConfig;
+  const { type, device, o = '' } = driver?.Options ?? {};
+  const path = Type === 'bind' ? Source : /(^|,)r?bind(,|$)/.test(o) ? device : undefined;
+  if (path !== undefined) return systemPath.test(path) ? undefined : { kind: 'host-path', name: posix.resolve('/', path) };
+  if (Type !== 'volume' || type === 'tmpfs') return undefined;
+  if (!Source) return { kind: 'anonymous', name: `${service}:${Target}` };
+  if ((driver?.Name || 'local') !== 'local' || device) return { kind: 'shared', name: Source };
+  return { kind: Source.includes('{{') ? 'template' : 'volume', name: Source };
+}
+
+/** The most tasks that can run at once. */
+export function replicasMaxOf(spec: ServiceSpec): number {
+  const { Replicated, ReplicatedJob } = spec.Mode ?? {};
+  return (Replicated && (scaleRangeOf(spec)?.max ?? Replicated.Replicas)) ?? ReplicatedJob?.MaxConcurrent ?? Infinity;
+}
+
+export function isPerNode(spec: ServiceSpec): boolean {
+  return spec.Labels?.[volumesLabel] === 'per-node';
+}
+
+/** Pins the service's data unless the file asks for a directory on each node. A label that the user wrote stays. */
+export function pinLabelOf(spec: ServiceSpec): Record<string, string> {
+  const own = spec.Labels?.[volumesLabel];
+  if (own !== undefined) return { [volumesLabel]: own };
+  const [data, replicas] = [mountedDataOf(spec), replicasMaxOf(spec)];
+  if (data.some(({ kind }) => kind === 'volume')) {
+    const needsSeveralNodes = replicas === Infinity || replicas > (spec.TaskTemplate.Placement?.MaxReplicas ?? Infinity);
+    return { [volumesLabel]: needsSeveralNodes ? 'per-node' : 'pinned' };
+  }
+  return replicas <= 1 && data.some(({ kind, isWritable }) => kind === 'host-path' && isWritable) ? { [volumesLabel]: 'pinned' } : {};
+}
+
+/**
+ * Services are created one by one. If a backup service mounts the volumes of two others, the cluster must know that before it places
+ * those two. So each service names the volumes that need the same node as its own.
+ */
+export function withVolumeGroups(services: readonly StackService[]): StackService[] {
+  const pinnedBy = ({ spec }: StackService): string[] =>
+    isPerNode(spec) ? [] : mountedDataOf(spec).flatMap(({ kind, name }) => (kind === 'volume' ? name : []));
+  const groups = new Map<string | undefined, ReadonlySet<string>>();
+  for (const service of services) {
+    const group = new Set(pinnedBy(service).flatMap((name) => [...(groups.get(name) ?? [name])]));
+    for (const name of group) groups.set(name, group);
+  }
+  return services.map((service) => {
+    const own = pinnedBy(service);
+    const group = [...(groups.get(own[0]) ?? [])].sort();
+    if (group.every((name) => own.includes(name))) return service;
+    return { ...service, spec: { ...service.spec, Labels: { [togetherLabel]: group.join(), ...service.spec.Labels } } };
+  });
+}

@@ -1,0 +1,81 @@
+/** What a deployment does to data. */
+import { firstFilesDirectory, isJob, type ServiceSpec } from '#libs/model';
+import { byText } from '../convert/field.js';
+import { isPerNode, mountedDataOf, replicasMaxOf, type ServiceData } from '../convert/service-data.js';
+import type { StackService } from '../convert/stack.js';
+import { isActive, isScheduled, type ClusterState, type LiveService } from './cluster.js';
+import type { ServicePlan } from './plan.js';
+
+export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
+  /** `new`: no service has used it yet. `unmounted`: no service of the project mounts it any more. */
+  state: 'kept' | 'new' | 'unmounted';
+  /** Host names, where they are known. */
+  nodes: string[];
+  /** Tasks on different nodes see different files. */
+  isPerNode: boolean;
+  /** While the volume is new, files of the project are copied into it. */
+  hasFirstFiles: boolean;
+  services: string[];
+}
+
+/** A service that is about to write what a service that has left the project still writes. */
+export interface Takeover {
+  data: string;
+  by: StackService;
+}
+
+/** `departed`: the services that have left the project. */
+export function planData(services: readonly ServicePlan[], departed: readonly LiveService[], cluster: ClusterState): DataPlan[] {
+  const before = usersByData([...services.flatMap(({ live }) => live ?? []), ...departed].map(({ Spec }) => Spec));
+  const after = usersByData(services.map(({ spec }) => spec));
+  const known = new Map(cluster.volumes?.map(({ name, nodes }) => [name, nodes]));
+  // Anonymous volumes belong to a service's id, and each run of a job gets new ones.
+  const afresh = new Set(services.flatMap(({ action, spec }) => (action === 'recreate' || isJob(spec) ? spec : [])));
+  return [...new Map([...before, ...after])]
+    .flatMap(([name, { kind, users }]): DataPlan[] => {
+      const isSpread = users.some((spec) => (kind === 'host-path' ? replicasMaxOf(spec) > 1 || isPerNode(spec) : kind === 'volume' && isPerNode(spec)));
+      const data = { kind, name, nodes: known.get(name) ?? (kind === 'shared' ? [] : nodesOf(before.get(name)?.users ?? [], cluster)), hasFirstFiles: users.some((spec) => hasFirstFiles(spec, name)), isPerNode: isSpread, services: users.map(({ Name }) => Name) };
+      if (!after.has(name)) return [{ ...data, state: 'unmounted' }];
+      if (kind === 'anonymous' && users.some((spec) => afresh.has(spec))) return [{ ...data, state: 'new' }];
+      return [{ ...data, state: known.has(name) || before.has(name) ? 'kept' : 'new' }];
+    })
+    .sort(byText(({ name }) => name));
+}
+
+function nodesOf(specs: readonly ServiceSpec[], { services, tasks, hostnames }: ClusterState): string[] {
+  const ids = new Set(services.filter(({ Spec }) => specs.includes(Spec)).map(({ ID }) => ID));
+  const running = tasks.filter(({ ServiceID, Status }) => ids.has(ServiceID) && Status.State === 'running').filter(isActive);
+  return [...new Set(running.flatMap(({ NodeID = '' }) => hostnames?.get(NodeID) ?? []))].sort();
+}
+
+function hasFirstFiles({ TaskTemplate }: ServiceSpec, volume: string): boolean {
+  const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
+  return [...Secrets, ...Configs].some(({ File }) => File?.Name?.startsWith(`${firstFilesDirectory}/${volume}/`));
+}
+
+function usersByData(specs: readonly ServiceSpec[]): Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }> {
+  const found = new Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }>();
+  for (const spec of specs) {
+    for (const { kind, name, isWritable } of mountedDataOf(spec)) {
+      if (kind === 'host-path' && !isWritable) continue;
+      found.set(name, { kind, users: [...new Set(found.get(name)?.users).add(spec)] });
+    }
+  }
+  return found;
+}
+
+/** Services that already write beside the departed one are meant to, so they do not count. */
+export function findTakeover(departed: LiveService, services: readonly ServicePlan[], { tasks }: ClusterState): Takeover | undefined {
+  const { ID, Spec } = departed;
+  const mayStart = isScheduled(Spec) || (!isJob(Spec) && replicasMaxOf(Spec) > 0);
+  if (!mayStart && !tasks.some((task) => task.ServiceID === ID && isActive(task))) return undefined;
+  for (const { name } of mountedDataOf(Spec).filter(({ isWritable }) => isWritable)) {
+    const writes = (spec: ServiceSpec | undefined): boolean =>
+      spec !== undefined &&
+      (replicasMaxOf(spec) > 0 || isScheduled(spec)) &&
+      mountedDataOf(spec).some((other) => other.isWritable && (`${name}/`.startsWith(`${other.name}/`) || other.name.startsWith(`${name}/`)));
+    const next = services.findLast(({ spec, live }) => writes(spec) && !writes(live?.Spec));
+    if (next !== undefined) return { data: name, by: next.service };
+  }
+  return undefined;
+}
