@@ -50,6 +50,7 @@ services:
   worker:
     <<: *app
     command: node worker.js
+    restart: always
     depends_on:
       migrate:
         condition: service_completed_successfully

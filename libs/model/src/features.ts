@@ -11,6 +11,7 @@ import type { Node } from './objects.js';
  */
 export const features = {
   'api-tokens': '0.3.0',
+  'built-images': '0.5.0',
   certificates: '0.4.0',
   gateway: '0.4.0',
   // Stores nothing. It tells the leader which nodes can wake a service.

@@ -27,6 +27,7 @@ export * from './network-kinds.js';
 export * from './node-address.js';
 export * from './node-config.js';
 export * from './objects.js';
+export * from './built-images.js';
 export * from './project-volumes.js';
 export * from './public-api.js';
 export * from './shown-spec.js';

@@ -1,5 +1,5 @@
 /** The way to the cluster's leader, for parts of the agent that are there before the node has a cluster. */
-import type { ClusterImages, LocatedImage } from '#libs/images';
+import type { ClusterImages, Image, LocatedImage } from '#libs/images';
 import type { ClusterHistory, NodeLocalNetwork, ReportKind } from '#libs/model';
 import type { session } from '#libs/rpc';
 
@@ -15,7 +15,7 @@ export interface FoundNetwork {
 /** What the leader says of a node that wants to fetch an image. */
 export interface ImageAccess {
   isMember: boolean;
-  /** One of its tasks uses the image. */
+  /** One of its tasks uses the image, or it must keep a spare copy. */
   hasTask: boolean;
 }
 
@@ -43,6 +43,8 @@ export class ClusterAccess
 {
   /** Set for as long as the node is in a cluster. */
   session: LeaderSession | undefined;
+  /** Set and cleared together with `session`. */
+  builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
 
   async findNetwork(reference: string): Promise<FoundNetwork | undefined> {
     return this.session?.findNetwork(reference);

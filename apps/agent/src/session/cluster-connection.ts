@@ -5,6 +5,8 @@
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
 import {
+  builtImagesKind,
+  type BuiltImagesItem,
   callReportKind,
   loadReportKind,
   type EnxameError,
@@ -44,6 +46,7 @@ import type { FollowedCluster } from './followed-cluster.js';
 import { Consumers, type Consumer } from './consumers.js';
 import { gatewayConsumer } from './gateway-consumer.js';
 import { networkConsumer } from './network-consumer.js';
+import { ImageKeeper } from './image-keeper.js';
 import { imageListOf } from './image-queries.js';
 import { SessionClient } from './session-client.js';
 import type { NodeDirectives } from './session-options.js';
@@ -85,6 +88,7 @@ export class ClusterConnection {
   readonly #consumers: Consumers;
   readonly #worker: TaskWorker;
   readonly #volumes: ServiceVolumes;
+  readonly #keeper: ImageKeeper;
   readonly #starts: StartHealth;
   readonly #plugins: PluginWatch;
   readonly #session: SessionClient;
@@ -104,6 +108,7 @@ export class ClusterConnection {
       changed: () => this.#session.startFaultChanged(),
       log,
     });
+    this.#keeper = new ImageKeeper({ nodeId, images, cluster: options.cluster, isInformed: () => this.#set.generation > 0, log });
     this.#plugins = new PluginWatch({
       names: () => options.plugins.volumes.names(),
       changed: () => this.#session.descriptionChanged(),
@@ -210,6 +215,11 @@ export class ClusterConnection {
         apply: (set) => this.#loads.follow(set.items<LoadRequestItem>('autoscaling/request')),
       },
       {
+        name: 'built images',
+        kinds: [builtImagesKind],
+        apply: (set) => this.#keeper.follow(set.items<BuiltImagesItem>(builtImagesKind)),
+      },
+      {
         name: 'stats',
         kinds: ['stats/request'],
         apply: (set) => this.#stats.follow(set.items<StatsRequestItem>('stats/request').get('request')),
@@ -252,6 +262,7 @@ export class ClusterConnection {
     const { cluster, images, events, gateway, network } = this.#options;
     cluster.session = this.#session;
     this.#volumes.start();
+    cluster.builtImages = this.#keeper;
     this.#worker.start();
     this.#stops = [
       gateway.watch({
@@ -311,7 +322,8 @@ export class ClusterConnection {
   /** Leaves the cluster's sight; containers and the kernel's network stay as they are. */
   stop(): void {
     const { cluster } = this.#options;
-    if (cluster.session === this.#session) cluster.session = undefined;
+    if (cluster.session === this.#session) cluster.session = cluster.builtImages = undefined;
+    this.#keeper.stop();
     for (const stop of this.#stops.splice(0)) stop();
     this.#stats.stop();
     this.#loads.stop();

@@ -7,6 +7,7 @@ import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
+import { awaitCopies } from './built-copies.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
@@ -53,6 +54,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   const client = new StackClient(apiClient(), stack, logins);
   const cluster = { ...(await client.read()), ...(await readDataPlaces(client.api)) };
   await images.lookUp(client.api, cluster, options.resolveImage);
+  await images.findLost(client.api, cluster);
   const plan = planStack(stack, cluster, images);
   const report: Report = {
     stack,
@@ -166,6 +168,7 @@ async function rollOut(deployment: Deployment, cluster: ClusterState): Promise<v
     deployment,
     leftovers.filter(({ isInTheWay }) => !isInTheWay),
   );
+  await awaitCopies(client.api, plan, terminal);
   await printSuccess(client.api, stack.name, outcomes, terminal);
 }
 

@@ -1,7 +1,8 @@
 /** What the user reads at the end of a deployment. */
-import type { ApiClient } from '#libs/api-client';
+import type { ApiClient, Operations } from '#libs/api-client';
 import { describeError } from '#libs/model';
 import { whyLines } from '../why/why.js';
+import { inComposeTerms } from './compose-advice.js';
 import type { Outcome } from './rollout.js';
 import type { Terminal } from './terminal.js';
 
@@ -31,13 +32,13 @@ export async function printFailure(
   terminal: Terminal,
 ): Promise<void> {
   for (const { plan, phase, text } of outcomes) {
-    if (phase === 'refused') terminal.print('', text);
+    if (phase === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'waiting'].includes(phase)) continue;
     const lines = await api.call('explainService', { params: { id: plan.spec.Name } }).then(
-      (answer) => (answer.asDeclared ? [] : whyLines(answer)),
+      (answer) => (answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(withComposeAdvice) })),
       (error: unknown) => [`No details: ${describeError(error)}`],
     );
-    terminal.print('', `${plan.service.key}: ${text}`, ...lines.filter(Boolean).map((line) => `  ${line}`));
+    terminal.print('', `${plan.service.key}: ${inComposeTerms(text)}`, ...lines.filter(Boolean).map((line) => `  ${line}`));
   }
   const group = (title: string, belongs: (outcome: Outcome) => boolean): string[] => {
     const keys = outcomes.filter(belongs).map(({ plan }) => plan.service.key);
@@ -58,4 +59,11 @@ export async function printFailure(
     ...group('Not created', ({ phase, plan }) => phase === 'queued' && plan.live === undefined),
     ...group('Deployed', ({ phase, plan }) => phase === 'done' && plan.action !== 'unchanged'),
   );
+}
+
+type Cause = Operations['explainService']['response']['causes'][number];
+
+function withComposeAdvice(cause: Cause): Cause {
+  const suggestions = cause.suggestions.map(({ text, command }) => ({ text: inComposeTerms(text), command: command && inComposeTerms(command) }));
+  return { ...cause, message: inComposeTerms(cause.message), suggestions };
 }

@@ -1,10 +1,11 @@
 /** Finds the digests of a stack's images, and builds those that have sources. */
 import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
-import { ComposeError, imageNameOf, runsSameImage } from '#libs/compose';
+import { ComposeError, imageNameOf, planStack, runsSameImage } from '#libs/compose';
 import type { Build, ClusterState, Images, Plan, ResolvedImage, Stack, Warning } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
 import { createHash } from 'node:crypto';
 import { BuildContext, sentDockerfile } from './build-context.js';
+import { builtImagesIn, countCopies } from './built-copies.js';
 import type { DeployOptions } from './options.js';
 import type { RegistryLogins } from './registry-logins.js';
 import { requestsAtOnce } from './stack-client.js';
@@ -32,6 +33,7 @@ export interface PendingBuild {
 export class StackImages implements Images {
   readonly resolved = new Map<string, ResolvedImage>();
   readonly fingerprints = new Map<Build, string>();
+  readonly lost = new Set<string>();
   readonly rebuilds: boolean;
   readonly warnings: Warning[] = [];
   readonly #contexts = new Map<Build, BuildContext>();
@@ -90,6 +92,18 @@ export class StackImages implements Images {
           message: `cannot resolve image ${image} to its latest digest: ${error.message}`,
         });
       }
+    });
+  }
+
+  /** Notes the images of earlier builds that must be built again. */
+  async findLost(api: ApiClient, cluster: ClusterState): Promise<void> {
+    if (this.fingerprints.size === 0) return;
+    const plan = planStack(this.#stack, cluster, this);
+    await forEachLimited([...builtImagesIn(plan)], requestsAtOnce, async (image) => {
+      if ((await countCopies(api, image)).copies > 0) return;
+      this.lost.add(image);
+      const { service } = plan.services.find(({ spec }) => imageNameOf(spec) === image)!;
+      this.warnings.push({ ...service.at, message: `no connected node has the image ${imageNameOf(service.spec)}, so it is built again` });
     });
   }
 

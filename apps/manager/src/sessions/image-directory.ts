@@ -1,6 +1,7 @@
 /** The leader's answers about images: who has one, what its tag means there, and who may fetch it. */
-import type { ClusterStore, ClusterView, NodeId, Task } from '#libs/model';
+import type { ClusterStore, ClusterView, NodeId, Service, Task } from '#libs/model';
 import type { session } from '#libs/rpc';
+import { builtImagesOf } from './built-images.js';
 import { comparableReference, ImageLocations } from './image-locations.js';
 import { ImageTags } from './image-tags.js';
 import { removableImages } from './removable-images.js';
@@ -82,7 +83,9 @@ export class ImageDirectory {
     const names = new Set(references.map(comparableReference));
     const uses = (task: Readonly<Task>): boolean =>
       imagesOf(view, task).some((image) => names.has(comparableReference(image)));
-    const hasTask = node !== undefined && names.size > 0 && view.tasksOfNode(node.id).some(uses);
+    const keeps = (service: Readonly<Service>): boolean =>
+      builtImagesOf(view, service).some(({ reference, keepers }) => keepers.includes(nodeId as NodeId) && names.has(comparableReference(reference)));
+    const hasTask = node !== undefined && names.size > 0 && (view.tasksOfNode(node.id).some(uses) || [...view.services.all()].some(keeps));
     return { queryId, isMember: node !== undefined, hasTask };
   }
 }

@@ -41,6 +41,7 @@ import {
 import { roleOf } from '../membership/role.js';
 import { AttachmentWriter } from './attachment-writer.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
+import { builtImageItems } from './built-images.js';
 import { ImageDirectory } from './image-directory.js';
 import type { ItemKind } from './item-kinds.js';
 import { networkAnswer } from './network-answer.js';
@@ -111,7 +112,7 @@ export class SessionServer {
       clock,
       log,
       gateWaitMsMax: () => missedPeriodsMax * heartbeatPeriodMs(),
-      featureKinds: options.featureKinds,
+      featureKinds: [...(options.featureKinds ?? []), builtImageItems()],
     });
     this.#attachments = new AttachmentWriter({ store, clock, log });
     this.#statuses = new StatusWriter({

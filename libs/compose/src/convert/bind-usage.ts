@@ -2,7 +2,7 @@
 import { basename, posix } from 'node:path';
 import type { Field } from './field.js';
 import { filesIn, isWithin, projectPath, type ProjectFile } from './project-files.js';
-import type { Resources } from './resources.js';
+import { payloadBytesMax, type Resources } from './resources.js';
 
 /** Names that mark a writable directory as one that the container fills, on either side of the mount. */
 const dataName = /(^|[-_.])(\w*data|db|storage|uploads?|logs?|backups?|cache|media|letsencrypt)$/i;
@@ -59,17 +59,20 @@ function bindOf(field: Field, service: Field, resources: Resources): ProjectBind
     return isFile ? { ...bind, usage: 'edited', files: [empty] } : { ...bind, usage: 'data', files: [] };
   }
   const context = service.get('build').get('context');
-  if (!isFile && context.isSet && isWithin(context.path(), path)) return { ...bind, usage: 'image', files: [] };
+  // A build context that is mounted under /etc also holds settings, which the image does not have there.
+  if (!isFile && context.isSet && isWithin(context.path(), path) && !target.startsWith('/etc/')) return { ...bind, usage: 'image', files: [] };
   const looksLikeData = dataTarget.test(target) || [basename(path), posix.basename(target)].some((name) => dataName.test(name));
   if (!isFile && !isReadOnly && looksLikeData) return { ...bind, usage: 'data', files: [] };
   const files = isFile ? [{ path, target, facts }] : filesIn({ path, target }, field, resources);
   const isBuiltIn = !isFile && context.isSet && isWithin(path, context.path());
-  if (files === undefined && isBuiltIn) return { ...bind, usage: 'image', files };
+  if (files === undefined && (isBuiltIn || (context.isSet && isWithin(context.path(), path)))) return { ...bind, usage: 'image', files };
   if (isReadOnly) return { ...bind, usage: 'read', files };
   const content = contentOf({ files });
-  if (!isFile && content.length === 0) return { ...bind, usage: 'data', files };
+  if (!isFile && (content.length === 0 || content.some((file) => file.facts.sizeBytes > payloadBytesMax.config && !isSource(file)))) return { ...bind, usage: 'data', files };
   const isRead = isBuiltIn ? content.some(isSource) : content.every((file) => isSource(file) || (isFile && isSettings(file)));
-  const isEdited = readOnly === false || !isRead || content.some((file) => dataFile.test(file.path));
+  // In a volume, the whole project would take all other bound files with it, and edits to them would no longer be deployed.
+  const isProject = isWithin(resources.project.directory, path);
+  const isEdited = readOnly === false || (!isProject && (!isRead || content.some((file) => dataFile.test(file.path))));
   return { ...bind, usage: isEdited ? 'edited' : 'read', files };
 }
 

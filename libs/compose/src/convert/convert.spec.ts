@@ -104,7 +104,7 @@ deploy:
         `links: [db:database]\nlabels: {enxame.http: a.test}\npre_start: [{command: seed, environment: [A=1]}]
 depends_on: {migrate: {condition: service_completed_successfully}, db: {condition: service_started, required: false}}`,
         `  migrate: {image: app, restart: "no", depends_on: {db: {condition: service_healthy}}}
-  db: {image: db, container_name: postgres, volumes: [data:/data]}\nvolumes: {data: }\nnetworks: {default: {driver: bridge}}`,
+  db: {image: db, restart: always, container_name: postgres, volumes: [data:/data]}\nvolumes: {data: }\nnetworks: {default: {driver: bridge}}`,
       ),
     );
     const added = ({ Labels = {} }: ServiceSpec): object =>
@@ -185,6 +185,11 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     expect(template.ContainerSpec).to.deep.include({ Args: ['app', '#fff', '80'], Hosts: ['0.0.0.1 h', '::2 h'] }).and.not.have.property('Command');
     expect(EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort)).to.deep.equal([8000]);
     expect(template.RestartPolicy).to.deep.equal({ Condition: 'none' });
+  });
+
+  it('warns that a service which may be meant to run once is restarted', () => {
+    const stack = stackOf(withWeb('ports: [80:80]', '  seed: {image: a}\n  once: {image: a, restart: "no"}'));
+    expect(warningsOf(stack).join()).to.include('starts again whenever it exits: seed. Set restart: "no"');
   });
 
   it('starts a linked service first, unless the two depend on each other', () => {
@@ -278,7 +283,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ['depends_on: {db: {condition: service_healthy}}', 'service "db" is not defined'],
       ['build: {ssh: [default]}', 'services.web.build.ssh: "enxame deploy" cannot build with this option'],
     ];
-    const built = stackOf({ 'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]'), ...large });
+    const built = stackOf({ 'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]\nrestart: always'), ...large });
     expect(warningsOf(built)[0]).to.include('./site is too large to send to the nodes');
     for (const [keys, message] of cases)
       expect(() => stackOf({ 'compose.yaml': withWeb(keys), ...large }))

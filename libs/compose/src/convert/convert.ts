@@ -18,7 +18,7 @@ import type { MountContext } from './mounts.js';
 import { ProjectBinds } from './project-binds.js';
 import { Resources } from './resources.js';
 import { pinLabelOf, withVolumeGroups } from './service-data.js';
-import { startFirstDefaults } from './update-order.js';
+import { hasRoute, startFirstDefaults } from './update-order.js';
 import { imageLabel, type Build, type Stack, type StackService } from './stack.js';
 
 export interface ConvertOptions {
@@ -59,6 +59,7 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
     );
   });
   checkNames(services);
+  warnOfRestarts(services, declared);
   resources.addUnused();
   for (const key of ['version', 'name']) root.get(key).skip();
   root.warnOfUnread();
@@ -157,6 +158,20 @@ function noteLocalKeys(service: Field): void {
   const policy = service.get('pull_policy');
   if (policy.text() !== 'always' && policy.text() !== 'build')
     policy.ignore('use --resolve-image to control when the registry is queried');
+}
+
+/**
+ * Compose does not restart a service without a `restart` key, but a cluster must bring it back after a crash or a power cut. That is
+ * wrong only for a program that is meant to exit, so the warning leaves out servers and services that were written for a cluster.
+ */
+function warnOfRestarts(services: readonly StackService[], declared: Field): void {
+  const signs = ['restart', 'deploy', 'ports', 'expose', 'healthcheck'];
+  const keys = services
+    .filter(({ spec }) => !isJob(spec) && !hasRoute(spec) && spec.Labels?.['enxame.cron'] === undefined)
+    .map(({ key }) => key)
+    .filter((key) => !signs.some((sign) => declared.get(key).get(sign).isSet));
+  if (keys.length > 0)
+    declared.warn(`unlike in Compose, a service without "restart" starts again whenever it exits: ${keys.join(', ')}. Set restart: "no" to run it once, or restart: always to confirm`);
 }
 
 function checkNames(services: readonly StackService[]): void {

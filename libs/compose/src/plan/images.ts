@@ -16,6 +16,8 @@ export interface Images {
   fingerprints: ReadonlyMap<Build, string>;
   /** Build even if the sources are unchanged. */
   rebuilds: boolean;
+  /** Built images, as `NAME@DIGEST`, that no node has any more. */
+  lost?: ReadonlySet<string>;
 }
 
 export interface ImageChoice {
@@ -55,6 +57,7 @@ export function chooseImage(
   }
   for (const other of images.rebuilds ? [] : [live ?? [], others].flat()) {
     const { sourceHash: builtFrom, digest } = settingsOf(other.Spec).compose.build ?? {};
+    if (images.lost?.has(`${name}@${digest}`)) continue;
     if (builtFrom === fingerprint && digest !== undefined && runsSameImage(service, other))
       return pinned({ digest, platforms: platformsOf(other) });
   }

@@ -135,6 +135,8 @@ describe('planning a stack', () => {
       'build, update, image',
       'build, update, image',
     ]);
+    const lost = new Set(['app:latest@sha256:1']);
+    expect(summary(built, cluster, { ...imagesOf(built), lost })[0]).to.equal('build, update, image');
     const interrupted = { ...cluster, services: cluster.services.slice(0, 1) };
     expect(summary(built, interrupted)).to.deep.equal(['unchanged', 'create']);
   });

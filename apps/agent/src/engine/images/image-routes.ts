@@ -19,7 +19,7 @@ import {
   type ImageUse,
   type Progress,
 } from '#libs/images';
-import { EnxameError, type ImageId, type RegistryAuth } from '#libs/model';
+import { EnxameError, imageCopiesParameter, type ImageCopies, type ImageId, type RegistryAuth } from '#libs/model';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
@@ -37,7 +37,7 @@ export interface ImageRouteDependencies {
   inUse(id: ImageId): ImageUse | undefined;
   /** The image of each container of this node. */
   imagesOfContainers(): ImageId[];
-  cluster: Pick<ClusterAccess, 'locateImage'>;
+  cluster: Pick<ClusterAccess, 'locateImage' | 'builtImages'>;
   nowMs(): number;
 }
 
@@ -205,12 +205,20 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       path: '/distribution/:name+/json',
       async handler(request, response) {
         const name = nameOf(request);
+        if (queryFlag(request.query, imageCopiesParameter)) return response.json(200, await countCopies(deps, name));
         const auth = authOf(request);
         const { mediaType, digest, size, platforms } = await images.describeRemote(name, auth, cluster);
         response.json(200, { Descriptor: { mediaType, digest, size }, Platforms: platforms });
       },
     },
   ];
+}
+
+async function countCopies({ images, cluster }: ImageRouteDependencies, reference: string): Promise<ImageCopies> {
+  const isHeld = images.find(reference) !== undefined;
+  const located = await cluster.locateImage(reference, { isHeld });
+  if (located === undefined) throw new EnxameError('unavailable', `cannot find the nodes that have ${reference}: this node is not connected to the leader`);
+  return { copies: Number(isHeld) + located.peers.length, wanted: cluster.builtImages?.copiesWanted(reference) ?? 0 };
 }
 
 function nameOf(request: ApiRequest): string {
@@ -302,7 +310,7 @@ function tagOf(reference: string): string {
 
 /** Removes images that no container was made of: those without a tag, or with `dangling=false` all. */
 async function prune(
-  { images, inUse, nowMs }: ImageRouteDependencies,
+  { images, inUse, cluster, nowMs }: ImageRouteDependencies,
   filters: Filters,
 ): Promise<Record<string, unknown>> {
   const onlyDangling = flagOf(filters, 'dangling', true);
@@ -313,6 +321,8 @@ async function prune(
     const image = images.find(id);
     // An image that others were built on is part of them.
     if (image === undefined || images.childrenOf(id).length > 0) continue;
+    // A sleeping or scheduled service has no container, and no registry could give its built image back.
+    if (cluster.builtImages?.isNeeded(image)) continue;
     if (onlyDangling && (image.tags.length > 0 || images.furtherPlatforms().has(id))) continue;
     if (!isPrunable({ labels: image.config.Labels ?? {}, createdAtMs: image.createdAtMs })) continue;
     const use = inUse(id);

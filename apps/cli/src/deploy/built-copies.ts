@@ -1,0 +1,58 @@
+/** Checks that nodes have the images which were built for a stack. */
+import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
+import { imageNameOf, type Plan } from '#libs/compose';
+import { imageCopiesParameter, type ImageCopies } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { throughOutage } from '../through-outage.js';
+import { unless } from './existing-data.js';
+import type { Terminal } from './terminal.js';
+
+const copyWaitMsMax = 60_000;
+const pollMs = 250;
+
+/** Each as `NAME:TAG@DIGEST`. */
+export function builtImagesIn({ services }: Plan): Set<string> {
+  return new Set(services.flatMap(({ service, needsBuild, spec }) => (service.build && !needsBuild ? imageNameOf(spec) : [])));
+}
+
+export async function countCopies(api: ApiClient, image: string): Promise<ImageCopies> {
+  // Enxame 0.4.0 ignores the parameter. It describes an image that a node has, and otherwise passes on the error of a registry.
+  const query = { [imageCopiesParameter]: 1 };
+  try {
+    const { copies = 1, wanted = 0 } = await api.json<Partial<ImageCopies>>('GET', `/distribution/${image}/json`, { query });
+    return { copies, wanted };
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status === 503) throw error;
+    return { copies: 0, wanted: 0 };
+  }
+}
+
+/** The cluster makes the copies by itself. Waiting for them means that a finished deployment survives the loss of any node. */
+export async function awaitCopies(api: ApiClient, plan: Plan, terminal: Terminal): Promise<void> {
+  const untilMs = performance.now() + copyWaitMsMax;
+  for (const image of builtImagesIn(plan)) {
+    const name = image.replace(/@.*/, '');
+    await unless(403, restoreName(api, image, name)).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+      terminal.warn(`cannot fetch image ${name} to this manager: ${error.message}`);
+    });
+    for (;;) {
+      const { copies, wanted } = await throughOutage(() => countCopies(api, image));
+      if (copies >= wanted) break;
+      if (performance.now() > untilMs) {
+        terminal.warn(`image ${name} is not on ${wanted} nodes yet. The cluster keeps trying to copy it`);
+        break;
+      }
+      await sleep(pollMs);
+    }
+  }
+}
+
+/** Spare copies have no tag, but `--no-build` and `docker run` look for one. Only admins may pull and tag. */
+async function restoreName(api: ApiClient, image: string, name: string): Promise<void> {
+  if ((await unless(404, api.json('GET', `/images/${name}/json`))) !== undefined) return;
+  const { body } = await api.open('POST', '/images/create', { query: { fromImage: image } });
+  for await (const { error } of jsonLines<{ error?: string }>(body)) if (error !== undefined) throw new ApiError(500, error);
+  const colon = name.lastIndexOf(':');
+  await api.json('POST', `/images/${image}/tag`, { query: { repo: name.slice(0, colon), tag: name.slice(colon + 1) } });
+}
