@@ -151,6 +151,65 @@ services:
     expect(await inside('app_web', 'cat /scripts/start.sh')).to.equal('sleep 1d');
   });
 
+  it('keeps shared directories together, and stops a renamed service before its successor writes', async () => {
+    const project = projectOf({
+      'compose.yaml': `
+name: notes
+services:
+  db:
+    image: ${busyboxImage}
+    user: "1000"
+    command: [sh, -c, 'trap "sleep 1; echo closes >> /log; exit" TERM; echo opens >> /log; touch /up/photo; sleep 1d & wait']
+    volumes: [./app.log:/log, ./data/uploads:/up]
+    deploy: {update_config: {monitor: 1s}}
+  backup.test:
+    image: ${busyboxImage}
+    entrypoint: []
+    command: sleep 1d
+    volumes: [./data:/data:ro]${quickly}
+  seed: {image: ${busyboxImage}, command: "true", restart: "no"}
+`,
+      'app.log': 'first\n',
+    });
+    const options = ['--yes', '--binds-as-volumes'];
+    expect(await project.deploy(...options)).to.match(/Data:\n +notes_app.log +starts with files.*\n +notes_data +starts empty/);
+    await eventually('the upload', 10_000, async () => (await inside('notes_backup-test', 'ls /data/uploads')) === 'photo');
+    expect(await inside('notes_db', 'nslookup -type=a backup.test. | grep -c ^Name')).to.equal('1');
+
+    project.edit('compose.yaml', '  db:', '  postgres:');
+    const refused = await project.tryDeploy(...options);
+    expect(refused.code).to.equal(1);
+    expect(refused.stderr).to.include('at the same time as notes_db');
+    expect(await project.deploy(...options, '--prune')).to.match(/notes_data +kept on /);
+    expect(await inside('notes_postgres', 'until [ $(wc -l < /log) = 4 ]; do sleep 0.1; done; xargs < /log')).to.equal('first opens closes opens');
+    expect(await cluster.tasks('notes_seed')).to.have.length(1);
+  });
+
+  it('keeps the built images of a service without tasks on two nodes, and builds a lost one again', async () => {
+    const project = projectOf({
+      'compose.yaml': 'name: kept\nservices: {job: {build: ., labels: {enxame.cron: "0 3 1 1 *"}}}',
+      Dockerfile: `FROM ${busyboxImage}\nLABEL kept=1\n`,
+    });
+    const copiesOn = async (node: number): Promise<string[]> => [...new Set((await cluster.docker(['images', '-qa', '-f', 'label=kept'], { node })).match(/\w+/g))];
+    const nodes = (await cluster.docker(['node', 'ls', '-q'])).split('\n').map((_id, index) => index + 1);
+    await project.deploy('--yes');
+    project.edit('Dockerfile', 'kept=1', 'kept=2');
+    await project.deploy('--yes');
+    await cluster.docker(['builder', 'prune', '-af']);
+    for (const node of nodes) await cluster.docker(['image', 'prune', '-af', '--filter', 'label=kept'], { node });
+    expect((await Promise.all(nodes.map(copiesOn))).flat()).to.have.length(4);
+
+    await cluster.docker(['rmi', '-f', ...(await copiesOn(1))]);
+    expect(await project.deploy('--yes')).to.equal('kept: 1 unchanged\nkept is up\n');
+    await cluster.docker(['image', 'inspect', 'kept_job']);
+    // A node may fetch the image again between two removals.
+    await eventually('the build', 60_000, async () => {
+      for (const node of nodes) await cluster.tryDocker(['rmi', '-f', ...(await copiesOn(node))], { node });
+      return (await project.deploy('--dry-run')).includes('1 to build');
+    });
+    expect(await project.deploy('--yes')).to.include('Building .');
+  });
+
   it('builds and deploys from the client package with the token of a deployer', async () => {
     const project = projectOf({
       'compose.yaml': `
@@ -187,6 +246,12 @@ volumes: {data: }
     );
     project.write({ 'src/debug.log': 'ignored files change nothing' });
     expect(await project.deploy()).to.equal('blog: 1 unchanged\nblog is up\n');
+
+    const tasks = await runningIn('blog');
+    project.write({ 'root.yaml': 'services: {web: {cap_add: [SYS_ADMIN], deploy: {mode: global}}}' });
+    const refused = await project.tryDeploy('-f', 'compose.yaml', '-f', 'root.yaml', '--yes');
+    expect(refused.stderr).to.match(/service web: .*SYS_ADMIN[^]*Nothing was changed/);
+    expect(await runningIn('blog')).to.deep.equal(tasks);
 
     project.edit('Dockerfile', 'RUN echo', 'RUN echo no compiler; exit 2; echo');
     const { code, stdout, stderr } = await project.tryDeploy('--yes');

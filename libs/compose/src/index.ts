@@ -3,6 +3,7 @@ export type { ExistingData } from './convert/bind-volumes.js';
 export { convertProject } from './convert/convert.js';
 export { imageNameOf } from './convert/image.js';
 export * from './convert/stack.js';
+export { hasRoute } from './convert/update-order.js';
 export { loadProject, type LoadOptions, type Project } from './load/project.js';
 export type * from './plan/cluster.js';
 export type { DataPlan } from './plan/data.js';

@@ -1,5 +1,5 @@
 /** `enxame deploy`: load, plan, ask, build, apply, wait. It keeps no state, so the same command continues after an interruption. */
-import { ApiError, type ApiClient } from '#libs/api-client';
+import { ApiError } from '#libs/api-client';
 import { changeBetween, ComposeError, convertProject, planStack } from '#libs/compose';
 import type { ClusterState, Leftover, Plan, Stack } from '#libs/compose';
 import { apiClient } from '../api.js';
@@ -7,6 +7,7 @@ import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
+import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import type { DeployOptions } from './options.js';
@@ -56,16 +57,20 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   await images.lookUp(client.api, cluster, options.resolveImage);
   await images.findLost(client.api, cluster);
   const plan = planStack(stack, cluster, images);
+  const { fit, refusals, warnings, removedFirst } = await askForAdmission(client.api, plan, options.prune);
   const report: Report = {
     stack,
     plan,
     buildCount: images.pending(plan).length,
     prunes: options.prune,
-    warnings: [...stack.warnings, ...images.warnings, ...plan.warnings],
-    fit: await checkFit(client.api, plan, options.prune),
+    warnings: [...stack.warnings, ...images.warnings, ...plan.warnings, ...warnings],
+    fit,
   };
   for (const { file, line, message } of report.warnings) terminal.warn(`${file}:${line}: ${message}`);
-  requireValidLabels(report);
+  if (refusals.length > 0) {
+    const hint = !options.prune && plan.leftovers.some(({ isInTheWay }) => isInTheWay) ? '. Add --prune to first remove the services that are no longer in the project' : '';
+    throw new UserError([...refusals, `Nothing was changed${hint}`].join('\n'));
+  }
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
   if (!options.prune) refuseSecondWriters(plan);
@@ -86,33 +91,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
     });
   }
   const prepared = hasChanges ? await prepare(deployment, plan, cluster) : cluster;
-  await rollOut(deployment, prepared);
-}
-
-async function checkFit(
-  api: ApiClient,
-  { services, leftovers }: Plan,
-  prunes: boolean,
-): Promise<Report['fit']> {
-  const specs = services.filter(({ action }) => action !== 'unchanged').map(({ spec }) => ({ ...spec }));
-  if (specs.length === 0) return undefined;
-  const remove = prunes ? leftovers.filter(({ kind }) => kind === 'service').map(({ name }) => name) : [];
-  try {
-    return await api.call('checkPlacement', { body: { services: specs, remove } });
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    throw new UserError(
-      '"enxame deploy" needs Enxame 0.4.0 or newer on the cluster: run "enxame upgrade", or use "docker stack deploy"',
-    );
-  }
-}
-
-/** Otherwise the manager would refuse the service halfway through the deployment. */
-function requireValidLabels({ plan, fit }: Report): void {
-  for (const { spec, service } of plan.services) {
-    const error = fit?.services.find(({ name }) => name === spec.Name)?.labelError;
-    if (error !== undefined) throw new ComposeError(service.at, `service ${service.key}: ${error}`);
-  }
+  await rollOut(deployment, prepared, removedFirst);
 }
 
 function refuseSecondWriters({ leftovers }: Plan): void {
@@ -146,11 +125,11 @@ async function prepare(
   return { ...(await client.read()), services: current.services, tasks: current.tasks };
 }
 
-async function rollOut(deployment: Deployment, cluster: ClusterState): Promise<void> {
+async function rollOut(deployment: Deployment, cluster: ClusterState, removedFirst: readonly Leftover[]): Promise<void> {
   const { stack, options, client, images, terminal } = deployment;
   // The same plan again, now with the digests of the builds and the ids of new secrets and configs.
   const plan = planStack(stack, cluster, images);
-  const leftovers = options.prune ? plan.leftovers : [];
+  const leftovers = (options.prune ? plan.leftovers : []).map((each) => ({ ...each, isInTheWay: each.isInTheWay || removedFirst.some(({ id }) => id === each.id) }));
   await prune(
     deployment,
     leftovers.filter(({ isInTheWay }) => isInTheWay),

@@ -4,7 +4,7 @@ import { stackLabel, type ClusterState, type ExistingData, type LiveService, typ
 
 /** The local volumes that services have used. */
 async function readVolumes(api: ApiClient): Promise<LiveVolume[]> {
-  const current = await unless(404, api.json<{homes: {volume: string; node?: string; hasData: boolean; copies: {node: string}[]}[]}>('GET', '/enxame/v1/volume-homes'));
+  const current = await unless(404, api.call('listVolumeHomes'));
   if (current !== undefined)
     return current.homes.flatMap(({ volume, node, hasData, copies }) =>
       hasData && node ? { name: volume, nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node] } : [],

@@ -1,5 +1,6 @@
 /** What the user reads at the end of a deployment. */
 import type { ApiClient, Operations } from '#libs/api-client';
+import { hasRoute } from '#libs/compose';
 import { describeError } from '#libs/model';
 import { whyLines } from '../why/why.js';
 import { inComposeTerms } from './compose-advice.js';
@@ -12,9 +13,7 @@ export async function printSuccess(
   outcomes: readonly Outcome[],
   terminal: Terminal,
 ): Promise<void> {
-  const hasRoutes = outcomes.some(({ plan }) =>
-    Object.keys(plan.spec.Labels ?? {}).some((label) => /^(enxame\.http$|traefik\.)/.test(label)),
-  );
+  const hasRoutes = outcomes.some(({ plan }) => hasRoute(plan.spec));
   const { items = [] } = hasRoutes ? await api.call('listRoutes') : {};
   const routes = items.filter(({ stack }) => stack === name);
   for (const { service, errors } of routes)

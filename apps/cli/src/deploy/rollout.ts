@@ -1,8 +1,10 @@
 /** Sends the services to the cluster in the order of their dependencies, and watches them until the result is known. */
 import { ComposeError, ProgressJudge } from '#libs/compose';
 import type { ClusterState, LiveService, Plan, Progress, ServicePlan } from '#libs/compose';
+import { settingsOf } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { throughOutage } from '../through-outage.js';
+import { inComposeTerms } from './compose-advice.js';
 import type { StackClient } from './stack-client.js';
 import { columns, type Terminal } from './terminal.js';
 
@@ -107,8 +109,9 @@ export class Rollout {
 
   async #submit(watched: Watched): Promise<void> {
     try {
+      const { at, key } = watched.plan.service;
       for (const warning of await this.#client.submit(watched.plan))
-        this.#terminal.warn(`${watched.plan.spec.Name}: ${warning}`);
+        this.#terminal.warn(`${at.file}:${at.line}: service ${key}: ${inComposeTerms(warning)}`);
       Object.assign(watched, {
         phase: 'waiting',
         text: watched.plan.action === 'create' ? 'created' : 'updating',
@@ -122,7 +125,7 @@ export class Rollout {
   async #awaitsPromotion(service: LiveService | undefined): Promise<boolean> {
     if (
       service?.UpdateStatus?.State !== 'updating' ||
-      service.Spec.Labels?.['enxame.rollout.promote'] !== 'manual'
+      settingsOf(service.Spec).rollout.promote !== 'manual'
     )
       return false;
     const rollout = await throughOutage(() =>

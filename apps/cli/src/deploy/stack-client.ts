@@ -4,6 +4,7 @@ import { ComposeError, imageNameOf, isSameService, stackLabel } from '#libs/comp
 import type { ClusterState, Leftover, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
 import type { PayloadKind, Plan, Position, ServicePlan, Stack } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
+import { serviceLabels } from '#libs/model';
 import { UserError } from '../user-error.js';
 import type { RegistryLogins } from './registry-logins.js';
 
@@ -35,6 +36,7 @@ export class StackClient {
 
   async readServices(): Promise<Pick<ClusterState, 'services' | 'tasks'>> {
     const services = await this.#list<LiveService>('services', this.#ownFilter());
+    for (const service of services) service.isScheduled = await this.#isScheduled(service);
     return {
       services,
       tasks: services.length === 0 ? [] : await this.#list<LiveTask>('tasks', this.#ownFilter()),
@@ -118,6 +120,13 @@ export class StackClient {
         ).changed;
     });
     return payloads;
+  }
+
+  /** Only the cluster knows whether it reads the labels of swarm-cronjob. Enxame 0.4.0 does not say. */
+  async #isScheduled({ ID, Spec }: LiveService): Promise<boolean> {
+    if (Spec.Labels?.['swarm.cronjob.enable'] !== 'true') return serviceLabels.cron.schedule.isSetOn(Spec);
+    const { items } = await this.api.call('listServices', { query: { name: Spec.Name } });
+    return items.find(({ id }) => id === ID)?.isScheduled ?? true;
   }
 
   #ownFilter(): Record<string, string[]> {

@@ -3,6 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 
 export class Terminal {
   readonly #output: NodeJS.WriteStream;
+  readonly #warned = new Set<string>();
   #live: readonly string[] = [];
 
   constructor(output: NodeJS.WriteStream) {
@@ -18,7 +19,10 @@ export class Terminal {
     this.#above(() => this.#output.write(textOf(lines)));
   }
 
+  /** The dry run and the write give the same warnings, so each is printed once. */
   warn(message: string): void {
+    if (this.#warned.has(message)) return;
+    this.#warned.add(message);
     this.#above(() => process.stderr.write(textOf([`warning: ${message}`])));
   }
 

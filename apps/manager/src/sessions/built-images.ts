@@ -1,5 +1,5 @@
 /** Tells the nodes which built images to keep, and chooses the two nodes that must have each one. */
-import { buildLabel, builtImagesKind, normalArchitecture, remembered } from '#libs/model';
+import { builtImagesKind, normalArchitecture, remembered, settingsOf } from '#libs/model';
 import type { BuiltImage, BuiltImagesItem, ClusterView, Node, NodeId, Service } from '#libs/model';
 import type { ItemKind } from './item-kinds.js';
 
@@ -27,7 +27,7 @@ export function builtImagesOf(view: ClusterView, { spec, previousSpec, previousR
   const revision = previousRevisionId && view.revisions.get(previousRevisionId);
   const images = new Map<string, BuiltImage>();
   for (const version of [spec, previousSpec, revision && { Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate }]) {
-    const digest = version?.Labels?.[buildLabel]?.split('@')[1];
+    const digest = version && settingsOf(version).compose.build?.digest;
     const { ContainerSpec: container, Placement: placement } = version?.TaskTemplate ?? {};
     if (digest === undefined || !container?.Image.endsWith(`@${digest}`)) continue;
     const architecture = normalArchitecture(placement?.Platforms?.[0]?.Architecture ?? '');

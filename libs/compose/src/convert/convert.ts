@@ -120,7 +120,7 @@ function serviceOf(
     EndpointSpec: endpointOf(service),
   });
   spec.Labels = resources.labels({ ...labelsOf(service, relations, resources), [imageLabel]: written });
-  Object.assign(spec.Labels, pinLabelOf(spec));
+  spec.Labels = { ...spec.Labels, ...pinLabelOf(spec) };
   Object.assign(spec, startFirstDefaults(spec, service));
   noteLocalKeys(service);
   const after = dependencies.map(({ key, isRequired }) => ({ key, isRequired }));
@@ -139,10 +139,12 @@ function labelsOf(
     ([name]) => name.startsWith('enxame.') || name.startsWith('traefik.'),
   );
   const own = { ...Object.fromEntries(lifted), ...deploy.get('labels').mapping() };
+  for (const { name } of [serviceLabels.certificate.secrets, serviceLabels.http.auth])
+    if (own[name]) own[name] = own[name].replace(/[^,\s]+/g, (key) => resources.secretName(key, service));
   const required = dependencies.filter(({ isRequired }) => isRequired);
   const nameOf = (key: string): string => resources.serviceName(key).slice(resources.scoped('').length);
   const added = compact({
-    'enxame.depends-on': required.map(({ key, condition }) => `${nameOf(key)}:${condition}`).join(',') || undefined,
+    [serviceLabels.startOrder.dependencies.name]: required.map(({ key, condition }) => `${nameOf(key)}:${condition}`).join(',') || undefined,
     [serviceLabels.compose.aliases.name]: [...aliases].sort().join(',') || undefined,
   });
   return { ...(added as Record<string, string>), ...own };
@@ -154,9 +156,10 @@ function noteLocalKeys(service: Field): void {
   service.get('develop').ignore('only "docker compose" can watch files');
   service
     .get('x-ports')
-    .ignore('use "ports" to publish a port, or the label enxame.http to route a host name');
+    .ignore(`use "ports" to publish a port, or the label ${serviceLabels.http.sites.name} to route a host name`);
   const policy = service.get('pull_policy');
-  if (policy.text() !== 'always' && policy.text() !== 'build')
+  if (policy.text() === 'build') policy.ignore('an image is built when its sources change, or with --build');
+  else if (policy.text() !== 'always')
     policy.ignore('use --resolve-image to control when the registry is queried');
 }
 
@@ -167,7 +170,7 @@ function noteLocalKeys(service: Field): void {
 function warnOfRestarts(services: readonly StackService[], declared: Field): void {
   const signs = ['restart', 'deploy', 'ports', 'expose', 'healthcheck'];
   const keys = services
-    .filter(({ spec }) => !isJob(spec) && !hasRoute(spec) && spec.Labels?.['enxame.cron'] === undefined)
+    .filter(({ spec }) => !isJob(spec) && !hasRoute(spec) && !serviceLabels.cron.schedule.isSetOn(spec))
     .map(({ key }) => key)
     .filter((key) => !signs.some((sign) => declared.get(key).get(sign).isSet));
   if (keys.length > 0)

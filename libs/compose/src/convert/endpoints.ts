@@ -1,5 +1,5 @@
 /** A service's networks and published ports. */
-import { bridgeNetwork, hostNetwork } from '#libs/model';
+import { bridgeNetwork, hostNetwork, serviceLabels } from '#libs/model';
 import type { EndpointSpec, NetworkAttachmentConfig, PortConfig } from '#libs/model';
 import { portRange, portsMax } from '../load/short-syntax.js';
 import { byText, compact, unlessEmpty, type Field } from './field.js';
@@ -54,7 +54,7 @@ function portsOf(field: Field): PortConfig[] {
   const address = field.get('host_ip').text() ?? '0.0.0.0';
   if (/^(127\.|::1$|localhost$)/.test(address)) {
     field.ignore(
-      `a cluster cannot limit a port to ${address}, so the port is not published. Other services still reach it by the service's name. If it serves a website, add the label enxame.http=HOSTNAME`,
+      `a cluster cannot limit a port to ${address}, so the port is not published. Other services still reach it by the service's name. If it serves a website, add the label ${serviceLabels.http.sites.name}=HOSTNAME`,
     );
     return [];
   }

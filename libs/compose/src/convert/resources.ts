@@ -82,6 +82,11 @@ export class Resources {
     return name;
   }
 
+  /** For a label, which may name a secret of the project by its key, or any secret by its full name. */
+  secretName(text: string, user: Field): string {
+    return this.#root.get('secrets').get(text).isDeclared ? this.payload('secret', text, user) : text;
+  }
+
   /** Like `docker stack deploy`, creates the secrets and configs from files that no service uses, but no such network. */
   addUnused(): void {
     for (const kind of ['secret', 'config', 'network', 'volume'] as const) {

@@ -1,10 +1,10 @@
 /** The data that a service mounts, and the labels that keep its tasks with that data. */
-import { scaleRangeOf, type Mount, type ServiceSpec } from '#libs/model';
+import { scaleRangeOf, serviceLabels, settingsOf, type Mount, type ServiceSpec } from '#libs/model';
 import { posix } from 'node:path';
 import type { StackService } from './stack.js';
 
-const volumesLabel = 'enxame.volumes';
-const togetherLabel = 'enxame.volumes.together';
+const volumesLabel = serviceLabels.volumes.policy.name;
+const togetherLabel = serviceLabels.volumes.together.name;
 
 /** Every machine has its own, and they hold no data of a service. */
 const systemPath = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)(\/|$)|\.sock$/;
@@ -42,7 +42,7 @@ export function replicasMaxOf(spec: ServiceSpec): number {
 }
 
 export function isPerNode(spec: ServiceSpec): boolean {
-  return spec.Labels?.[volumesLabel] === 'per-node';
+  return settingsOf(spec).volumes.policy === 'per-node';
 }
 
 /** Pins the service's data unless the file asks for a directory on each node. A label that the user wrote stays. */

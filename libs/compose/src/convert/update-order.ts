@@ -1,11 +1,11 @@
 /** A website with one replica would drop requests at each release, so its new task starts before the old one stops, where that is safe. */
-import { hostNetwork, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import { hostNetwork, serviceLabels, type ServiceSpec, type UpdateConfig } from '#libs/model';
 import type { Field } from './field.js';
 import { mountedDataOf } from './service-data.js';
 
 export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
-  const isTraefik = (name: string): boolean => name === 'traefik.enable' || name.startsWith('traefik.http.routers.');
-  return labels['enxame.http'] !== undefined || (labels['traefik.enable'] !== 'false' && Object.keys(labels).some(isTraefik));
+  const isTraefik = (name: string): boolean => /^traefik\.(enable$|http\.)/.test(name);
+  return serviceLabels.http.sites.name in labels || (labels['traefik.enable'] !== 'false' && Object.keys(labels).some(isTraefik));
 }
 
 export function startFirstDefaults(spec: ServiceSpec, service: Field): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
@@ -20,6 +20,6 @@ export function startFirstDefaults(spec: ServiceSpec, service: Field): Pick<Serv
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
   // Only the node knows whether the image has a VOLUME. With this label, the cluster then stops the old task first after all.
-  const Labels = { 'enxame.volumes.exclusive': 'true', ...spec.Labels };
+  const Labels = { [serviceLabels.volumes.isExclusive.name]: 'true', ...spec.Labels };
   return { Labels, UpdateConfig: { ...defaults, ...update }, RollbackConfig: { ...defaults, ...rollback } };
 }

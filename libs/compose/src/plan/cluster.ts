@@ -9,6 +9,8 @@ export interface LiveService {
   UpdateStatus?: { State: UpdateState; Message: string };
   JobStatus?: { JobIteration: { Index: number } };
   ServiceStatus?: { DesiredTasks: number };
+  /** Not part of Docker's API. The cluster starts such a service's tasks by its schedule, so a deployment neither runs nor awaits them. */
+  isScheduled?: boolean;
 }
 
 export interface LiveTask {
@@ -60,11 +62,6 @@ export interface ClusterState {
   /** These two only add detail to the plan's data. */
   volumes?: readonly LiveVolume[];
   hostnames?: ReadonlyMap<string, string>;
-}
-
-/** The cluster starts such a service's tasks by its schedule, so a deployment neither runs nor awaits them. */
-export function isScheduled({ Labels: labels = {} }: ServiceSpec): boolean {
-  return labels['enxame.cron'] !== undefined || labels['swarm.cronjob.enable'] === 'true';
 }
 
 /** The tasks of a job's latest run. */

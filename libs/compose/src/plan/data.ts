@@ -1,9 +1,9 @@
 /** What a deployment does to data. */
-import { firstFilesDirectory, isJob, type ServiceSpec } from '#libs/model';
+import { firstFilesDirectory, isJob, serviceLabels, type ServiceSpec } from '#libs/model';
 import { byText } from '../convert/field.js';
 import { isPerNode, mountedDataOf, replicasMaxOf, type ServiceData } from '../convert/service-data.js';
 import type { StackService } from '../convert/stack.js';
-import { isActive, isScheduled, type ClusterState, type LiveService } from './cluster.js';
+import { isActive, type ClusterState, type LiveService } from './cluster.js';
 import type { ServicePlan } from './plan.js';
 
 export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
@@ -67,12 +67,12 @@ function usersByData(specs: readonly ServiceSpec[]): Map<string, { kind: Service
 /** Services that already write beside the departed one are meant to, so they do not count. */
 export function findTakeover(departed: LiveService, services: readonly ServicePlan[], { tasks }: ClusterState): Takeover | undefined {
   const { ID, Spec } = departed;
-  const mayStart = isScheduled(Spec) || (!isJob(Spec) && replicasMaxOf(Spec) > 0);
+  const mayStart = departed.isScheduled || (!isJob(Spec) && replicasMaxOf(Spec) > 0);
   if (!mayStart && !tasks.some((task) => task.ServiceID === ID && isActive(task))) return undefined;
   for (const { name } of mountedDataOf(Spec).filter(({ isWritable }) => isWritable)) {
     const writes = (spec: ServiceSpec | undefined): boolean =>
       spec !== undefined &&
-      (replicasMaxOf(spec) > 0 || isScheduled(spec)) &&
+      (replicasMaxOf(spec) > 0 || serviceLabels.cron.schedule.isSetOn(spec)) &&
       mountedDataOf(spec).some((other) => other.isWritable && (`${name}/`.startsWith(`${other.name}/`) || other.name.startsWith(`${name}/`)));
     const next = services.findLast(({ spec, live }) => writes(spec) && !writes(live?.Spec));
     if (next !== undefined) return { data: name, by: next.service };

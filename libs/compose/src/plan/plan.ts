@@ -7,7 +7,7 @@ import { compact } from '../convert/field.js';
 import { hookKeyPrefix } from '../convert/hooks.js';
 import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
 import type { StackPayload, StackService } from '../convert/stack.js';
-import { hasFailed, isActive, isRunComplete, isScheduled, tasksOfRun } from './cluster.js';
+import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
 import { findTakeover, planData, type DataPlan, type Takeover } from './data.js';
 import { differences, type Difference, type Names } from './differences.js';
@@ -109,7 +109,7 @@ function wantedSpec(
   const { TaskTemplate: template } = spec;
   const container = template.ContainerSpec as ContainerSpec;
   const isAutoscaled =
-    spec.Labels?.['enxame.scale'] !== undefined && spec.Mode?.Replicated && live?.Mode?.Replicated;
+    serviceLabels.scale.range.isSetOn(spec) && spec.Mode?.Replicated && live?.Mode?.Replicated;
   return {
     ...spec,
     Labels: { ...spec.Labels, ...(label && { [serviceLabels.compose.build.name]: label }) },
@@ -163,7 +163,7 @@ function compare(
 }
 
 function needsRetry(live: LiveService, cluster: ClusterState): boolean {
-  if (isScheduled(live.Spec)) return false;
+  if (live.isScheduled) return false;
   if (!isJob(live.Spec))
     return live.UpdateStatus?.State === 'paused' || live.UpdateStatus?.State === 'rollback_paused';
   const run = tasksOfRun(live, cluster.tasks);
@@ -238,7 +238,7 @@ export function isSameService(before: LiveService | undefined, after: LiveServic
   const essence = (live: LiveService | undefined): unknown =>
     live && [
       live.ID,
-      live.Spec.Labels?.['enxame.scale'] === undefined ? live.Spec : { ...live.Spec, Mode: undefined },
+      serviceLabels.scale.range.isSetOn(live.Spec) ? { ...live.Spec, Mode: undefined } : live.Spec,
     ];
   return isDeepStrictEqual(essence(before), essence(after));
 }

@@ -1,7 +1,7 @@
 /** Judges from repeated readings whether a service has arrived at its spec, is on its way, or will not arrive. */
-import { isJob, nanosecondsPerMillisecond, updateDefaults, type TaskSpec } from '#libs/model';
+import { isJob, nanosecondsPerMillisecond, serviceLabels, updateDefaults, type TaskSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import { hasFailed, isActive, isRunComplete, isScheduled, tasksOfRun } from './cluster.js';
+import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
 import type { LiveService, LiveTask } from './cluster.js';
 
 export interface Progress {
@@ -75,7 +75,7 @@ export class ProgressJudge {
     this.#template ??= service.Spec.TaskTemplate;
     if (!isDeepStrictEqual(service.Spec.TaskTemplate, this.#template))
       return { phase: 'failed', text: 'changed by somebody else' };
-    if (isScheduled(service.Spec)) return { phase: 'done', text: 'scheduled' };
+    if (service.isScheduled) return { phase: 'done', text: 'scheduled' };
     if (awaitsPromotion)
       return { phase: 'done', text: `waiting for "enxame rollout promote ${service.Spec.Name}"` };
     return isJob(service.Spec) ? this.#jobVerdict(service, tasks) : this.#serviceVerdict(service, tasks);
@@ -101,7 +101,7 @@ export class ProgressJudge {
     const desired = spec.Mode?.Replicated?.Replicas ?? service.ServiceStatus?.DesiredTasks ?? 0;
     if (update?.State === 'updating' || update?.State === 'rollback_started') {
       // The leader decides what failed tasks mean, and with a deadline also how long tasks may wait.
-      if (spec.Labels?.['enxame.rollout'] ?? spec.Labels?.['enxame.rollout.deadline'])
+      if (serviceLabels.rollout.strategy.isSetOn(spec) || serviceLabels.rollout.deadlineMs.isSetOn(spec))
         return { phase: 'waiting', text: update.Message };
       return blockage(current) ?? { phase: 'waiting', text: `updating: ${running.length}/${desired} tasks` };
     }

@@ -1,0 +1,69 @@
+/** Asks the cluster whether it would accept the whole plan, so that a refusal comes before the first change. */
+import type { ApiClient, Operations } from '#libs/api-client';
+import type { Leftover, Plan, Position, Warning } from '#libs/compose';
+import { UserError } from '../user-error.js';
+import { inComposeTerms } from './compose-advice.js';
+import { unless } from './existing-data.js';
+
+type DryRun = Operations['planServices']['response'];
+
+export interface Admission {
+  fit: DryRun['fit'];
+  refusals: string[];
+  warnings: Warning[];
+  /** The leftovers to remove before any service is written. */
+  removedFirst: Leftover[];
+}
+
+export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolean): Promise<Admission> {
+  const departed = prunes ? plan.leftovers.filter(({ kind }) => kind === 'service') : [];
+  let removedFirst = departed.filter(({ isInTheWay }) => isInTheWay);
+  if (changingIn(plan).length === 0) return { fit: undefined, refusals: [], warnings: [], removedFirst };
+  let answer = await dryRun(api, plan, departed, removedFirst);
+  if (!answer.admitted && removedFirst.length < departed.length) {
+    // A renamed service may need something else that its predecessor has, such as a host name.
+    const second = await dryRun(api, plan, departed, departed);
+    if (second.admitted) [answer, removedFirst] = [second, departed];
+  }
+  const places = new Map<string, { at: Position; title: string }>([
+    ...plan.services.map(({ service: { at, key, spec } }) => [`service ${spec.Name}`, { at, title: key }] as const),
+    ...plan.networks.map(({ at, spec }) => [`network ${spec.Name}`, { at, title: spec.Name }] as const),
+    ...plan.payloads.map(({ payload }) => [`${payload.kind} ${payload.spec.Name}`, payload] as const),
+  ]);
+  const admission: Admission = { fit: answer.fit, refusals: [], warnings: [], removedFirst };
+  for (const { kind, name, refusals, warnings } of answer.objects) {
+    const { at, title = name } = places.get(`${kind} ${name}`) ?? {};
+    const about = (text: string): string => `${kind} ${title}: ${inComposeTerms(text)}`;
+    admission.refusals.push(...refusals.map(({ message }) => (at ? `${at.file}:${at.line}: ` : '') + about(message)));
+    if (at) admission.warnings.push(...warnings.map((text) => ({ ...at, message: about(text) })));
+  }
+  return admission;
+}
+
+function changingIn({ services }: Plan): Plan['services'] {
+  return services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
+}
+
+async function dryRun(api: ApiClient, plan: Plan, departed: readonly Leftover[], first: readonly Leftover[]): Promise<Omit<DryRun, 'scheduled'>> {
+  const services = changingIn(plan).map(({ spec }) => ({ ...spec }));
+  const recreated = plan.services.flatMap(({ action, spec }) => (action === 'recreate' ? spec.Name : []));
+  const payloads = (wanted: string) => plan.payloads.flatMap(({ payload: { kind, spec } }) => (kind === wanted ? { Name: spec.Name, Labels: spec.Labels } : []));
+  const body = {
+    services,
+    remove: [...first.map(({ name }) => name), ...recreated],
+    removeAfter: departed.filter((each) => !first.includes(each)).map(({ name }) => name),
+    networks: plan.networks.map(({ spec }) => ({ ...spec, Scope: 'swarm' })),
+    secrets: payloads('secret'),
+    configs: payloads('config'),
+  };
+  const answer = await unless(404, api.call('planServices', { body }));
+  if (answer !== undefined) return answer;
+  // Enxame 0.4.0 can check only labels and placement.
+  const fit = await unless(404, api.call('checkPlacement', { body: { services, remove: departed.map(({ name }) => name) } }));
+  if (fit === undefined)
+    throw new UserError('"enxame deploy" needs Enxame 0.4.0 or newer on the cluster: run "enxame upgrade", or use "docker stack deploy"');
+  const objects = fit.services.flatMap(({ name, labelError: message }) =>
+    message === undefined ? [] : { kind: 'service' as const, name, refusals: [{ code: 'invalid-argument', message }], warnings: [] },
+  );
+  return { admitted: objects.length === 0, objects, fit };
+}
