@@ -172,8 +172,14 @@ services:
       'app.log': 'first\n',
     });
     const options = ['--yes', '--binds-as-volumes'];
-    expect(await project.deploy(...options)).to.match(/Data:\n +notes_app.log +starts with files.*\n +notes_data +starts empty/);
-    await eventually('the upload', 10_000, async () => (await inside('notes_backup-test', 'ls /data/uploads')) === 'photo');
+    expect(await project.deploy(...options)).to.match(
+      /Data:\n +notes_app.log +starts with files.*\n +notes_data +starts empty/,
+    );
+    await eventually(
+      'the upload',
+      10_000,
+      async () => (await inside('notes_backup-test', 'ls /data/uploads')) === 'photo',
+    );
     expect(await inside('notes_db', 'nslookup -type=a backup.test. | grep -c ^Name')).to.equal('1');
 
     project.edit('compose.yaml', '  db:', '  postgres:');
@@ -181,7 +187,9 @@ services:
     expect(refused.code).to.equal(1);
     expect(refused.stderr).to.include('at the same time as notes_db');
     expect(await project.deploy(...options, '--prune')).to.match(/notes_data +kept on /);
-    expect(await inside('notes_postgres', 'until [ $(wc -l < /log) = 4 ]; do sleep 0.1; done; xargs < /log')).to.equal('first opens closes opens');
+    expect(
+      await inside('notes_postgres', 'until [ $(wc -l < /log) = 4 ]; do sleep 0.1; done; xargs < /log'),
+    ).to.equal('first opens closes opens');
     expect(await cluster.tasks('notes_seed')).to.have.length(1);
   });
 
@@ -190,13 +198,16 @@ services:
       'compose.yaml': 'name: kept\nservices: {job: {build: ., labels: {enxame.cron: "0 3 1 1 *"}}}',
       Dockerfile: `FROM ${busyboxImage}\nLABEL kept=1\n`,
     });
-    const copiesOn = async (node: number): Promise<string[]> => [...new Set((await cluster.docker(['images', '-qa', '-f', 'label=kept'], { node })).match(/\w+/g))];
+    const copiesOn = async (node: number): Promise<string[]> => [
+      ...new Set((await cluster.docker(['images', '-qa', '-f', 'label=kept'], { node })).match(/\w+/g)),
+    ];
     const nodes = (await cluster.docker(['node', 'ls', '-q'])).split('\n').map((_id, index) => index + 1);
     await project.deploy('--yes');
     project.edit('Dockerfile', 'kept=1', 'kept=2');
     await project.deploy('--yes');
     await cluster.docker(['builder', 'prune', '-af']);
-    for (const node of nodes) await cluster.docker(['image', 'prune', '-af', '--filter', 'label=kept'], { node });
+    for (const node of nodes)
+      await cluster.docker(['image', 'prune', '-af', '--filter', 'label=kept'], { node });
     expect((await Promise.all(nodes.map(copiesOn))).flat()).to.have.length(4);
 
     await cluster.docker(['rmi', '-f', ...(await copiesOn(1))]);

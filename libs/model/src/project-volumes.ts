@@ -1,7 +1,16 @@
-/** How `enxame deploy --binds-as-volumes` asks a node to prepare a volume that stands for a directory of the project. */
+/** What `enxame deploy` and the cluster agree on about the volumes of a project. */
 
 /** On a volume mount: paths in the volume that the node creates if they are missing. Percent-encoded, and separated by commas. */
 export const volumePathsLabel = 'com.enxame.volume-paths';
 
 /** A secret or config with the target `DIRECTORY/VOLUME/PATH` is not mounted. The node copies it into that volume while the volume is new. */
 export const firstFilesDirectory = '/.enxame-first-files';
+
+/** The cluster gives this warning. `enxame deploy` leaves it out if the project has both writers. */
+export function secondWriterWarning({
+  volume,
+  first,
+  second,
+}: Record<'volume' | 'first' | 'second', string>): string {
+  return `service ${first} already writes to volume ${volume}, and ${second} will write to it at the same time. That corrupts a database: if ${second} replaces ${first}, remove ${first} first`;
+}

@@ -108,7 +108,13 @@ export class ClusterConnection {
       changed: () => this.#session.startFaultChanged(),
       log,
     });
-    this.#keeper = new ImageKeeper({ nodeId, images, cluster: options.cluster, isInformed: () => this.#set.generation > 0, log });
+    this.#keeper = new ImageKeeper({
+      nodeId,
+      images,
+      cluster: options.cluster,
+      isInformed: () => this.#set.generation > 0,
+      log,
+    });
     this.#plugins = new PluginWatch({
       names: () => options.plugins.volumes.names(),
       changed: () => this.#session.descriptionChanged(),

@@ -29,7 +29,9 @@ export class ImageKeeper {
   }
 
   follow(items: ReadonlyMap<string, BuiltImagesItem>): void {
-    this.#wanted = new Map([...items.values()].flatMap(({ images }) => images).map((image) => [digestOf(image.reference), image]));
+    this.#wanted = new Map(
+      [...items.values()].flatMap(({ images }) => images).map((image) => [digestOf(image.reference), image]),
+    );
     void this.#fetchMissing();
   }
 
@@ -64,11 +66,15 @@ export class ImageKeeper {
         const located = await cluster.locateImage(reference, { isHeld: false });
         if (located?.peers.length) await images.pull(reference, { cluster, forTask: true, signal });
       } catch (error) {
-        if (!signal.aborted) log('warn', 'cannot fetch a spare copy of a built image; retrying', { image: reference, error });
+        if (!signal.aborted)
+          log('warn', 'cannot fetch a spare copy of a built image; retrying', { image: reference, error });
       }
     }
     this.#isFetching = false;
     if (signal.aborted || this.#wanted.size === 0) return;
-    this.#timer = setTimeout(() => void this.#fetchMissing(), wanted === this.#wanted ? checkIntervalMs : 0).unref();
+    this.#timer = setTimeout(
+      () => void this.#fetchMissing(),
+      wanted === this.#wanted ? checkIntervalMs : 0,
+    ).unref();
   }
 }

@@ -95,9 +95,15 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
 }
 
 /** A service's command replaces the image's entrypoint and command. One empty word only clears the entrypoint. */
-function programOf({ Command: command, Args }: ContainerSpec): Pick<ContainerCreateDto, 'Entrypoint' | 'Cmd'> {
+function programOf({
+  Command: command,
+  Args,
+}: ContainerSpec): Pick<ContainerCreateDto, 'Entrypoint' | 'Cmd'> {
   if (!command?.length) return { Cmd: Args };
-  return { Entrypoint: command.length === 1 && command[0] === '' && !Args?.length ? [] : command, Cmd: Args ?? [] };
+  return {
+    Entrypoint: command.length === 1 && command[0] === '' && !Args?.length ? [] : command,
+    Cmd: Args ?? [],
+  };
 }
 
 function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Record<string, string> {

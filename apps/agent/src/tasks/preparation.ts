@@ -68,17 +68,18 @@ async function untilVolumesAreUsable(
 }
 
 /** Fills new volumes, and returns the other secrets and configs. Those are handed over with the start, and written down nowhere. */
-export function prepareFiles(deps: TaskDependencies, work: Pick<Preparation, 'task' | 'revision' | 'containerId'>): ContainerFile[] {
+export function prepareFiles(
+  deps: TaskDependencies,
+  work: Pick<Preparation, 'task' | 'revision' | 'containerId'>,
+): ContainerFile[] {
   const files = filesOf(deps, work);
   const { Mounts: asked = [] } = containerSpecOf(work.revision);
-  if (asked.length > 0) prepareProjectVolumes(asked, deps.runtime.get(work.containerId)?.config.mounts ?? [], files);
+  if (asked.length > 0)
+    prepareProjectVolumes(asked, deps.runtime.get(work.containerId)?.config.mounts ?? [], files);
   return files.filter((file) => !isFirstFile(file));
 }
 
-function filesOf(
-  deps: TaskDependencies,
-  work: Pick<Preparation, 'task' | 'revision'>,
-): ContainerFile[] {
+function filesOf(deps: TaskDependencies, work: Pick<Preparation, 'task' | 'revision'>): ContainerFile[] {
   const { task, revision } = work;
   const context = contextOf({ task, revision, node: deps.node });
   return payloadFilesOf(containerSpecOf(revision), context, deps.payload);

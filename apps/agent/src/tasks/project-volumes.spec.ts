@@ -17,9 +17,22 @@ describe("a volume that stands for a project's directory", () => {
   function prepare(paths: string, ...names: string[]): string[] {
     const { uid, gid } = userInfo();
     prepareProjectVolumes(
-      [{ Type: 'volume', Source: 'v', Target: '/v', VolumeOptions: { Labels: { [volumePathsLabel]: paths } } }],
+      [
+        {
+          Type: 'volume',
+          Source: 'v',
+          Target: '/v',
+          VolumeOptions: { Labels: { [volumePathsLabel]: paths } },
+        },
+      ],
       [{ type: 'volume', name: 'v', source, target: '/v', readOnly: false, copyUp: true }],
-      names.map((name) => ({ path: `${firstFilesDirectory}/v/${name}`, data: Buffer.from('first'), mode: 0o444, uid, gid })),
+      names.map((name) => ({
+        path: `${firstFilesDirectory}/v/${name}`,
+        data: Buffer.from('first'),
+        mode: 0o444,
+        uid,
+        gid,
+      })),
     );
     return fs.readdirSync(source, { recursive: true, encoding: 'utf8' }).sort();
   }

@@ -11,12 +11,18 @@ export function isFirstFile({ path }: ContainerFile): boolean {
 }
 
 /** Synchronous, so that tasks which share a volume never see it half filled. A task's files are limited to a few megabytes. */
-export function prepareProjectVolumes(asked: readonly Mount[], mounted: readonly ContainerMount[], files: readonly ContainerFile[]): void {
+export function prepareProjectVolumes(
+  asked: readonly Mount[],
+  mounted: readonly ContainerMount[],
+  files: readonly ContainerFile[],
+): void {
   for (const { Source, VolumeOptions } of asked) {
     const volume = mounted.find((mount) => mount.type === 'volume' && mount.name === Source);
     if (volume?.type !== 'volume' || volume.driver !== undefined || volume.filesystem !== undefined) continue;
     const prefix = `${firstFilesDirectory}/${volume.name}/`;
-    const own = files.filter(({ path }) => path.startsWith(prefix)).map((file) => ({ ...file, path: file.path.slice(prefix.length) }));
+    const own = files
+      .filter(({ path }) => path.startsWith(prefix))
+      .map((file) => ({ ...file, path: file.path.slice(prefix.length) }));
     const paths = VolumeOptions?.Labels?.[volumePathsLabel]?.split(',').map(decodeURIComponent) ?? [];
     if (own.length + paths.length > 0) fill(volume.source, paths, own);
   }
@@ -25,7 +31,8 @@ export function prepareProjectVolumes(asked: readonly Mount[], mounted: readonly
 /** A volume that has content gets only the missing `paths`: a file that the program has deleted must not come back. */
 function fill(volume: string, paths: readonly string[], files: readonly ContainerFile[]): void {
   const invalid = paths.find((path) => path.split('/').some((name) => ['', '.', '..'].includes(name)));
-  if (invalid !== undefined) throw invalidArgument(`label ${volumePathsLabel}: "${invalid}" is not a relative path within the volume`);
+  if (invalid !== undefined)
+    throw invalidArgument(`label ${volumePathsLabel}: "${invalid}" is not a relative path within the volume`);
   // This directory exists until all first files are in the volume, so the next task finishes an interrupted copy.
   const pending = `${volume}.filling`;
   const isNew = isEmpty(volume) || fs.existsSync(pending);
@@ -35,7 +42,8 @@ function fill(volume: string, paths: readonly string[], files: readonly Containe
   for (const file of files) stageFile(staging, file);
   for (const path of paths) stageDirectory(join(staging, path));
   if (isNew) fs.chmodSync(volume, 0o777);
-  for (const path of isNew ? [...fs.readdirSync(staging), ...paths] : paths) moveIfMissing(staging, volume, path.split('/'));
+  for (const path of isNew ? [...fs.readdirSync(staging), ...paths] : paths)
+    moveIfMissing(staging, volume, path.split('/'));
   fs.rmSync(staging, { recursive: true });
 }
 

@@ -227,7 +227,9 @@ export class TaskController {
       try {
         if (this.#task.hostPorts) await this.#deps.network.requireFreePorts(this.#task.hostPorts);
         const revision = this.#revision;
-        const files = revision && prepareFiles(this.#deps, { task: this.#task, revision, containerId: this.#containerId });
+        const files =
+          revision &&
+          prepareFiles(this.#deps, { task: this.#task, revision, containerId: this.#containerId });
         await this.#deps.runtime.run(this.#containerId, {
           ...(until ? { until } : {}),
           ...(files?.length ? { files } : {}),

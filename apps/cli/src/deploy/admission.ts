@@ -1,6 +1,6 @@
 /** Asks the cluster whether it would accept the whole plan, so that a refusal comes before the first change. */
 import type { ApiClient, Operations } from '#libs/api-client';
-import type { Leftover, Plan, Position, Warning } from '#libs/compose';
+import { unexpectedWarnings, type Leftover, type Plan, type Position, type Warning } from '#libs/compose';
 import { UserError } from '../user-error.js';
 import { inComposeTerms } from './compose-advice.js';
 import { unless } from './existing-data.js';
@@ -26,7 +26,9 @@ export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolea
     if (second.admitted) [answer, removedFirst] = [second, departed];
   }
   const places = new Map<string, { at: Position; title: string }>([
-    ...plan.services.map(({ service: { at, key, spec } }) => [`service ${spec.Name}`, { at, title: key }] as const),
+    ...plan.services.map(
+      ({ service: { at, key, spec } }) => [`service ${spec.Name}`, { at, title: key }] as const,
+    ),
     ...plan.networks.map(({ at, spec }) => [`network ${spec.Name}`, { at, title: spec.Name }] as const),
     ...plan.payloads.map(({ payload }) => [`${payload.kind} ${payload.spec.Name}`, payload] as const),
   ]);
@@ -34,8 +36,13 @@ export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolea
   for (const { kind, name, refusals, warnings } of answer.objects) {
     const { at, title = name } = places.get(`${kind} ${name}`) ?? {};
     const about = (text: string): string => `${kind} ${title}: ${inComposeTerms(text)}`;
-    admission.refusals.push(...refusals.map(({ message }) => (at ? `${at.file}:${at.line}: ` : '') + about(message)));
-    if (at) admission.warnings.push(...warnings.map((text) => ({ ...at, message: about(text) })));
+    admission.refusals.push(
+      ...refusals.map(({ message }) => (at ? `${at.file}:${at.line}: ` : '') + about(message)),
+    );
+    if (at)
+      admission.warnings.push(
+        ...unexpectedWarnings(plan, name, warnings).map((text) => ({ ...at, message: about(text) })),
+      );
   }
   return admission;
 }
@@ -44,10 +51,18 @@ function changingIn({ services }: Plan): Plan['services'] {
   return services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
 }
 
-async function dryRun(api: ApiClient, plan: Plan, departed: readonly Leftover[], first: readonly Leftover[]): Promise<Omit<DryRun, 'scheduled'>> {
+async function dryRun(
+  api: ApiClient,
+  plan: Plan,
+  departed: readonly Leftover[],
+  first: readonly Leftover[],
+): Promise<Omit<DryRun, 'scheduled'>> {
   const services = changingIn(plan).map(({ spec }) => ({ ...spec }));
   const recreated = plan.services.flatMap(({ action, spec }) => (action === 'recreate' ? spec.Name : []));
-  const payloads = (wanted: string) => plan.payloads.flatMap(({ payload: { kind, spec } }) => (kind === wanted ? { Name: spec.Name, Labels: spec.Labels } : []));
+  const payloads = (wanted: string) =>
+    plan.payloads.flatMap(({ payload: { kind, spec } }) =>
+      kind === wanted ? { Name: spec.Name, Labels: spec.Labels } : [],
+    );
   const body = {
     services,
     remove: [...first.map(({ name }) => name), ...recreated],
@@ -59,11 +74,18 @@ async function dryRun(api: ApiClient, plan: Plan, departed: readonly Leftover[],
   const answer = await unless(404, api.call('planServices', { body }));
   if (answer !== undefined) return answer;
   // Enxame 0.4.0 can check only labels and placement.
-  const fit = await unless(404, api.call('checkPlacement', { body: { services, remove: departed.map(({ name }) => name) } }));
+  const fit = await unless(
+    404,
+    api.call('checkPlacement', { body: { services, remove: departed.map(({ name }) => name) } }),
+  );
   if (fit === undefined)
-    throw new UserError('"enxame deploy" needs Enxame 0.4.0 or newer on the cluster: run "enxame upgrade", or use "docker stack deploy"');
+    throw new UserError(
+      '"enxame deploy" needs Enxame 0.4.0 or newer on the cluster: run "enxame upgrade", or use "docker stack deploy"',
+    );
   const objects = fit.services.flatMap(({ name, labelError: message }) =>
-    message === undefined ? [] : { kind: 'service' as const, name, refusals: [{ code: 'invalid-argument', message }], warnings: [] },
+    message === undefined
+      ? []
+      : { kind: 'service' as const, name, refusals: [{ code: 'invalid-argument', message }], warnings: [] },
   );
   return { admitted: objects.length === 0, objects, fit };
 }

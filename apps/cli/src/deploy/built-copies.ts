@@ -12,14 +12,22 @@ const pollMs = 250;
 
 /** Each as `NAME:TAG@DIGEST`. */
 export function builtImagesIn({ services }: Plan): Set<string> {
-  return new Set(services.flatMap(({ service, needsBuild, spec }) => (service.build && !needsBuild ? imageNameOf(spec) : [])));
+  return new Set(
+    services.flatMap(({ service, needsBuild, spec }) =>
+      service.build && !needsBuild ? imageNameOf(spec) : [],
+    ),
+  );
 }
 
 export async function countCopies(api: ApiClient, image: string): Promise<ImageCopies> {
   // Enxame 0.4.0 ignores the parameter. It describes an image that a node has, and otherwise passes on the error of a registry.
   const query = { [imageCopiesParameter]: 1 };
   try {
-    const { copies = 1, wanted = 0 } = await api.json<Partial<ImageCopies>>('GET', `/distribution/${image}/json`, { query });
+    const { copies = 1, wanted = 0 } = await api.json<Partial<ImageCopies>>(
+      'GET',
+      `/distribution/${image}/json`,
+      { query },
+    );
     return { copies, wanted };
   } catch (error) {
     if (!(error instanceof ApiError) || error.status === 503) throw error;
@@ -52,7 +60,10 @@ export async function awaitCopies(api: ApiClient, plan: Plan, terminal: Terminal
 async function restoreName(api: ApiClient, image: string, name: string): Promise<void> {
   if ((await unless(404, api.json('GET', `/images/${name}/json`))) !== undefined) return;
   const { body } = await api.open('POST', '/images/create', { query: { fromImage: image } });
-  for await (const { error } of jsonLines<{ error?: string }>(body)) if (error !== undefined) throw new ApiError(500, error);
+  for await (const { error } of jsonLines<{ error?: string }>(body))
+    if (error !== undefined) throw new ApiError(500, error);
   const colon = name.lastIndexOf(':');
-  await api.json('POST', `/images/${image}/tag`, { query: { repo: name.slice(0, colon), tag: name.slice(colon + 1) } });
+  await api.json('POST', `/images/${image}/tag`, {
+    query: { repo: name.slice(0, colon), tag: name.slice(colon + 1) },
+  });
 }

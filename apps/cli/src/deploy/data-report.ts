@@ -12,7 +12,8 @@ function describe({ kind, state, nodes, isPerNode, hasFirstFiles }: DataPlan): s
     return kind === 'anonymous'
       ? 'no longer mounted; the data of an anonymous volume is lost'
       : `no longer mounted; its data stays${where || ' where it is'}`;
-  const fate = state === 'kept' ? `kept${where}` : hasFirstFiles ? 'starts with files from the project' : 'starts empty';
+  const fate =
+    state === 'kept' ? `kept${where}` : hasFirstFiles ? 'starts with files from the project' : 'starts empty';
   switch (kind) {
     case 'volume':
       if (isPerNode) return `${fate}; each node has its own copy`;

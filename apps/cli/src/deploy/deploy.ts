@@ -68,7 +68,10 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   };
   for (const { file, line, message } of report.warnings) terminal.warn(`${file}:${line}: ${message}`);
   if (refusals.length > 0) {
-    const hint = !options.prune && plan.leftovers.some(({ isInTheWay }) => isInTheWay) ? '. Add --prune to first remove the services that are no longer in the project' : '';
+    const hint =
+      !options.prune && plan.leftovers.some(({ isInTheWay }) => isInTheWay)
+        ? '. Add --prune to first remove the services that are no longer in the project'
+        : '';
     throw new UserError([...refusals, `Nothing was changed${hint}`].join('\n'));
   }
   if (options.json) printJson(planDocument(report));
@@ -98,7 +101,10 @@ function refuseSecondWriters({ leftovers }: Plan): void {
   for (const { name, takeover } of leftovers) {
     if (takeover === undefined) continue;
     const { by, data } = takeover;
-    throw new ComposeError(by.at, `service ${by.key} would write to ${data} at the same time as ${name}, which is no longer in the project. Nothing was changed. Add --prune to stop and remove ${name} first`);
+    throw new ComposeError(
+      by.at,
+      `service ${by.key} would write to ${data} at the same time as ${name}, which is no longer in the project. Nothing was changed. Add --prune to stop and remove ${name} first`,
+    );
   }
 }
 
@@ -125,11 +131,18 @@ async function prepare(
   return { ...(await client.read()), services: current.services, tasks: current.tasks };
 }
 
-async function rollOut(deployment: Deployment, cluster: ClusterState, removedFirst: readonly Leftover[]): Promise<void> {
+async function rollOut(
+  deployment: Deployment,
+  cluster: ClusterState,
+  removedFirst: readonly Leftover[],
+): Promise<void> {
   const { stack, options, client, images, terminal } = deployment;
   // The same plan again, now with the digests of the builds and the ids of new secrets and configs.
   const plan = planStack(stack, cluster, images);
-  const leftovers = (options.prune ? plan.leftovers : []).map((each) => ({ ...each, isInTheWay: each.isInTheWay || removedFirst.some(({ id }) => id === each.id) }));
+  const leftovers = (options.prune ? plan.leftovers : []).map((each) => ({
+    ...each,
+    isInTheWay: each.isInTheWay || removedFirst.some(({ id }) => id === each.id),
+  }));
   await prune(
     deployment,
     leftovers.filter(({ isInTheWay }) => isInTheWay),

@@ -1,13 +1,21 @@
 /** Reads which volumes the cluster has. */
 import { ApiError, type ApiClient } from '#libs/api-client';
-import { stackLabel, type ClusterState, type ExistingData, type LiveService, type LiveVolume } from '#libs/compose';
+import {
+  stackLabel,
+  type ClusterState,
+  type ExistingData,
+  type LiveService,
+  type LiveVolume,
+} from '#libs/compose';
 
 /** The local volumes that services have used. */
 async function readVolumes(api: ApiClient): Promise<LiveVolume[]> {
   const current = await unless(404, api.call('listVolumeHomes'));
   if (current !== undefined)
     return current.homes.flatMap(({ volume, node, hasData, copies }) =>
-      hasData && node ? { name: volume, nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node] } : [],
+      hasData && node
+        ? { name: volume, nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node] }
+        : [],
     );
   // Enxame 0.4.0 has only this list, and hides it from tokens that are limited to stacks.
   const { locations = [] } = (await unless(403, api.call('listVolumeLocations'))) ?? {};
@@ -18,14 +26,20 @@ async function readVolumes(api: ApiClient): Promise<LiveVolume[]> {
 
 /** Where the data of the plan is. Tokens that are limited to stacks may not be allowed to list nodes. */
 export async function readDataPlaces(api: ApiClient): Promise<Pick<ClusterState, 'volumes' | 'hostnames'>> {
-  const [volumes, nodes] = await Promise.all([readVolumes(api), unless(403, api.json<{ ID: string; Description: { Hostname: string } }[]>('GET', '/nodes'))]);
+  const [volumes, nodes] = await Promise.all([
+    readVolumes(api),
+    unless(403, api.json<{ ID: string; Description: { Hostname: string } }[]>('GET', '/nodes')),
+  ]);
   return { volumes, hostnames: new Map(nodes?.map(({ ID, Description }) => [ID, Description.Hostname])) };
 }
 
 export async function readExistingData(api: ApiClient, stack: string): Promise<ExistingData> {
   const filters = JSON.stringify({ label: [`${stackLabel}=${stack}`] });
   const services = await api.json<LiveService[]>('GET', '/services', { query: { filters } });
-  return { services: services.map(({ Spec }) => Spec), volumes: (await readVolumes(api)).map(({ name }) => name) };
+  return {
+    services: services.map(({ Spec }) => Spec),
+    volumes: (await readVolumes(api)).map(({ name }) => name),
+  };
 }
 
 /** Undefined if the cluster answers with that status. */

@@ -55,7 +55,9 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
           ),
         ];
   const leftovers = plan.leftovers.map(({ kind, name, takeover }) =>
-    prunes ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}` : `  ${kind} ${name} is no longer in the project; --prune removes it`,
+    prunes
+      ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}`
+      : `  ${kind} ${name} is no longer in the project; --prune removes it`,
   );
   const misfits = (fit?.services ?? [])
     .filter(({ fits }) => !fits)

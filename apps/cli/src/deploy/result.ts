@@ -34,10 +34,15 @@ export async function printFailure(
     if (phase === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'waiting'].includes(phase)) continue;
     const lines = await api.call('explainService', { params: { id: plan.spec.Name } }).then(
-      (answer) => (answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(withComposeAdvice) })),
+      (answer) =>
+        answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(withComposeAdvice) }),
       (error: unknown) => [`No details: ${describeError(error)}`],
     );
-    terminal.print('', `${plan.service.key}: ${inComposeTerms(text)}`, ...lines.filter(Boolean).map((line) => `  ${line}`));
+    terminal.print(
+      '',
+      `${plan.service.key}: ${inComposeTerms(text)}`,
+      ...lines.filter(Boolean).map((line) => `  ${line}`),
+    );
   }
   const group = (title: string, belongs: (outcome: Outcome) => boolean): string[] => {
     const keys = outcomes.filter(belongs).map(({ plan }) => plan.service.key);
@@ -63,6 +68,9 @@ export async function printFailure(
 type Cause = Operations['explainService']['response']['causes'][number];
 
 function withComposeAdvice(cause: Cause): Cause {
-  const suggestions = cause.suggestions.map(({ text, command }) => ({ text: inComposeTerms(text), command: command && inComposeTerms(command) }));
+  const suggestions = cause.suggestions.map(({ text, command }) => ({
+    text: inComposeTerms(text),
+    command: command && inComposeTerms(command),
+  }));
   return { ...cause, message: inComposeTerms(cause.message), suggestions };
 }

@@ -1,5 +1,5 @@
 /** Sends the services to the cluster in the order of their dependencies, and watches them until the result is known. */
-import { ComposeError, ProgressJudge } from '#libs/compose';
+import { ComposeError, ProgressJudge, unexpectedWarnings } from '#libs/compose';
 import type { ClusterState, LiveService, Plan, Progress, ServicePlan } from '#libs/compose';
 import { settingsOf } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,12 +27,14 @@ const pollMsMax = 1_000;
 
 export class Rollout {
   readonly #client: StackClient;
+  readonly #plan: Plan;
   readonly #terminal: Terminal;
   readonly #services: ReadonlyMap<string, Watched>;
   readonly #printed = new Map<Watched, string>();
 
   constructor(client: StackClient, plan: Plan, terminal: Terminal) {
     this.#client = client;
+    this.#plan = plan;
     this.#terminal = terminal;
     this.#services = new Map(
       plan.services.map((each) => [each.service.key, { plan: each, phase: 'queued', text: '' }]),
@@ -46,8 +48,7 @@ export class Rollout {
     for (let current = snapshot; ; current = await throughOutage(() => this.#client.readServices())) {
       const hasSubmitted = await this.#step(current);
       const elapsedMs = performance.now() - startedMs;
-      const isOver =
-        elapsedMs >= timeoutMs || !all.some(({ phase }) => phase === 'waiting' || phase === 'ready');
+      const isOver = elapsedMs >= timeoutMs || !all.some((each) => this.#isUnderWay(each));
       this.#show(isOver);
       if (isOver) return all;
       await sleep(hasSubmitted ? pollMsMin : Math.min(pollMsMax, pollMsMin + elapsedMs / 30));
@@ -85,6 +86,13 @@ export class Rollout {
     return hasSubmitted;
   }
 
+  #isUnderWay(watched: Watched): boolean {
+    const { phase } = watched;
+    return phase === 'queued'
+      ? this.#awaitedBy(watched).length === 0
+      : phase === 'waiting' || phase === 'ready';
+  }
+
   #awaitedBy({ plan }: Watched): string[] {
     return plan.service.after.flatMap(({ key, isRequired }) => {
       const other = this.#services.get(key) as Watched;
@@ -110,7 +118,8 @@ export class Rollout {
   async #submit(watched: Watched): Promise<void> {
     try {
       const { at, key } = watched.plan.service;
-      for (const warning of await this.#client.submit(watched.plan))
+      const warnings = await this.#client.submit(watched.plan);
+      for (const warning of unexpectedWarnings(this.#plan, watched.plan.spec.Name, warnings))
         this.#terminal.warn(`${at.file}:${at.line}: service ${key}: ${inComposeTerms(warning)}`);
       Object.assign(watched, {
         phase: 'waiting',
@@ -123,10 +132,7 @@ export class Rollout {
   }
 
   async #awaitsPromotion(service: LiveService | undefined): Promise<boolean> {
-    if (
-      service?.UpdateStatus?.State !== 'updating' ||
-      settingsOf(service.Spec).rollout.promote !== 'manual'
-    )
+    if (service?.UpdateStatus?.State !== 'updating' || settingsOf(service.Spec).rollout.promote !== 'manual')
       return false;
     const rollout = await throughOutage(() =>
       this.#client.api.call('getRollout', { params: { service: service.ID } }),

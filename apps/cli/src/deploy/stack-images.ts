@@ -103,7 +103,10 @@ export class StackImages implements Images {
       if ((await countCopies(api, image)).copies > 0) return;
       this.lost.add(image);
       const { service } = plan.services.find(({ spec }) => imageNameOf(spec) === image)!;
-      this.warnings.push({ ...service.at, message: `no connected node has the image ${imageNameOf(service.spec)}, so it is built again` });
+      this.warnings.push({
+        ...service.at,
+        message: `no connected node has the image ${imageNameOf(service.spec)}, so it is built again`,
+      });
     });
   }
 

@@ -5,7 +5,8 @@ import type { ItemKind } from './item-kinds.js';
 
 const keepersPerImage = 2;
 
-const isSupportedBy = ({ description }: Readonly<Node>): boolean => description.features?.includes('built-images') === true;
+const isSupportedBy = ({ description }: Readonly<Node>): boolean =>
+  description.features?.includes('built-images') === true;
 
 /** Managers come first, because images are built there. Undefined for a node that cannot keep images. */
 function rankOf(node: Readonly<Node> | undefined): number | undefined {
@@ -23,15 +24,25 @@ const keepersByArchitecture = remembered((nodes: ClusterView['nodes']): Readonly
   return keepers;
 });
 
-export function builtImagesOf(view: ClusterView, { spec, previousSpec, previousRevisionId }: Readonly<Service>): BuiltImage[] {
+export function builtImagesOf(
+  view: ClusterView,
+  { spec, previousSpec, previousRevisionId }: Readonly<Service>,
+): BuiltImage[] {
   const revision = previousRevisionId && view.revisions.get(previousRevisionId);
   const images = new Map<string, BuiltImage>();
-  for (const version of [spec, previousSpec, revision && { Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate }]) {
+  for (const version of [
+    spec,
+    previousSpec,
+    revision && { Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate },
+  ]) {
     const digest = version && settingsOf(version).compose.build?.digest;
     const { ContainerSpec: container, Placement: placement } = version?.TaskTemplate ?? {};
     if (digest === undefined || !container?.Image.endsWith(`@${digest}`)) continue;
     const architecture = normalArchitecture(placement?.Platforms?.[0]?.Architecture ?? '');
-    images.set(container.Image, { reference: container.Image, keepers: keepersByArchitecture(view.nodes).get(architecture) ?? [] });
+    images.set(container.Image, {
+      reference: container.Image,
+      keepers: keepersByArchitecture(view.nodes).get(architecture) ?? [],
+    });
   }
   return [...images.values()];
 }
@@ -52,7 +63,8 @@ export function builtImageItems(): ItemKind {
     },
     onChange({ table, id, before, after }, _view, rebuild) {
       if (table === 'services' && before?.spec !== after?.spec) rebuild(id);
-      if (table === 'nodes' && rankOf(before) !== rankOf(after)) for (const service of built) rebuild(service);
+      if (table === 'nodes' && rankOf(before) !== rankOf(after))
+        for (const service of built) rebuild(service);
     },
     audience: isSupportedBy,
   };

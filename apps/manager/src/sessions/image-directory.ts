@@ -84,8 +84,14 @@ export class ImageDirectory {
     const uses = (task: Readonly<Task>): boolean =>
       imagesOf(view, task).some((image) => names.has(comparableReference(image)));
     const keeps = (service: Readonly<Service>): boolean =>
-      builtImagesOf(view, service).some(({ reference, keepers }) => keepers.includes(nodeId as NodeId) && names.has(comparableReference(reference)));
-    const hasTask = node !== undefined && names.size > 0 && (view.tasksOfNode(node.id).some(uses) || [...view.services.all()].some(keeps));
+      builtImagesOf(view, service).some(
+        ({ reference, keepers }) =>
+          keepers.includes(nodeId as NodeId) && names.has(comparableReference(reference)),
+      );
+    const hasTask =
+      node !== undefined &&
+      names.size > 0 &&
+      (view.tasksOfNode(node.id).some(uses) || [...view.services.all()].some(keeps));
     return { queryId, isMember: node !== undefined, hasTask };
   }
 }

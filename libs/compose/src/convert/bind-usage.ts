@@ -10,8 +10,9 @@ const dataTarget = /^\/(var\/(lib|log|opt|spool)|data|bitnami)(\/|$)/;
 const dataFile = /(\.(db|sqlite3?|log)|acme\.json)$/;
 const placeholder = /^\.(git)?(keep|ignore)$/;
 /** Programs only read these. */
-const sourceFile = /(\.(sql|sh|py|rb|php|exs|lua|[cm]?js|[jt]sx?|html|css|md|template|tmpl|pem|crt|key)|Caddyfile)$/;
-const sourceTarget = /^\/(etc\/|usr\/(share|local\/(etc|share|s?bin))\/|docker-entrypoint)/;
+const sourceFile =
+  /(\.(sql|sh|py|rb|php|exs|lua|[cm]?js|[jt]sx?|html|css|md|template|tmpl|pem|crt|key)|Caddyfile)$/;
+const sourceTarget = /^\/(etc\/|usr\/(share|lib|s?bin|local\/(etc|share|s?bin))\/|docker-entrypoint)/;
 /** Programs only read these if they are bound one by one. A whole directory of them is often one that the program manages. */
 const settingsFile = /\.(conf|cnf|cfg|ini|ya?ml|toml|xml|env|properties)$/;
 
@@ -41,38 +42,71 @@ export function projectBindsOf(service: Field, resources: Resources): ProjectBin
   return service
     .get('volumes')
     .children()
-    .filter((field) => field.get('type').text()?.trim().toLowerCase() === 'bind' && !/^[/~]/.test(field.get('source').required()))
+    .filter(
+      (field) =>
+        field.get('type').text()?.trim().toLowerCase() === 'bind' &&
+        !/^[/~]/.test(field.get('source').required()),
+    )
     .map((field) => bindOf(field, service, resources));
 }
 
 function bindOf(field: Field, service: Field, resources: Resources): ProjectBind {
   const [path, target] = [field.get('source').path(), field.get('target').required()];
   const facts = resources.project.sources.stat(path, field.at);
-  if (facts?.kind === 'other') field.fail(`${projectPath(path, resources)} is a socket, pipe or device, which cannot be sent to the nodes`);
+  if (facts?.kind === 'other')
+    field.fail(
+      `${projectPath(path, resources)} is a socket, pipe or device, which cannot be sent to the nodes`,
+    );
   const readOnly = field.get('read_only').flag();
   const isReadOnly = readOnly === true;
-  const isFile = facts ? facts.kind === 'file' : /(\.(json|sqlite3?|sql|sh|pem|crt|key|conf|cnf|ini|ya?ml|toml|xml)|Caddyfile)$/.test(path);
-  const bind = { field, path, target, isReadOnly, isFile, exists: facts !== undefined, service: resources.serviceName(service.key), user: service.get('user').text() };
+  const isFile = facts
+    ? facts.kind === 'file'
+    : /(\.(json|sqlite3?|sql|sh|pem|crt|key|conf|cnf|ini|ya?ml|toml|xml)|Caddyfile)$/.test(path);
+  const bind = {
+    field,
+    path,
+    target,
+    isReadOnly,
+    isFile,
+    exists: facts !== undefined,
+    service: resources.serviceName(service.key),
+    user: service.get('user').text(),
+  };
   if (facts === undefined) {
     if (isReadOnly || (isFile && !dataFile.test(path))) return { ...bind, usage: 'read', files: [] };
-    const empty = { path, target, facts: { kind: 'file', sizeBytes: 0, mode: path.endsWith('acme.json') ? 0o600 : 0o644, uid: 0, gid: 0 } } as const;
+    const empty = {
+      path,
+      target,
+      facts: { kind: 'file', sizeBytes: 0, mode: path.endsWith('acme.json') ? 0o600 : 0o644, uid: 0, gid: 0 },
+    } as const;
     return isFile ? { ...bind, usage: 'edited', files: [empty] } : { ...bind, usage: 'data', files: [] };
   }
   const context = service.get('build').get('context');
   // A build context that is mounted under /etc also holds settings, which the image does not have there.
-  if (!isFile && context.isSet && isWithin(context.path(), path) && !target.startsWith('/etc/')) return { ...bind, usage: 'image', files: [] };
-  const looksLikeData = dataTarget.test(target) || [basename(path), posix.basename(target)].some((name) => dataName.test(name));
+  if (!isFile && context.isSet && isWithin(context.path(), path) && !target.startsWith('/etc/'))
+    return { ...bind, usage: 'image', files: [] };
+  const looksLikeData =
+    dataTarget.test(target) || [basename(path), posix.basename(target)].some((name) => dataName.test(name));
   if (!isFile && !isReadOnly && looksLikeData) return { ...bind, usage: 'data', files: [] };
   const files = isFile ? [{ path, target, facts }] : filesIn({ path, target }, field, resources);
   const isBuiltIn = !isFile && context.isSet && isWithin(path, context.path());
-  if (files === undefined && (isBuiltIn || (context.isSet && isWithin(context.path(), path)))) return { ...bind, usage: 'image', files };
+  if (files === undefined && (isBuiltIn || (context.isSet && isWithin(context.path(), path))))
+    return { ...bind, usage: 'image', files };
   if (isReadOnly) return { ...bind, usage: 'read', files };
   const content = contentOf({ files });
-  if (!isFile && (content.length === 0 || content.some((file) => file.facts.sizeBytes > payloadBytesMax.config && !isSource(file)))) return { ...bind, usage: 'data', files };
-  const isRead = isBuiltIn ? content.some(isSource) : content.every((file) => isSource(file) || (isFile && isSettings(file)));
+  if (
+    !isFile &&
+    (content.length === 0 ||
+      content.some((file) => file.facts.sizeBytes > payloadBytesMax.config && !isSource(file)))
+  )
+    return { ...bind, usage: 'data', files };
+  const isRead = isBuiltIn
+    ? content.some(isSource)
+    : content.every((file) => isSource(file) || (isFile && isSettings(file)));
   // In a volume, the whole project would take all other bound files with it, and edits to them would no longer be deployed.
   const isProject = isWithin(resources.project.directory, path);
-  const isEdited = readOnly === false || (!isProject && (!isRead || content.some((file) => dataFile.test(file.path))));
+  const isEdited =
+    readOnly === false || (!isProject && (!isRead || content.some((file) => dataFile.test(file.path))));
   return { ...bind, usage: isEdited ? 'edited' : 'read', files };
 }
 
@@ -87,7 +121,11 @@ export function bringsOwnFiles(bind: ProjectBind): boolean {
   return (
     bind.usage === 'read' &&
     content.length > 0 &&
-    content.every((file) => (bind.isFile ? !dataFile.test(file.path) : sourceFile.test(file.path) || isSettings(file) || file.target.startsWith('/etc/')))
+    content.every((file) =>
+      bind.isFile
+        ? !dataFile.test(file.path)
+        : sourceFile.test(file.path) || isSettings(file) || file.target.startsWith('/etc/'),
+    )
   );
 }
 

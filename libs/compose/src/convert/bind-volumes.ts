@@ -32,10 +32,16 @@ export class BindVolumes {
   constructor(binds: readonly ProjectBind[], existing: ExistingData, resources: Resources) {
     this.#resources = resources;
     this.#services = new Map(existing.services.map((spec) => [spec.Name, spec]));
-    this.#existing = new Set([...existing.volumes, ...existing.services.flatMap(({ Name }) => this.mountedBy(Name))]);
+    this.#existing = new Set([
+      ...existing.volumes,
+      ...existing.services.flatMap(({ Name }) => this.mountedBy(Name)),
+    ]);
     this.#declared = resources.volumeNames();
     const written = binds.filter(
-      (bind) => bind.usage === 'data' || bind.usage === 'edited' || (!bind.isReadOnly && this.#namesFor(bind.path).some((name) => this.#isMounted(bind, name))),
+      (bind) =>
+        bind.usage === 'data' ||
+        bind.usage === 'edited' ||
+        (!bind.isReadOnly && this.#namesFor(bind.path).some((name) => this.#isMounted(bind, name))),
     );
     this.#members = binds.filter((bind) => written.includes(bind) || showsWrittenFiles(bind, written));
     for (const bind of this.#members) this.places.set(bind, this.#placeOf(bind));
@@ -44,7 +50,9 @@ export class BindVolumes {
   /** The volumes that a deployed service has now. */
   mountedBy(service: string, target?: string): string[] {
     const mounts = this.#services.get(service)?.TaskTemplate.ContainerSpec?.Mounts ?? [];
-    return mounts.flatMap(({ Type, Source, Target }) => (Type === 'volume' && Source && (target ?? Target) === Target ? Source : []));
+    return mounts.flatMap(({ Type, Source, Target }) =>
+      Type === 'volume' && Source && (target ?? Target) === Target ? Source : [],
+    );
   }
 
   #placeOf(bind: ProjectBind): VolumePlace {
@@ -68,7 +76,12 @@ export class BindVolumes {
     const [plain, unique] = this.#namesFor(path);
     if (this.#existing.has(unique)) return unique;
     if (this.#members.some((bind) => isWithin(bind.path, path) && this.#isMounted(bind, plain))) return plain;
-    const isContested = this.#members.some((other) => other.path !== path && this.#namesFor(other.path)[0] === plain && !this.#existing.has(this.#namesFor(other.path)[1]));
+    const isContested = this.#members.some(
+      (other) =>
+        other.path !== path &&
+        this.#namesFor(other.path)[0] === plain &&
+        !this.#existing.has(this.#namesFor(other.path)[1]),
+    );
     return isContested || this.#declared.has(plain) ? unique : plain;
   }
 
@@ -86,7 +99,14 @@ export class BindVolumes {
 /** True for a view of what another bind writes: the same path, a part of it, or a directory that holds nothing else. */
 function showsWrittenFiles(bind: ProjectBind, written: readonly ProjectBind[]): boolean {
   const around = written.filter(({ path }) => isWithin(bind.path, path));
-  if (around.length > 0) return around.some(({ path, usage }) => path === bind.path || usage === 'edited') || !bringsOwnFiles(bind);
+  if (around.length > 0)
+    return (
+      around.some(({ path, usage }) => path === bind.path || usage === 'edited') || !bringsOwnFiles(bind)
+    );
   const inside = written.filter(({ path }) => isWithin(path, bind.path));
-  return bind.usage === 'read' && inside.length > 0 && contentOf(bind).every((file) => inside.some(({ path }) => isWithin(file.path, path)));
+  return (
+    bind.usage === 'read' &&
+    inside.length > 0 &&
+    contentOf(bind).every((file) => inside.some(({ path }) => isWithin(file.path, path)))
+  );
 }

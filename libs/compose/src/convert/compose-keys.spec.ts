@@ -8,7 +8,10 @@ const keys = readFileSync(list, 'utf8').match(/^\w.*/gm) ?? [];
 
 /** Each key is tried with these until one has an effect. */
 const samples: unknown[] = [
-  ...['77', 'true', 'false', '7s', 'b', ['b'], { b: '7' }, ['b=7'], '/b', '7g', 'B'],
+  ['b'],
+  ['b=7'],
+  { b: '7' },
+  ...'77 true false 7s b /b 7g B'.split(' '),
   ...'host always none global dnsrr pause start-first udp golang disabled service_healthy image'.split(' '),
 ];
 
@@ -44,7 +47,15 @@ function projectFor(key: string): unknown {
     const source = new RegExp(`^${kind}.*(content|environment)$`).exec(key)?.[1] ?? 'file';
     return { a: { [source]: 'a' }, b: { file: 'b' } };
   };
-  const service = { image: 'a', restart: 'on-failure', mem_limit: '1g', volumes: [mount], networks: { a: {} }, secrets: ['a'], configs: ['a'] };
+  const service = {
+    image: 'a',
+    expose: ['1'],
+    mem_limit: '1g',
+    volumes: [mount],
+    networks: { a: {} },
+    secrets: ['a'],
+    configs: ['a'],
+  };
   let project: unknown = {
     services: { a: service, b: { image: 'b', restart: 'always' } },
     networks: { a: {} },
@@ -52,14 +63,17 @@ function projectFor(key: string): unknown {
     secrets: payloads('secrets'),
     configs: payloads('configs'),
   };
-  for (const [path, value] of Object.entries(contexts)) if (key.startsWith(`${path}.`)) project = put(project, path.split('.'), value);
+  for (const [path, value] of Object.entries(contexts))
+    if (key.startsWith(`${path}.`)) project = put(project, path.split('.'), value);
   return project;
 }
 
 /** The stack with its warnings, or a refusal that is not about the form of a value. */
 function outcomeOf(project: unknown): string | undefined {
   try {
-    return JSON.stringify(stackOf({ 'compose.yaml': JSON.stringify(project), a: 'A=1', b: 'B=2' }, { shell: { a: '1', b: '2' } }));
+    return JSON.stringify(
+      stackOf({ 'compose.yaml': JSON.stringify(project), a: 'A=1', b: 'B=2' }, { shell: { a: '1', b: '2' } }),
+    );
   } catch (error) {
     if (!(error instanceof ComposeError) || error.message.includes('unknown key')) throw error;
     return /not supported|cannot build with/.test(error.message) ? error.message : undefined;
@@ -73,7 +87,9 @@ describe("the keys of Compose's schema", () => {
       const project = projectFor(key);
       const before = outcomeOf(project);
       expect(before, key).to.include('"warnings":[]');
-      return samples.every((sample) => [before, undefined].includes(outcomeOf(put(project, key.split('.'), sample))));
+      return samples.every((sample) =>
+        [before, undefined].includes(outcomeOf(put(project, key.split('.'), sample))),
+      );
     });
     // These choose other files. The tests of loading cover them.
     const loading = /^include\.|\.(extends|env_file)\./;

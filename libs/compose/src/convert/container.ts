@@ -77,7 +77,8 @@ function entrypointOf(field: Field): string[] {
 }
 
 function hostsLinesOf(field: Field): string[] {
-  const [, host, addresses = ''] = /^([^=]*)=(.*)$/s.exec(field.required()) ?? field.fail('expected HOST=ADDRESS');
+  const [, host, addresses = ''] =
+    /^([^=]*)=(.*)$/s.exec(field.required()) ?? field.fail('expected HOST=ADDRESS');
   return addresses.split(',').map((address) => `${address.trim().replace(/^\[|\]$/g, '')} ${host}`);
 }
 

@@ -124,7 +124,11 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
         'web',
         'Replicated',
         ['web-pre-start'],
-        { 'enxame.depends-on': 'migrate:completed', 'enxame.http': 'a.test', 'enxame.volumes.exclusive': 'true' },
+        {
+          'enxame.depends-on': 'migrate:completed',
+          'enxame.http': 'a.test',
+          'enxame.volumes.exclusive': 'true',
+        },
       ],
     ]);
     const { RestartPolicy, Networks, ContainerSpec: hook } = stack.services[2]!.spec.TaskTemplate;
@@ -180,9 +184,16 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
   });
 
   it('reads commands, hosts, port ranges and restart as Compose does', () => {
-    for (const empty of ['[]', '""']) expect(containerOf(withWeb(`entrypoint: ${empty}`)).Command).to.deep.equal(['']);
-    const { TaskTemplate: template, EndpointSpec } = specOf(withWeb('entrypoint:\ncommand: "app #fff 80"\nextra_hosts: ["h=0.0.0.1,[::2]"]\nports: [8000-8002:80]\nrestart: no'));
-    expect(template.ContainerSpec).to.deep.include({ Args: ['app', '#fff', '80'], Hosts: ['0.0.0.1 h', '::2 h'] }).and.not.have.property('Command');
+    for (const empty of ['[]', '""'])
+      expect(containerOf(withWeb(`entrypoint: ${empty}`)).Command).to.deep.equal(['']);
+    const { TaskTemplate: template, EndpointSpec } = specOf(
+      withWeb(
+        'entrypoint:\ncommand: "app #fff 80"\nextra_hosts: ["h=0.0.0.1,[::2]"]\nports: [8000-8002:80]\nrestart: no',
+      ),
+    );
+    expect(template.ContainerSpec)
+      .to.deep.include({ Args: ['app', '#fff', '80'], Hosts: ['0.0.0.1 h', '::2 h'] })
+      .and.not.have.property('Command');
     expect(EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort)).to.deep.equal([8000]);
     expect(template.RestartPolicy).to.deep.equal({ Condition: 'none' });
   });
@@ -193,17 +204,28 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
   });
 
   it('starts a linked service first, unless the two depend on each other', () => {
-    const orderOf = (db: string): string[] => stackOf(withWeb('links: [db:x]', `  db: {image: a, ${db}}`)).services.map(({ key, after }) => `${key} ${after.length}`);
-    expect(['', 'links: [web]', 'depends_on: [web]'].map(orderOf)).to.deep.equal([['db 0', 'web 1'], ['web 0', 'db 0'], ['web 0', 'db 1']]);
+    const orderOf = (db: string): string[] =>
+      stackOf(withWeb('links: [db:x]', `  db: {image: a, ${db}}`)).services.map(
+        ({ key, after }) => `${key} ${after.length}`,
+      );
+    expect(['', 'links: [web]', 'depends_on: [web]'].map(orderOf)).to.deep.equal([
+      ['db 0', 'web 1'],
+      ['web 0', 'db 0'],
+      ['web 0', 'db 1'],
+    ]);
   });
 
   it('renames services whose names have a dot or are too long, and keeps their DNS names', () => {
     const keys = ['laravel.test', `${'a'.repeat(60)}1`, `${'a'.repeat(60)}2`];
     const file = withWeb(`depends_on: [${keys}]`, keys.map((key) => `  ${key}: {image: a}`).join('\n'));
-    const specs = stackOf(file).services.slice(0, 3).map(({ spec }) => spec);
+    const specs = stackOf(file)
+      .services.slice(0, 3)
+      .map(({ spec }) => spec);
     for (const { Name } of specs) expect(Name).to.match(/^shop_[\w-]{1,58}$/);
     expect(specs.flatMap(({ TaskTemplate }) => TaskTemplate.Networks?.[0]?.Aliases)).to.deep.equal(keys);
-    expect(specOf(file).Labels?.['enxame.depends-on']).to.equal(specs.map(({ Name }) => `${Name.slice(5)}:started`).join());
+    expect(specOf(file).Labels?.['enxame.depends-on']).to.equal(
+      specs.map(({ Name }) => `${Name.slice(5)}:started`).join(),
+    );
     expect(() => stackOf('services: {a.b: {image: a}, a-b: {image: a}}')).to.throw('both be named shop_a-b');
   });
 
@@ -214,14 +236,24 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       [`${route}volumes: [data:/a:ro]\ntmpfs: /b`, 'start-first'],
       ['labels: [traefik.enable=true]\ndeploy: {resources: {limits: {memory: 64m}}}', 'start-first'],
       [`${route}deploy: {update_config: {order: stop-first}}`, 'stop-first'],
-      ...['volumes: [data:/a]', 'volumes: [/a]', 'volumes: [/srv:/a]', 'scale: 2', 'network_mode: host', 'ports: [{target: 1, mode: host}]'].map((key) => [route + key]),
+      ...[
+        'volumes: [data:/a]',
+        'volumes: [/a]',
+        'volumes: [/srv:/a]',
+        'scale: 2',
+        'network_mode: host',
+        'ports: [{target: 1, mode: host}]',
+      ].map((key) => [route + key]),
       ['ports: [80:80]'],
     ])
       expect(specOf(withWeb(keys!, 'volumes: {data: }')).UpdateConfig?.Order, keys).to.equal(order);
   });
 
   it('sends a private file as a secret that keeps its permissions', () => {
-    const filesOf = (keys: string): unknown => containerOf({ 'compose.yaml': withWeb(`volumes: [./id:/id:ro]\n${keys}`), id: 'private' }).Secrets?.map(({ File }) => File);
+    const filesOf = (keys: string): unknown =>
+      containerOf({ 'compose.yaml': withWeb(`volumes: [./id:/id:ro]\n${keys}`), id: 'private' }).Secrets?.map(
+        ({ File }) => File,
+      );
     expect(filesOf('')).to.deep.equal([{ Name: '/id', UID: '1000', GID: '1000', Mode: 0o400 }]);
     expect(filesOf('user: "7:8"')).to.deep.equal([{ Name: '/id', UID: '7', GID: '8', Mode: 0o400 }]);
   });
@@ -243,14 +275,28 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ['slot', ''],
       ['nfs', ''],
     ]) {
-      const { services } = stackOf(withWeb(`volumes: [${source}:/a]\npre_start: [{command: a}]\ndeploy: {${deploy}}`, volumes));
-      expect(services.map(({ spec }) => spec.Labels?.['enxame.volumes']), `${source} ${deploy}`).to.deep.equal([label, label]);
+      const { services } = stackOf(
+        withWeb(`volumes: [${source}:/a]\npre_start: [{command: a}]\ndeploy: {${deploy}}`, volumes),
+      );
+      expect(
+        services.map(({ spec }) => spec.Labels?.['enxame.volumes']),
+        `${source} ${deploy}`,
+      ).to.deep.equal([label, label]);
     }
   });
 
   it('tells the cluster which volumes a later service mounts together', () => {
-    const { services } = stackOf(withWeb('volumes: [aa:/a]', '  db: {image: a, volumes: [bb:/b]}\n  backup: {image: a, volumes: [aa:/a:ro, bb:/b:ro]}\nvolumes: {aa: , bb: }'));
-    expect(services.map(({ spec }) => spec.Labels?.['enxame.volumes.together'])).to.deep.equal(['shop_aa,shop_bb', 'shop_aa,shop_bb', undefined]);
+    const { services } = stackOf(
+      withWeb(
+        'volumes: [aa:/a]',
+        '  db: {image: a, volumes: [bb:/b]}\n  backup: {image: a, volumes: [aa:/a:ro, bb:/b:ro]}\nvolumes: {aa: , bb: }',
+      ),
+    );
+    expect(services.map(({ spec }) => spec.Labels?.['enxame.volumes.together'])).to.deep.equal([
+      'shop_aa,shop_bb',
+      'shop_aa,shop_bb',
+      undefined,
+    ]);
   });
 
   it('names every key that it does not honour', () => {
@@ -283,7 +329,10 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ['depends_on: {db: {condition: service_healthy}}', 'service "db" is not defined'],
       ['build: {ssh: [default]}', 'services.web.build.ssh: "enxame deploy" cannot build with this option'],
     ];
-    const built = stackOf({ 'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]\nrestart: always'), ...large });
+    const built = stackOf({
+      'compose.yaml': withWeb('build: .\nvolumes: [./site:/site]\nrestart: always'),
+      ...large,
+    });
     expect(warningsOf(built)[0]).to.include('./site is too large to send to the nodes');
     for (const [keys, message] of cases)
       expect(() => stackOf({ 'compose.yaml': withWeb(keys), ...large }))

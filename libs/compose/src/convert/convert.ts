@@ -69,7 +69,9 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
     networks: [...resources.networks.values()],
     payloads: [...resources.payloads.values()],
     externals: [...resources.externals.values()],
-    inactive: project.inactive.flatMap((key) => [key, hookKeyPrefix(key)]).map((key) => resources.serviceName(key)),
+    inactive: project.inactive
+      .flatMap((key) => [key, hookKeyPrefix(key)])
+      .map((key) => resources.serviceName(key)),
     warnings: project.sources.warnings,
   };
 }
@@ -85,7 +87,9 @@ function serviceOf(
   const [deploy, logging, image] = [service.get('deploy'), service.get('logging'), service.get('image')];
   const Name = resources.serviceName(service.key);
   if (Name !== resources.scoped(service.key))
-    service.warn(`the cluster does not allow this name, so the service is called ${Name}. Other services still reach it as ${service.key}`);
+    service.warn(
+      `the cluster does not allow this name, so the service is called ${Name}. Other services still reach it as ${service.key}`,
+    );
   if (service.get('provider').isSet)
     service.get('provider').fail('services that use "provider" are not supported');
   if (options.skipsBuilds) service.get('build').skip();
@@ -144,7 +148,8 @@ function labelsOf(
   const required = dependencies.filter(({ isRequired }) => isRequired);
   const nameOf = (key: string): string => resources.serviceName(key).slice(resources.scoped('').length);
   const added = compact({
-    [serviceLabels.startOrder.dependencies.name]: required.map(({ key, condition }) => `${nameOf(key)}:${condition}`).join(',') || undefined,
+    [serviceLabels.startOrder.dependencies.name]:
+      required.map(({ key, condition }) => `${nameOf(key)}:${condition}`).join(',') || undefined,
     [serviceLabels.compose.aliases.name]: [...aliases].sort().join(',') || undefined,
   });
   return { ...(added as Record<string, string>), ...own };
@@ -156,7 +161,9 @@ function noteLocalKeys(service: Field): void {
   service.get('develop').ignore('only "docker compose" can watch files');
   service
     .get('x-ports')
-    .ignore(`use "ports" to publish a port, or the label ${serviceLabels.http.sites.name} to route a host name`);
+    .ignore(
+      `use "ports" to publish a port, or the label ${serviceLabels.http.sites.name} to route a host name`,
+    );
   const policy = service.get('pull_policy');
   if (policy.text() === 'build') policy.ignore('an image is built when its sources change, or with --build');
   else if (policy.text() !== 'always')
@@ -174,7 +181,9 @@ function warnOfRestarts(services: readonly StackService[], declared: Field): voi
     .map(({ key }) => key)
     .filter((key) => !signs.some((sign) => declared.get(key).get(sign).isSet));
   if (keys.length > 0)
-    declared.warn(`unlike in Compose, a service without "restart" starts again whenever it exits: ${keys.join(', ')}. Set restart: "no" to run it once, or restart: always to confirm`);
+    declared.warn(
+      `unlike in Compose, a service without "restart" starts again whenever it exits: ${keys.join(', ')}. Set restart: "no" to run it once, or restart: always to confirm`,
+    );
 }
 
 function checkNames(services: readonly StackService[]): void {
@@ -186,7 +195,8 @@ function checkNames(services: readonly StackService[]): void {
         at,
         `the service name ${name} is longer than ${serviceNameLengthMax} characters. Choose a shorter project name with -p`,
       );
-    if (names.has(name)) throw new ComposeError(at, `two services or pre_start hooks would both be named ${name}. Rename one`);
+    if (names.has(name))
+      throw new ComposeError(at, `two services or pre_start hooks would both be named ${name}. Rename one`);
     names.add(name);
   }
 }

@@ -33,7 +33,8 @@ export function dependenciesOf(services: Field, inactive: readonly string[]): Ma
     for (const field of services.get(key).get('links').children()) {
       const next = linkedKey(field);
       if (!services.get(next).isSet || own.some((each) => each.key === next)) continue;
-      if (leadsTo(services, next, key)) field.warn('the services depend on each other, so this link sets no start order');
+      if (leadsTo(services, next, key))
+        field.warn('the services depend on each other, so this link sets no start order');
       else {
         visit(next, path);
         own.push({ key: next, condition: 'started', isRequired: true, field });
@@ -42,7 +43,12 @@ export function dependenciesOf(services: Field, inactive: readonly string[]): Ma
     ordered.set(key, own);
   };
   // The first task that mounts a volume decides its node, so services with constraints go first.
-  const constrained = services.children().filter((service) => service.get('volumes').isSet && service.get('deploy').get('placement').get('constraints').isSet);
+  const constrained = services
+    .children()
+    .filter(
+      (service) =>
+        service.get('volumes').isSet && service.get('deploy').get('placement').get('constraints').isSet,
+    );
   for (const { key } of [...constrained, ...services.children()]) visit(key, []);
   return ordered;
 }

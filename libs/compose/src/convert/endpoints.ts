@@ -69,6 +69,9 @@ function portsOf(field: Field): PortConfig[] {
     TargetPort: field.get('target').integer(1, 65_535) ?? field.fail('"target" is required'),
     PublishMode: field.get('mode').oneOf('ingress', 'host') ?? 'ingress',
   };
-  if (numbers.length > 1) field.warn(`Compose picks one free port of this range. The cluster publishes ${numbers[0]}, for all replicas`);
+  if (numbers.length > 1)
+    field.warn(
+      `Compose picks one free port of this range. The cluster publishes ${numbers[0]}, for all replicas`,
+    );
   return [compact({ ...port, PublishedPort: numbers[0] || undefined })];
 }

@@ -54,7 +54,10 @@ function jobOf(
   });
   return {
     Name: name,
-    Labels: resources.labels({ ...pinLabelOf(owner), [imageLabel]: image.text() ?? owner.Labels?.[imageLabel] ?? '' }),
+    Labels: resources.labels({
+      ...pinLabelOf(owner),
+      [imageLabel]: image.text() ?? owner.Labels?.[imageLabel] ?? '',
+    }),
     TaskTemplate: {
       ...template,
       ContainerSpec,

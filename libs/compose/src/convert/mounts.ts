@@ -12,7 +12,10 @@ export interface MountContext {
   binds: ProjectBinds;
 }
 
-export function filesOf(service: Field, { resources, binds }: MountContext): Pick<ContainerSpec, 'Mounts' | 'Secrets' | 'Configs'> {
+export function filesOf(
+  service: Field,
+  { resources, binds }: MountContext,
+): Pick<ContainerSpec, 'Mounts' | 'Secrets' | 'Configs'> {
   const declared = service.get('volumes').children();
   const targets = declared.map((field) => posix.join(field.get('target').required(), '/'));
   const converted = declared.map((field, index): ConvertedMount => {
@@ -26,12 +29,19 @@ export function filesOf(service: Field, { resources, binds }: MountContext): Pic
       files: files.filter(({ File }) => isVisible(File.Name)),
     };
   });
-  const sent = uniqueBy(converted.flatMap(({ files }) => files), ({ File }) => File.Name);
+  const sent = uniqueBy(
+    converted.flatMap(({ files }) => files),
+    ({ File }) => File.Name,
+  );
   const references = (kind: PayloadKind): SentFile[] =>
     service
       .get(`${kind}s`)
       .children()
-      .map((field) => ({ kind, File: fileTargetOf(field), name: resources.payload(kind, field.get('source').required(), field) }))
+      .map((field) => ({
+        kind,
+        File: fileTargetOf(field),
+        name: resources.payload(kind, field.get('source').required(), field),
+      }))
       .concat(sent.filter((file) => file.kind === kind))
       .sort(byText(({ name }) => name));
   return {

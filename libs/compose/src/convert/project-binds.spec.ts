@@ -3,40 +3,87 @@ import { stackOf, warningsOf } from '../testing/example-project.js';
 import type { Stack } from './stack.js';
 
 /** `mounts`: the `volumes` of each service. */
-function convert(mounts: Record<string, string>, { files = {}, after = [] }: { files?: Record<string, string>; after?: Stack[] } = {}): Stack {
-  const services = Object.entries(mounts).map(([name, list]) => `  ${name}: {image: a, volumes: [${list}]}\n`);
+function convert(
+  mounts: Record<string, string>,
+  { files = {}, after = [] }: { files?: Record<string, string>; after?: Stack[] } = {},
+): Stack {
+  const services = Object.entries(mounts).map(
+    ([name, list]) => `  ${name}: {image: a, volumes: [${list}]}\n`,
+  );
   const named = Object.values(mounts).some((list) => list.startsWith('data:')) ? 'volumes: {data: }' : '';
-  const existing = { volumes: [], services: after.flatMap((stack) => stack.services.map(({ spec }) => spec)) };
-  return stackOf({ 'compose.yaml': `services:\n${services.join('')}${named}`, ...files }, { bindsAsVolumes: true, existing });
+  const existing = {
+    volumes: [],
+    services: after.flatMap((stack) => stack.services.map(({ spec }) => spec)),
+  };
+  return stackOf(
+    { 'compose.yaml': `services:\n${services.join('')}${named}`, ...files },
+    { bindsAsVolumes: true, existing },
+  );
 }
 
 function mountsOf({ services }: Stack): string[] {
   return services.map(({ spec }) => {
     const { Mounts = [], Configs = [] } = spec.TaskTemplate.ContainerSpec!;
-    const mounts = Mounts.map(({ Source, Target, ReadOnly, VolumeOptions }) => `${[Source, VolumeOptions?.Subpath].filter(Boolean).join('/')}:${Target}${ReadOnly ? ':ro' : ''}`);
+    const mounts = Mounts.map(
+      ({ Source, Target, ReadOnly, VolumeOptions }) =>
+        `${[Source, VolumeOptions?.Subpath].filter(Boolean).join('/')}:${Target}${ReadOnly ? ':ro' : ''}`,
+    );
     return [...mounts, ...Configs.map(({ File }) => File?.Name)].join(' ').replace(/-[0-9a-f]{8}/g, '-HASH');
   });
 }
 
 describe('--binds-as-volumes', () => {
   it('keeps together what was together', () => {
-    expect(mountsOf(convert({ nginx: './media/:/n:ro', app: './media:/a', thumbs: './media/small:/t:ro' }))).to.deep.equal(['shop_media:/n:ro', 'shop_media:/a', 'shop_media/small:/t:ro']);
-    expect(mountsOf(convert({ app: './data/uploads:/a', backup: './data:/b:ro' }, { files: { 'data/uploads/a.png': 'x' } }))).to.deep.equal(['shop_data/uploads:/a', 'shop_data:/b:ro']);
-    expect(mountsOf(convert({ app: './site/uploads:/a', nginx: './site:/n:ro' }, { files: { 'site/index.html': 'x' } }))).to.deep.equal(['shop_site-uploads:/a', 'shop_site-uploads:/n/uploads:ro /n/index.html']);
+    expect(
+      mountsOf(convert({ nginx: './media/:/n:ro', app: './media:/a', thumbs: './media/small:/t:ro' })),
+    ).to.deep.equal(['shop_media:/n:ro', 'shop_media:/a', 'shop_media/small:/t:ro']);
+    expect(
+      mountsOf(
+        convert(
+          { app: './data/uploads:/a', backup: './data:/b:ro' },
+          { files: { 'data/uploads/a.png': 'x' } },
+        ),
+      ),
+    ).to.deep.equal(['shop_data/uploads:/a', 'shop_data:/b:ro']);
+    expect(
+      mountsOf(
+        convert({ app: './site/uploads:/a', nginx: './site:/n:ro' }, { files: { 'site/index.html': 'x' } }),
+      ),
+    ).to.deep.equal(['shop_site-uploads:/a', 'shop_site-uploads:/n/uploads:ro /n/index.html']);
   });
 
   it('keeps apart what was apart', () => {
-    const { services } = convert({ a: 'data:/a', b: './data:/a', c: '../data:/a', d: './x/y:/a', e: './x-y:/a' });
-    expect(new Set(services.map(({ spec }) => spec.TaskTemplate.ContainerSpec?.Mounts?.[0]?.Source)).size).to.equal(5);
-    expect(() => convert({ app: './data:/a', db: 'data:/d' }, { after: [convert({ app: './data:/a' })] })).to.throw('shop_data already holds the data of ./data');
+    const { services } = convert({
+      a: 'data:/a',
+      b: './data:/a',
+      c: '../data:/a',
+      d: './x/y:/a',
+      e: './x-y:/a',
+    });
+    expect(
+      new Set(services.map(({ spec }) => spec.TaskTemplate.ContainerSpec?.Mounts?.[0]?.Source)).size,
+    ).to.equal(5);
+    expect(() =>
+      convert({ app: './data:/a', db: 'data:/d' }, { after: [convert({ app: './data:/a' })] }),
+    ).to.throw('shop_data already holds the data of ./data');
   });
 
   it('leaves data in its volume when other mounts come and go', () => {
-    const [alone, both] = [{ app: './data/uploads:/a' }, { app: './data/uploads:/a', backup: './data:/b:ro' }];
-    expect(mountsOf(convert(both, { after: [convert(alone)] }))).to.deep.equal(['shop_data-uploads:/a', 'shop_data:/b:ro shop_data-uploads:/b/uploads:ro']);
+    const [alone, both] = [
+      { app: './data/uploads:/a' },
+      { app: './data/uploads:/a', backup: './data:/b:ro' },
+    ];
+    expect(mountsOf(convert(both, { after: [convert(alone)] }))).to.deep.equal([
+      'shop_data-uploads:/a',
+      'shop_data:/b:ro shop_data-uploads:/b/uploads:ro',
+    ]);
     expect(mountsOf(convert(alone, { after: [convert(both)] }))).to.deep.equal(['shop_data/uploads:/a']);
-    expect(mountsOf(convert({ app: './data:/a' }, { after: [convert({ app: './data:/a', db: 'data:/d' })] }))).to.deep.equal(['shop_data-HASH:/a']);
-    expect(mountsOf(convert({ app: './x:/a' }, { files: { 'x/a.sh': 'x' }, after: [convert({ app: './x:/a' })] }))).to.deep.equal(['shop_x:/a']);
+    expect(
+      mountsOf(convert({ app: './data:/a' }, { after: [convert({ app: './data:/a', db: 'data:/d' })] })),
+    ).to.deep.equal(['shop_data-HASH:/a']);
+    expect(
+      mountsOf(convert({ app: './x:/a' }, { files: { 'x/a.sh': 'x' }, after: [convert({ app: './x:/a' })] })),
+    ).to.deep.equal(['shop_x:/a']);
   });
 
   it('keeps the volumes of 0.4.0, which converted each bind by itself', () => {
@@ -48,8 +95,21 @@ describe('--binds-as-volumes', () => {
   });
 
   it('copies what the program edits into the volume, and goes on sending settings and scripts', () => {
-    const files = { 'config/app.yaml': 'x', 'db.sqlite3': 'x', 'nginx.conf': 'x', 'init/1.sql': 'x', 'app.toml': 'x', 'data/a.conf': 'x' };
-    const mounts = { a: './config:/config', b: './db.sqlite3:/db', c: './nginx.conf:/n, ./init:/i', d: './app.toml:/t:rw', e: './data:/d, ./data/a.conf:/a:ro' };
+    const files = {
+      'config/app.yaml': 'x',
+      'db.sqlite3': 'x',
+      'nginx.conf': 'x',
+      'init/1.sql': 'x',
+      'app.toml': 'x',
+      'data/a.conf': 'x',
+    };
+    const mounts = {
+      a: './config:/config',
+      b: './db.sqlite3:/db',
+      c: './nginx.conf:/n, ./init:/i',
+      d: './app.toml:/t:rw',
+      e: './data:/d, ./data/a.conf:/a:ro',
+    };
     expect(mountsOf(convert(mounts, { files }))).to.deep.equal([
       'shop_config:/config /.enxame-first-files/shop_config/app.yaml',
       'shop_db.sqlite3/db.sqlite3:/db /.enxame-first-files/shop_db.sqlite3/db.sqlite3',

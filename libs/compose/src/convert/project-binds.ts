@@ -4,7 +4,15 @@ import { posix } from 'node:path';
 import { projectBindsOf, type ProjectBind } from './bind-usage.js';
 import { BindVolumes, type ExistingData, type VolumePlace } from './bind-volumes.js';
 import { compact, type Field } from './field.js';
-import { directoryLimits, isWithin, pathFrom, projectPath, sendFile, slug, type SentFile } from './project-files.js';
+import {
+  directoryLimits,
+  isWithin,
+  pathFrom,
+  projectPath,
+  sendFile,
+  slug,
+  type SentFile,
+} from './project-files.js';
 import type { Resources } from './resources.js';
 
 /** What one entry under `volumes` becomes. */
@@ -38,30 +46,53 @@ export class ProjectBinds {
     const place = this.#places.get(bind);
     const inner = bind.usage === 'image' && place === undefined ? [] : this.#volumesInside(bind);
     const mounts = inner.map((each) => this.#mount(bind, each.place, posix.join(bind.target, each.path)));
-    const firstFiles = [place ?? [], inner.map((each) => each.place)].flat().flatMap(({ volume }) => this.#firstFiles(volume));
+    const firstFiles = [place ?? [], inner.map((each) => each.place)]
+      .flat()
+      .flatMap(({ volume }) => this.#firstFiles(volume));
     if (place === undefined) return { mounts, files: [...this.#send(bind), ...firstFiles] };
     this.#explain(bind, place);
-    const mountPoints = inner.filter(({ isFile }) => !isFile).map(({ path }) => posix.join(place.subpath, path));
+    const mountPoints = inner
+      .filter(({ isFile }) => !isFile)
+      .map(({ path }) => posix.join(place.subpath, path));
     return { mounts: [this.#mount(bind, place, bind.target, mountPoints), ...mounts], files: firstFiles };
   }
 
-  #mount({ isReadOnly }: ProjectBind, { volume, subpath }: VolumePlace, Target: string, mountPoints: string[] = []): Mount {
+  #mount(
+    { isReadOnly }: ProjectBind,
+    { volume, subpath }: VolumePlace,
+    Target: string,
+    mountPoints: string[] = [],
+  ): Mount {
     const paths = [subpath, ...mountPoints].filter((path) => path !== '');
-    const Labels = this.#resources.labels(paths.length === 0 ? {} : { [volumePathsLabel]: paths.map(encodeURIComponent).join() });
+    const Labels = this.#resources.labels(
+      paths.length === 0 ? {} : { [volumePathsLabel]: paths.map(encodeURIComponent).join() },
+    );
     // A reader that starts first must not fill the writer's volume from its own image.
     const VolumeOptions = compact({ Labels, Subpath: subpath || undefined, NoCopy: isReadOnly || undefined });
-    return compact({ Type: 'volume', Source: volume, Target, ReadOnly: isReadOnly || undefined, VolumeOptions });
+    return compact({
+      Type: 'volume',
+      Source: volume,
+      Target,
+      ReadOnly: isReadOnly || undefined,
+      VolumeOptions,
+    });
   }
 
   /** Parts of a bound directory that are in other volumes. Mounted inside it, they show the service the whole directory. */
   #volumesInside(bind: ProjectBind): { path: string; isFile: boolean; place: VolumePlace }[] {
     const own = this.#places.get(bind);
     const mounted = this.#volumes?.mountedBy(bind.service) ?? [];
-    const others = [...this.#places].filter(([{ path }, { volume }]) => isWithin(path, bind.path) && volume !== own?.volume);
+    const others = [...this.#places].filter(
+      ([{ path }, { volume }]) => isWithin(path, bind.path) && volume !== own?.volume,
+    );
     return others.flatMap(([{ path, isFile }, place]) => {
-      const wouldHideData = own && !bind.isReadOnly && mounted.includes(own.volume) && !mounted.includes(place.volume);
-      if (!wouldHideData && !(own && isFile && bind.isReadOnly)) return { path: pathFrom(bind.path, path), isFile, place };
-      bind.field.warn(`this mount does not show ${this.#shown(path)}, which an earlier deployment put in the separate volume ${place.volume}. To see it, add a mount for it`);
+      const wouldHideData =
+        own && !bind.isReadOnly && mounted.includes(own.volume) && !mounted.includes(place.volume);
+      if (!wouldHideData && !(own && isFile && bind.isReadOnly))
+        return { path: pathFrom(bind.path, path), isFile, place };
+      bind.field.warn(
+        `this mount does not show ${this.#shown(path)}, which an earlier deployment put in the separate volume ${place.volume}. To see it, add a mount for it`,
+      );
       return [];
     });
   }
@@ -77,23 +108,45 @@ export class ProjectBinds {
     });
   }
 
-  #explain({ field, path, usage, exists, isReadOnly }: ProjectBind, { volume, subpath }: VolumePlace): void {
+  #explain({ field, path, isReadOnly }: ProjectBind, { volume, subpath }: VolumePlace): void {
     const shown = this.#shown(path);
-    const isCopied = usage === 'edited' && exists;
+    const isCopied = [...this.#places].some(
+      ([other, place]) =>
+        other.usage === 'edited' && other.exists && place.volume === volume && isWithin(path, other.path),
+    );
     const content = isCopied
       ? `. It is copied there once, and later changes to ${shown} are not deployed. If the program only reads it, add ":ro"`
       : `. Files in ${shown} are not copied to the volume`;
-    field.warn(`${shown} is replaced by ${subpath && `${subpath} in `}the named volume ${volume}${isReadOnly ? '' : content}`);
+    field.warn(
+      `${shown} is replaced by ${subpath && `${subpath} in `}the named volume ${volume}${isReadOnly ? '' : content}`,
+    );
     if (!this.#resources.volumeNames().has(volume)) return;
     const namesakes = this.#services.children().flatMap((service) =>
-      service.get('volumes').children().flatMap((mount) => {
-        const source = mount.get('source').text();
-        if (mount.get('type').text() !== 'volume' || !source || this.#resources.volume(source, mount).Source !== volume) return [];
-        return { mount, isNew: !this.#volumes?.mountedBy(this.#resources.serviceName(service.key), mount.get('target').text()).includes(volume) };
-      }),
+      service
+        .get('volumes')
+        .children()
+        .flatMap((mount) => {
+          const source = mount.get('source').text();
+          if (
+            mount.get('type').text() !== 'volume' ||
+            !source ||
+            this.#resources.volume(source, mount).Source !== volume
+          )
+            return [];
+          return {
+            mount,
+            isNew: !this.#volumes
+              ?.mountedBy(this.#resources.serviceName(service.key), mount.get('target').text())
+              .includes(volume),
+          };
+        }),
     );
-    if (namesakes.every(({ isNew }) => isNew)) namesakes[0]?.mount.fail(`${volume} already holds the data of ${shown}. Give this volume another name`);
-    else field.warn(`an earlier deployment made ${shown} and the named volume ${volume} one directory. They stay one, so that no data is lost`);
+    if (namesakes.every(({ isNew }) => isNew))
+      namesakes[0]?.mount.fail(`${volume} already holds the data of ${shown}. Give this volume another name`);
+    else
+      field.warn(
+        `an earlier deployment made ${shown} and the named volume ${volume} one directory. They stay one, so that no data is lost`,
+      );
   }
 
   #send(bind: ProjectBind): SentFile[] {
@@ -108,22 +161,38 @@ export class ProjectBinds {
       return [];
     }
     if (files === undefined)
-      return field.fail(`${shown} has more than ${directoryLimits}, so it cannot be sent to the nodes. Copy it into an image. If it holds data, use a named volume or --binds-as-volumes`);
+      return field.fail(
+        `${shown} has more than ${directoryLimits}, so it cannot be sent to the nodes. Copy it into an image. If it holds data, use a named volume or --binds-as-volumes`,
+      );
     if (usage === 'data') {
       const advice = `Use a named volume ("${slug(shown) || 'data'}:${target}") or --binds-as-volumes`;
-      field.fail(`${shown} looks like a data directory, but tasks cannot write to your project directory. ${advice}. If the container only reads the directory, add ":ro"`);
+      field.fail(
+        `${shown} looks like a data directory, but tasks cannot write to your project directory. ${advice}. If the container only reads the directory, add ":ro"`,
+      );
     }
     if (!bind.exists) {
-      const isFilled = [...this.#binds.values()].some((other) => ['data', 'edited'].includes(other.usage) && (isWithin(other.path, bind.path) || isWithin(bind.path, other.path)));
-      field.fail(`${shown} does not exist${isFilled ? '. To keep it in a volume, use --binds-as-volumes' : ''}`);
+      const isFilled = [...this.#binds.values()].some(
+        (other) =>
+          ['data', 'edited'].includes(other.usage) &&
+          (isWithin(other.path, bind.path) || isWithin(bind.path, other.path)),
+      );
+      field.fail(
+        `${shown} does not exist${isFilled ? '. To keep it in a volume, use --binds-as-volumes' : ''}`,
+      );
     }
     if (files.length === 0) field.warn(`${shown} is empty, so nothing is mounted`);
     else if (!bind.isReadOnly) {
-      const sent = isFile ? `${shown} is sent to the nodes as a read-only file` : `each file in ${shown} is sent to the nodes as a read-only file, and files that the container adds are not kept`;
-      field.warn(`${sent}. If the program writes there, use ${usage === 'read' ? '":rw" and ' : ''}--binds-as-volumes. Otherwise add ":ro"`);
+      const sent = isFile
+        ? `${shown} is sent to the nodes as a read-only file`
+        : `each file in ${shown} is sent to the nodes as a read-only file, and files that the container adds are not kept`;
+      field.warn(
+        `${sent}. If the program writes there, use ${usage === 'read' ? '":rw" and ' : ''}--binds-as-volumes. Otherwise add ":ro"`,
+      );
     }
     const inVolumes = [...this.#places.keys()].filter(({ path }) => isWithin(path, bind.path));
-    return files.filter((file) => !inVolumes.some(({ path }) => isWithin(file.path, path))).map((file) => sendFile(file, bind, this.#resources));
+    return files
+      .filter((file) => !inVolumes.some(({ path }) => isWithin(file.path, path)))
+      .map((file) => sendFile(file, bind, this.#resources));
   }
 
   #shown(path: string): string {

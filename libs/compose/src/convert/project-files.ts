@@ -46,7 +46,11 @@ export function slug(text: string): string {
 }
 
 /** Undefined if the directory is too large. The limit also ends cycles of symbolic links. */
-export function filesIn(top: Omit<ProjectFile, 'facts'>, field: Field, resources: Resources): ProjectFile[] | undefined {
+export function filesIn(
+  top: Omit<ProjectFile, 'facts'>,
+  field: Field,
+  resources: Resources,
+): ProjectFile[] | undefined {
   const { sources } = resources.project;
   const files: ProjectFile[] = [];
   const directories = [top];
@@ -60,7 +64,9 @@ export function filesIn(top: Omit<ProjectFile, 'facts'>, field: Field, resources
         files.push({ ...entry, facts });
         bytes += facts.sizeBytes;
       } else
-        field.warn(`${projectPath(entry.path, resources)} is not a regular file, so it is not sent to the nodes`);
+        field.warn(
+          `${projectPath(entry.path, resources)} is not a regular file, so it is not sent to the nodes`,
+        );
       if (++entries > entriesMax || bytes > directoryBytesMax) return undefined;
     }
   }
@@ -77,7 +83,9 @@ export function sendFile(
   resources: Resources,
 ): SentFile {
   const title = projectPath(path, resources);
-  const content = Buffer.from(facts.sizeBytes === 0 ? [] : resources.project.sources.bytes(path, field.at, payloadBytesMax.config));
+  const content = Buffer.from(
+    facts.sizeBytes === 0 ? [] : resources.project.sources.bytes(path, field.at, payloadBytesMax.config),
+  );
   const isKey = content.includes('PRIVATE KEY-----') || path.endsWith('.key');
   const isPrivate = (facts.mode & (isKey ? 0o004 : 0o044)) === 0;
   const kind = (isKey || isPrivate) && content.length < payloadBytesMax.secret ? 'secret' : 'config';
@@ -88,9 +96,17 @@ export function sendFile(
     const spec = { Name: name, Labels: resources.labels(), ...dataOf(content) };
     resources.payloads.set(`${kind} ${name}`, { kind, at: field.at, title, spec });
   }
-  if (!isPrivate) return { kind, name, File: { Name: target, UID: '0', GID: '0', Mode: facts.mode & 0o100 ? 0o555 : 0o444 } };
-  const [isNumeric, UID = String(facts.uid), GID = String(facts.gid)] = /^(\d+)(?::(\d+))?$/.exec(user ?? '') ?? [];
+  if (!isPrivate)
+    return {
+      kind,
+      name,
+      File: { Name: target, UID: '0', GID: '0', Mode: facts.mode & 0o100 ? 0o555 : 0o444 },
+    };
+  const [isNumeric, UID = String(facts.uid), GID = String(facts.gid)] =
+    /^(\d+)(?::(\d+))?$/.exec(user ?? '') ?? [];
   if (!isNumeric)
-    field.warn(`private files keep their permissions and their owner, user ${UID}. If the program runs as another user than that or root, set "user" to its number`);
+    field.warn(
+      `private files keep their permissions and their owner, user ${UID}. If the program runs as another user than that or root, set "user" to its number`,
+    );
   return { kind, name, File: { Name: target, UID, GID, Mode: facts.mode & 0o550 } };
 }

@@ -1,5 +1,11 @@
 /** The networks, volumes, secrets and configs of a project. Services ask for them by key, and only then do they count. */
-import { hostNetwork, serviceNameLengthMax, type Mount, type NetworkSpec, type PayloadSpec } from '#libs/model';
+import {
+  hostNetwork,
+  serviceNameLengthMax,
+  type Mount,
+  type NetworkSpec,
+  type PayloadSpec,
+} from '#libs/model';
 import { createHash } from 'node:crypto';
 import type { Project } from '../load/project.js';
 import { quoted } from '../load/value.js';
@@ -36,7 +42,12 @@ export class Resources {
 
   /** Of all top-level volumes, used or not. */
   volumeNames(): Set<string> {
-    return new Set(this.#root.get('volumes').children().map((declared) => this.#nameOf(declared)));
+    return new Set(
+      this.#root
+        .get('volumes')
+        .children()
+        .map((declared) => this.#nameOf(declared)),
+    );
   }
 
   labels(own: Record<string, string> = {}): Record<string, string> {
@@ -118,7 +129,10 @@ export class Resources {
   }
 
   #nameOf(declared: Field): string {
-    return declared.get('name').text() ?? (declared.get('external').flag() ? declared.key : this.scoped(declared.key));
+    return (
+      declared.get('name').text() ??
+      (declared.get('external').flag() ? declared.key : this.scoped(declared.key))
+    );
   }
 
   #networkSpec(declared: Field, name: string): NetworkSpec {

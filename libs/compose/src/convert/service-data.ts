@@ -24,11 +24,15 @@ export function mountedDataOf({ Name, TaskTemplate }: ServiceSpec): ServiceData[
   });
 }
 
-function identify({ Type, Source, Target, VolumeOptions }: Mount, service: string): Omit<ServiceData, 'isWritable'> | undefined {
+function identify(
+  { Type, Source, Target, VolumeOptions }: Mount,
+  service: string,
+): Omit<ServiceData, 'isWritable'> | undefined {
   const driver = VolumeOptions?.DriverConfig;
   const { type, device, o = '' } = driver?.Options ?? {};
   const path = Type === 'bind' ? Source : /(^|,)r?bind(,|$)/.test(o) ? device : undefined;
-  if (path !== undefined) return systemPath.test(path) ? undefined : { kind: 'host-path', name: posix.resolve('/', path) };
+  if (path !== undefined)
+    return systemPath.test(path) ? undefined : { kind: 'host-path', name: posix.resolve('/', path) };
   if (Type !== 'volume' || type === 'tmpfs') return undefined;
   if (!Source) return { kind: 'anonymous', name: `${service}:${Target}` };
   if ((driver?.Name || 'local') !== 'local' || device) return { kind: 'shared', name: Source };
@@ -38,7 +42,11 @@ function identify({ Type, Source, Target, VolumeOptions }: Mount, service: strin
 /** The most tasks that can run at once. */
 export function replicasMaxOf(spec: ServiceSpec): number {
   const { Replicated, ReplicatedJob } = spec.Mode ?? {};
-  return (Replicated && (scaleRangeOf(spec)?.max ?? Replicated.Replicas)) ?? ReplicatedJob?.MaxConcurrent ?? Infinity;
+  return (
+    (Replicated && (scaleRangeOf(spec)?.max ?? Replicated.Replicas)) ??
+    ReplicatedJob?.MaxConcurrent ??
+    Infinity
+  );
 }
 
 export function isPerNode(spec: ServiceSpec): boolean {
@@ -51,10 +59,13 @@ export function pinLabelOf(spec: ServiceSpec): Record<string, string> {
   if (own !== undefined) return { [volumesLabel]: own };
   const [data, replicas] = [mountedDataOf(spec), replicasMaxOf(spec)];
   if (data.some(({ kind }) => kind === 'volume')) {
-    const needsSeveralNodes = replicas === Infinity || replicas > (spec.TaskTemplate.Placement?.MaxReplicas ?? Infinity);
+    const needsSeveralNodes =
+      replicas === Infinity || replicas > (spec.TaskTemplate.Placement?.MaxReplicas ?? Infinity);
     return { [volumesLabel]: needsSeveralNodes ? 'per-node' : 'pinned' };
   }
-  return replicas <= 1 && data.some(({ kind, isWritable }) => kind === 'host-path' && isWritable) ? { [volumesLabel]: 'pinned' } : {};
+  return replicas <= 1 && data.some(({ kind, isWritable }) => kind === 'host-path' && isWritable)
+    ? { [volumesLabel]: 'pinned' }
+    : {};
 }
 
 /**
@@ -73,6 +84,9 @@ export function withVolumeGroups(services: readonly StackService[]): StackServic
     const own = pinnedBy(service);
     const group = [...(groups.get(own[0]) ?? [])].sort();
     if (group.every((name) => own.includes(name))) return service;
-    return { ...service, spec: { ...service.spec, Labels: { [togetherLabel]: group.join(), ...service.spec.Labels } } };
+    return {
+      ...service,
+      spec: { ...service.spec, Labels: { [togetherLabel]: group.join(), ...service.spec.Labels } },
+    };
   });
 }

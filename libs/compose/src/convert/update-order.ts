@@ -5,10 +5,16 @@ import { mountedDataOf } from './service-data.js';
 
 export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
   const isTraefik = (name: string): boolean => /^traefik\.(enable$|http\.)/.test(name);
-  return serviceLabels.http.sites.name in labels || (labels['traefik.enable'] !== 'false' && Object.keys(labels).some(isTraefik));
+  return (
+    serviceLabels.http.sites.name in labels ||
+    (labels['traefik.enable'] !== 'false' && Object.keys(labels).some(isTraefik))
+  );
 }
 
-export function startFirstDefaults(spec: ServiceSpec, service: Field): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
+export function startFirstDefaults(
+  spec: ServiceSpec,
+  service: Field,
+): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
   const { Mode, UpdateConfig: update, RollbackConfig: rollback, TaskTemplate: template } = spec;
   if (!hasRoute(spec) || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined) return {};
   // The second task would wait for ever, or fail, if there is only one node for it.

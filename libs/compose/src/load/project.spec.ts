@@ -61,7 +61,7 @@ describe('loading a Compose project', () => {
       const file = withWeb(`environment:\n  $SET: '${text}'`);
       expect(environment(file, { shell: { SET: 'v', EMPTY: '' } })).to.deep.equal({ $SET: value });
     }
-    expect(warningsOf(stackOf(withWeb('hostname: $HOST\nuser: $HOST')))).to.deep.equal([
+    expect(warningsOf(projectOf(withWeb('hostname: $HOST\nuser: $HOST')).sources)).to.deep.equal([
       'compose.yaml:4: variable HOST is not set, so an empty string is used',
     ]);
   });

@@ -71,7 +71,12 @@ export function parseMount(text: string, at: Origin): Value {
       type: isPath ? 'bind' : 'volume',
       source: drive + first,
       target,
-      read_only: options.lastIndexOf('ro') > options.lastIndexOf('rw') ? 'true' : options.includes('rw') ? 'false' : undefined,
+      read_only:
+        options.lastIndexOf('ro') > options.lastIndexOf('rw')
+          ? 'true'
+          : options.includes('rw')
+            ? 'false'
+            : undefined,
       bind: propagation || selinux ? { propagation, selinux } : undefined,
       volume: options.includes('nocopy') ? { nocopy: 'true' } : undefined,
     },

@@ -1,10 +1,16 @@
 /** What a deployment does to data. */
-import { firstFilesDirectory, isJob, serviceLabels, type ServiceSpec } from '#libs/model';
+import {
+  firstFilesDirectory,
+  isJob,
+  secondWriterWarning,
+  serviceLabels,
+  type ServiceSpec,
+} from '#libs/model';
 import { byText } from '../convert/field.js';
 import { isPerNode, mountedDataOf, replicasMaxOf, type ServiceData } from '../convert/service-data.js';
 import type { StackService } from '../convert/stack.js';
 import { isActive, type ClusterState, type LiveService } from './cluster.js';
-import type { ServicePlan } from './plan.js';
+import type { ServicePlan } from './service-plan.js';
 
 export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   /** `new`: no service has used it yet. `unmounted`: no service of the project mounts it any more. */
@@ -25,16 +31,35 @@ export interface Takeover {
 }
 
 /** `departed`: the services that have left the project. */
-export function planData(services: readonly ServicePlan[], departed: readonly LiveService[], cluster: ClusterState): DataPlan[] {
-  const before = usersByData([...services.flatMap(({ live }) => live ?? []), ...departed].map(({ Spec }) => Spec));
+export function planData(
+  services: readonly ServicePlan[],
+  departed: readonly LiveService[],
+  cluster: ClusterState,
+): DataPlan[] {
+  const before = usersByData(
+    [...services.flatMap(({ live }) => live ?? []), ...departed].map(({ Spec }) => Spec),
+  );
   const after = usersByData(services.map(({ spec }) => spec));
   const known = new Map(cluster.volumes?.map(({ name, nodes }) => [name, nodes]));
   // Anonymous volumes belong to a service's id, and each run of a job gets new ones.
-  const afresh = new Set(services.flatMap(({ action, spec }) => (action === 'recreate' || isJob(spec) ? spec : [])));
+  const afresh = new Set(
+    services.flatMap(({ action, spec }) => (action === 'recreate' || isJob(spec) ? spec : [])),
+  );
   return [...new Map([...before, ...after])]
     .flatMap(([name, { kind, users }]): DataPlan[] => {
-      const isSpread = users.some((spec) => (kind === 'host-path' ? replicasMaxOf(spec) > 1 || isPerNode(spec) : kind === 'volume' && isPerNode(spec)));
-      const data = { kind, name, nodes: known.get(name) ?? (kind === 'shared' ? [] : nodesOf(before.get(name)?.users ?? [], cluster)), hasFirstFiles: users.some((spec) => hasFirstFiles(spec, name)), isPerNode: isSpread, services: users.map(({ Name }) => Name) };
+      const isSpread = users.some((spec) =>
+        kind === 'host-path'
+          ? replicasMaxOf(spec) > 1 || isPerNode(spec)
+          : kind === 'volume' && isPerNode(spec),
+      );
+      const data = {
+        kind,
+        name,
+        nodes: known.get(name) ?? (kind === 'shared' ? [] : nodesOf(before.get(name)?.users ?? [], cluster)),
+        hasFirstFiles: users.some((spec) => hasFirstFiles(spec, name)),
+        isPerNode: isSpread,
+        services: users.map(({ Name }) => Name),
+      };
       if (!after.has(name)) return [{ ...data, state: 'unmounted' }];
       if (kind === 'anonymous' && users.some((spec) => afresh.has(spec))) return [{ ...data, state: 'new' }];
       return [{ ...data, state: known.has(name) || before.has(name) ? 'kept' : 'new' }];
@@ -44,16 +69,22 @@ export function planData(services: readonly ServicePlan[], departed: readonly Li
 
 function nodesOf(specs: readonly ServiceSpec[], { services, tasks, hostnames }: ClusterState): string[] {
   const ids = new Set(services.filter(({ Spec }) => specs.includes(Spec)).map(({ ID }) => ID));
-  const running = tasks.filter(({ ServiceID, Status }) => ids.has(ServiceID) && Status.State === 'running').filter(isActive);
+  const running = tasks
+    .filter(({ ServiceID, Status }) => ids.has(ServiceID) && Status.State === 'running')
+    .filter(isActive);
   return [...new Set(running.flatMap(({ NodeID = '' }) => hostnames?.get(NodeID) ?? []))].sort();
 }
 
 function hasFirstFiles({ TaskTemplate }: ServiceSpec, volume: string): boolean {
   const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
-  return [...Secrets, ...Configs].some(({ File }) => File?.Name?.startsWith(`${firstFilesDirectory}/${volume}/`));
+  return [...Secrets, ...Configs].some(({ File }) =>
+    File?.Name?.startsWith(`${firstFilesDirectory}/${volume}/`),
+  );
 }
 
-function usersByData(specs: readonly ServiceSpec[]): Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }> {
+function usersByData(
+  specs: readonly ServiceSpec[],
+): Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }> {
   const found = new Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }>();
   for (const spec of specs) {
     for (const { kind, name, isWritable } of mountedDataOf(spec)) {
@@ -65,17 +96,65 @@ function usersByData(specs: readonly ServiceSpec[]): Map<string, { kind: Service
 }
 
 /** Services that already write beside the departed one are meant to, so they do not count. */
-export function findTakeover(departed: LiveService, services: readonly ServicePlan[], { tasks }: ClusterState): Takeover | undefined {
+export function findTakeover(
+  departed: LiveService,
+  services: readonly ServicePlan[],
+  { tasks }: ClusterState,
+): Takeover | undefined {
   const { ID, Spec } = departed;
   const mayStart = departed.isScheduled || (!isJob(Spec) && replicasMaxOf(Spec) > 0);
   if (!mayStart && !tasks.some((task) => task.ServiceID === ID && isActive(task))) return undefined;
   for (const { name } of mountedDataOf(Spec).filter(({ isWritable }) => isWritable)) {
-    const writes = (spec: ServiceSpec | undefined): boolean =>
-      spec !== undefined &&
-      (replicasMaxOf(spec) > 0 || serviceLabels.cron.schedule.isSetOn(spec)) &&
-      mountedDataOf(spec).some((other) => other.isWritable && (`${name}/`.startsWith(`${other.name}/`) || other.name.startsWith(`${name}/`)));
-    const next = services.findLast(({ spec, live }) => writes(spec) && !writes(live?.Spec));
+    const next = services.findLast((each) => startsWriting(each, name));
     if (next !== undefined) return { data: name, by: next.service };
   }
   return undefined;
+}
+
+/** A service that takes data over from another one of the project is deployed after it, unless that one depends on it. */
+export function withHandovers(services: readonly ServicePlan[]): ServicePlan[] {
+  const after = new Map(services.map(({ service }) => [service.key, [...service.after]]));
+  for (const { service: giver, spec, live } of services) {
+    const given = (live ? mountedDataOf(live.Spec) : []).filter(
+      ({ name }) => writes(live?.Spec, name) && !writes(spec, name),
+    );
+    if (given.length === 0) continue;
+    const earlier = new Set([giver.key]);
+    for (const key of earlier) for (const each of after.get(key) ?? []) earlier.add(each.key);
+    for (const taker of services) {
+      if (!earlier.has(taker.service.key) && given.some(({ name }) => startsWriting(taker, name)))
+        after.get(taker.service.key)?.push({ key: giver.key, isRequired: true });
+    }
+  }
+  return services.map((each) => ({
+    ...each,
+    service: { ...each.service, after: after.get(each.service.key) ?? [] },
+  }));
+}
+
+/** The cluster's warnings about a service, without those about volumes that the project shares on purpose. */
+export function unexpectedWarnings(
+  { data }: { data: readonly DataPlan[] },
+  second: string,
+  warnings: readonly string[],
+): string[] {
+  return warnings.filter(
+    (warning) =>
+      !data.some(({ name: volume, services }) =>
+        services.some((first) => warning === secondWriterWarning({ volume, first, second })),
+      ),
+  );
+}
+
+function startsWriting({ spec, live }: ServicePlan, data: string): boolean {
+  return writes(spec, data) && !writes(live?.Spec, data);
+}
+
+function writes(spec: ServiceSpec | undefined, data: string): boolean {
+  if (spec === undefined || (replicasMaxOf(spec) === 0 && !serviceLabels.cron.schedule.isSetOn(spec)))
+    return false;
+  return mountedDataOf(spec).some(
+    ({ name, isWritable }) =>
+      isWritable && (`${data}/`.startsWith(`${name}/`) || name.startsWith(`${data}/`)),
+  );
 }

@@ -174,24 +174,51 @@ describe('planning a stack', () => {
 
   it('removes a departed service first if another one starts writing its data', () => {
     const project = (...services: string[]): Stack => stackOf(`services: {${services}}\nvolumes: {data: }`);
-    const service = (name: string, mount = 'data:/a', more = ''): string => `${name}: {image: a, volumes: ["${mount}"], ${more}}`;
+    const service = (name: string, mount = 'data:/a', more = ''): string =>
+      `${name}: {image: a, volumes: ["${mount}"], ${more}}`;
     const takeovers = (before: Stack, after: Stack): unknown[] =>
-      planStack(after, deployed(before), imagesOf(after)).leftovers.map(({ isInTheWay, takeover }) => isInTheWay && `${takeover?.by.key} ${takeover?.data}`);
-    expect([
-      takeovers(project(service('db')), project(service('pg'))),
-      takeovers(project(service('db'), service('pg', 'data:/a:ro')), project(service('pg'))),
-      takeovers(project(service('db', '/srv/db/:/a')), project(service('pg', '/srv:/a'))),
-      takeovers(project(service('db')), project(service('pg', 'data:/a:ro'))),
-      takeovers(project(service('web'), service('worker')), project(service('web'))),
-      takeovers(project(service('seed', 'data:/a', 'deploy: {mode: replicated-job}')), project(service('pg'))),
-    ].flat()).to.deep.equal(['pg shop_data', 'pg shop_data', 'pg /srv/db', false, false, false]);
+      planStack(after, deployed(before), imagesOf(after)).leftovers.map(
+        ({ isInTheWay, takeover }) => isInTheWay && `${takeover?.by.key} ${takeover?.data}`,
+      );
+    expect(
+      [
+        takeovers(project(service('db')), project(service('pg'))),
+        takeovers(project(service('db'), service('pg', 'data:/a:ro')), project(service('pg'))),
+        takeovers(project(service('db', '/srv/db/:/a')), project(service('pg', '/srv:/a'))),
+        takeovers(project(service('db')), project(service('pg', 'data:/a:ro'))),
+        takeovers(project(service('web'), service('worker')), project(service('web'))),
+        takeovers(
+          project(service('seed', 'data:/a', 'deploy: {mode: replicated-job}')),
+          project(service('pg')),
+        ),
+      ].flat(),
+    ).to.deep.equal(['pg shop_data', 'pg shop_data', 'pg /srv/db', false, false, false]);
+  });
+
+  it('deploys a service that takes over a volume after the one that gives it up', () => {
+    const before = stackOf('services: {db: {image: a, volumes: [data:/a]}}\nvolumes: {data: }');
+    const orderWith = (keys: string): unknown => {
+      const next = stackOf(withWeb('volumes: [data:/a]', `  db: {image: a, ${keys}}\nvolumes: {data: }`));
+      return planStack(next, deployed(before), imagesOf(next)).services[0]?.service.after.map(
+        ({ key }) => key,
+      );
+    };
+    expect(
+      ['', 'volumes: [data:/a], scale: 0', 'volumes: [data:/a]', 'depends_on: [web]'].map(orderWith),
+    ).to.deep.equal([['db'], ['db'], [], []]);
   });
 
   it('shows a renamed volume as one that is left and one that starts empty', () => {
-    const project = (name: string): Stack => stackOf(withWeb(`volumes: [${name}:/a, same:/b, /c]`, `volumes: {${name}: , same: }`));
+    const project = (name: string): Stack =>
+      stackOf(withWeb(`volumes: [${name}:/a, same:/b, /c]`, `volumes: {${name}: , same: }`));
     const volumes = ['shop_old', 'shop_same'].map((name) => ({ name, nodes: ['n1'] }));
     const { data } = planStack(project('next'), { ...deployed(project('old')), volumes }, imagesOf(stack));
-    expect(data.map(({ name, state, nodes }) => [name, state, ...nodes].join(' '))).to.deep.equal(['shop_next new', 'shop_old unmounted n1', 'shop_same kept n1', 'shop_web:/c kept']);
+    expect(data.map(({ name, state, nodes }) => [name, state, ...nodes].join(' '))).to.deep.equal([
+      'shop_next new',
+      'shop_old unmounted n1',
+      'shop_same kept n1',
+      'shop_web:/c kept',
+    ]);
   });
 
   it('names the line of a missing external network, and of a network that cannot change', () => {

@@ -6,12 +6,13 @@ import { ComposeError, type Warning } from '../contract.js';
 import { compact } from '../convert/field.js';
 import { hookKeyPrefix } from '../convert/hooks.js';
 import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
-import type { StackPayload, StackService } from '../convert/stack.js';
+import type { StackPayload } from '../convert/stack.js';
 import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
-import { findTakeover, planData, type DataPlan, type Takeover } from './data.js';
-import { differences, type Difference, type Names } from './differences.js';
+import { findTakeover, planData, withHandovers, type DataPlan, type Takeover } from './data.js';
+import { differences, type Names } from './differences.js';
 import { chooseImage, type ImageChoice, type Images } from './images.js';
+import type { ServicePlan } from './service-plan.js';
 
 export interface Plan {
   services: ServicePlan[];
@@ -23,17 +24,6 @@ export interface Plan {
   leftovers: Leftover[];
   data: DataPlan[];
   warnings: Warning[];
-}
-
-export interface ServicePlan {
-  service: StackService;
-  live: LiveService | undefined;
-  /** `recreate`: the mode changes, which an update cannot do. `retry`: the same spec, but its job failed or its update paused. */
-  action: 'create' | 'update' | 'recreate' | 'retry' | 'unchanged';
-  needsBuild: boolean;
-  /** Complete once the images are built and the secrets and configs exist. */
-  spec: ServiceSpec;
-  differences: Difference[];
 }
 
 export interface Leftover {
@@ -76,15 +66,15 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     return live?.isOutdated ? undefined : live?.ID;
   };
   const planned = stack.services.map((service) => {
-      const live = services.get(service.spec.Name);
-      const image = chooseImage(service, live, cluster.services, images);
-      const spec = wantedSpec(service.spec, live?.Spec, image, idOf);
-      return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
-    });
+    const live = services.get(service.spec.Name);
+    const image = chooseImage(service, live, cluster.services, images);
+    const spec = wantedSpec(service.spec, live?.Spec, image, idOf);
+    return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
+  });
   const leftovers = leftoversOf(stack, planned, cluster);
   const departed = cluster.services.filter(({ ID }) => leftovers.some(({ id }) => id === ID));
   return {
-    services: planned,
+    services: withHandovers(planned),
     networks: stack.networks.filter(({ spec }) => !networks.has(spec.Name)),
     payloads: stack.payloads
       .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
@@ -110,9 +100,16 @@ function wantedSpec(
   const container = template.ContainerSpec as ContainerSpec;
   const isAutoscaled =
     serviceLabels.scale.range.isSetOn(spec) && spec.Mode?.Replicated && live?.Mode?.Replicated;
+  // A manager adds this label for a token that is limited to stacks.
+  const { name: limited } = serviceLabels.http.limitedMiddlewares;
+  const added = live?.Labels?.[limited];
   return {
     ...spec,
-    Labels: { ...spec.Labels, ...(label && { [serviceLabels.compose.build.name]: label }) },
+    Labels: {
+      ...(added !== undefined && { [limited]: added }),
+      ...spec.Labels,
+      ...(label && { [serviceLabels.compose.build.name]: label }),
+    },
     Mode: isAutoscaled ? live.Mode : spec.Mode,
     TaskTemplate: {
       ...template,
@@ -219,12 +216,11 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
   return [
     ...cluster.services
       .filter((live) => !wanted.has(live.Spec.Name) && !isInactive(live))
-      .map(
-(live): Leftover => {
- const takeover = findTakeover(live, planned, cluster);
- const isInTheWay = takeover !== undefined || portsOf(live.Spec).some((port) => ports.has(port));
- return compact({ kind: 'service', name: live.Spec.Name, id: live.ID, isInTheWay, takeover });
-}      ),
+      .map((live): Leftover => {
+        const takeover = findTakeover(live, planned, cluster);
+        const isInTheWay = takeover !== undefined || portsOf(live.Spec).some((port) => ports.has(port));
+        return compact({ kind: 'service', name: live.Spec.Name, id: live.ID, isInTheWay, takeover });
+      }),
     ...resources
       .filter(
         ({ kind, name, labels }) => labels?.[stackLabel] === stack.name && !inUse.has(`${kind} ${name}`),

@@ -16,6 +16,7 @@ function watch(
     ID: 's',
     Version: { Index: 1 },
     Spec: { Name: 'web', Mode: { Replicated: { Replicas: 1 } }, ...spec, TaskTemplate },
+    isScheduled: spec.Labels?.['enxame.cron'] !== undefined,
     UpdateStatus: State && { State, Message: State },
   });
   const tasksOf = (text: string): LiveTask[] =>

@@ -27,7 +27,12 @@ export function projectOf(files: Files, { shell = {}, ...options }: Options = {}
     stat(path) {
       const text = texts.get(path);
       if (text !== undefined)
-        return { kind: 'file', sizeBytes: text.length, mode: text.startsWith('#!') ? 0o755 : text.startsWith('private') ? 0o600 : 0o644, ...owner };
+        return {
+          kind: 'file',
+          sizeBytes: text.length,
+          mode: text.startsWith('#!') ? 0o755 : text.startsWith('private') ? 0o600 : 0o644,
+          ...owner,
+        };
       return list(path).length === 0 ? undefined : { kind: 'directory', sizeBytes: 0, mode: 0o755, ...owner };
     },
     list,

@@ -1,5 +1,5 @@
 /** Warns of what a new spec does to pinned volumes. All of it can be intended, so nothing is refused. */
-import { isJob, serviceLabels, type Objections, type RuleInput } from '#libs/model';
+import { isJob, secondWriterWarning, serviceLabels, type Objections, type RuleInput } from '#libs/model';
 import { fixedVolumesOf } from '../task-data.js';
 import { hasPinLabel, isPerNode, keepsEarlierPins, needsSeveralNodes, pinsVolumes } from './pins.js';
 import { homeOf } from './tables.js';
@@ -21,7 +21,7 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
     const wasWritable = stored && fixedVolumesOf(stored.TaskTemplate).get(volume);
     const writer = others.find((other) => !isJob(other) && fixedVolumesOf(other.TaskTemplate).get(volume));
     if (isWritable && !wasWritable && writer !== undefined)
-      yield `service ${writer.Name} already writes to volume ${volume}, and ${spec.Name} will write to it at the same time. That corrupts a database: if ${spec.Name} replaces ${writer.Name}, remove ${writer.Name} first`;
+      yield secondWriterWarning({ volume, first: writer.Name, second: spec.Name });
     if (!isPerNode(spec) && needsSeveralNodes(spec))
       yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
     if (isPerNode(spec) && pinner !== undefined && (!isPerNode(stored) || wasWritable === undefined))

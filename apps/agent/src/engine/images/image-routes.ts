@@ -19,7 +19,13 @@ import {
   type ImageUse,
   type Progress,
 } from '#libs/images';
-import { EnxameError, imageCopiesParameter, type ImageCopies, type ImageId, type RegistryAuth } from '#libs/model';
+import {
+  EnxameError,
+  imageCopiesParameter,
+  type ImageCopies,
+  type ImageId,
+  type RegistryAuth,
+} from '#libs/model';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
@@ -205,7 +211,8 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       path: '/distribution/:name+/json',
       async handler(request, response) {
         const name = nameOf(request);
-        if (queryFlag(request.query, imageCopiesParameter)) return response.json(200, await countCopies(deps, name));
+        if (queryFlag(request.query, imageCopiesParameter))
+          return response.json(200, await countCopies(deps, name));
         const auth = authOf(request);
         const { mediaType, digest, size, platforms } = await images.describeRemote(name, auth, cluster);
         response.json(200, { Descriptor: { mediaType, digest, size }, Platforms: platforms });
@@ -214,11 +221,21 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
   ];
 }
 
-async function countCopies({ images, cluster }: ImageRouteDependencies, reference: string): Promise<ImageCopies> {
+async function countCopies(
+  { images, cluster }: ImageRouteDependencies,
+  reference: string,
+): Promise<ImageCopies> {
   const isHeld = images.find(reference) !== undefined;
   const located = await cluster.locateImage(reference, { isHeld });
-  if (located === undefined) throw new EnxameError('unavailable', `cannot find the nodes that have ${reference}: this node is not connected to the leader`);
-  return { copies: Number(isHeld) + located.peers.length, wanted: cluster.builtImages?.copiesWanted(reference) ?? 0 };
+  if (located === undefined)
+    throw new EnxameError(
+      'unavailable',
+      `cannot find the nodes that have ${reference}: this node is not connected to the leader`,
+    );
+  return {
+    copies: Number(isHeld) + located.peers.length,
+    wanted: cluster.builtImages?.copiesWanted(reference) ?? 0,
+  };
 }
 
 function nameOf(request: ApiRequest): string {

@@ -7,6 +7,8 @@ import { ServicePlanDto, ServicePlanRequestDto } from './dry-run.dto.js';
 import { dryRun } from './dry-run.js';
 
 const listLengthMax = 500;
+/** Each bound file of a Compose project is a config. */
+const configsMax = 2_000;
 
 @Controller('enxame/v1/services')
 export class DryRunController {
@@ -24,9 +26,11 @@ export class DryRunController {
     response: ServicePlanDto,
   })
   planServices(@Caller() access: Access, @Body() request: ServicePlanRequestDto): ServicePlanDto {
-    for (const [name, list] of Object.entries(request))
-      if (Array.isArray(list) && list.length > listLengthMax)
-        throw invalidArgument(`"${name}" can have at most ${listLengthMax} entries`);
+    for (const [name, list] of Object.entries(request)) {
+      const max = name === 'configs' ? configsMax : listLengthMax;
+      if (Array.isArray(list) && list.length > max)
+        throw invalidArgument(`"${name}" can have at most ${max} entries`);
+    }
     return dryRun({ view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId }, request);
   }
 }

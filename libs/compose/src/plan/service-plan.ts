@@ -1,0 +1,16 @@
+/** What a deployment does to one service. */
+import type { ServiceSpec } from '#libs/model';
+import type { StackService } from '../convert/stack.js';
+import type { LiveService } from './cluster.js';
+import type { Difference } from './differences.js';
+
+export interface ServicePlan {
+  service: StackService;
+  live: LiveService | undefined;
+  /** `recreate`: the mode changes, which an update cannot do. `retry`: the same spec, but its job failed or its update paused. */
+  action: 'create' | 'update' | 'recreate' | 'retry' | 'unchanged';
+  needsBuild: boolean;
+  /** Complete once the images are built and the secrets and configs exist. */
+  spec: ServiceSpec;
+  differences: Difference[];
+}
