@@ -56,6 +56,7 @@ describe('API tokens', function () {
     }
   }
   const [ci, operator, admin] = [new Client('ci'), new Client('on-call'), new Client('boss')];
+  const viewer = new Client('guest');
 
   function succeeded({ code, stdout, stderr }: CommandResult): string {
     expect(code, stdout + stderr).to.equal(0);
@@ -158,7 +159,7 @@ describe('API tokens', function () {
       ['may not use a bind mount', stack({ volumes: [`${directory}:/host`] })],
       ['may not use the volume driver option', stack({}, bound)],
       [
-        'may not use the label com.enxame.host-config',
+        'may not use the setting Privileged in the label com.enxame.host-config',
         stack({ labels: { 'com.enxame.host-config': '{"Privileged":true}' } }),
       ],
       ['may not use the added capability CAP_SYS_ADMIN', stack({ cap_add: ['SYS_ADMIN'] })],
@@ -216,6 +217,71 @@ describe('API tokens', function () {
     await ci.refused('belongs to stack blog', build, 'FROM scratch\nCOPY --from=blog_web /bin /bin\n');
   });
 
+  it("keep the job's layers out of other people's builds", async () => {
+    const dockerfile = `FROM ${busyboxImage}\nRUN echo "proxy=$http_proxy" > /seen\n`;
+    const build = ['build', '-t', 'shop_layer', '--build-arg', 'http_proxy=http://127.0.0.1:1', '-'];
+    succeeded(await ci.try(build, dockerfile));
+    expect(succeeded(await ci.try(build, dockerfile))).to.include('Using cache');
+    await admin.login(follower, '--role', 'admin');
+    succeeded(await admin.try(['build', '-t', 'layer', '-'], dockerfile));
+    expect(await admin.docker('run', '--rm', 'layer', 'cat', '/seen')).to.equal('proxy=');
+  });
+
+  it("show a viewer everything but variables, driver options and a health check's output", async () => {
+    await viewer.login(other, '--role', 'viewer');
+    await ci.docker(
+      'service',
+      'create',
+      '-d',
+      '--no-resolve-image',
+      '--name=shop_sick',
+      '--network=shop_default',
+      '--env=PASSWORD=hunter2',
+      '--mount=src=shop_sick,dst=/d',
+      '--log-driver=json-file',
+      '--log-opt=tag=hunter2',
+      '--container-label=com.enxame.host-config={"ShmSize":1048576}',
+      '--health-cmd=echo $PASSWORD; exit 1',
+      '--health-interval=200ms',
+      '--health-retries=1',
+      '--restart-condition=none',
+      '--stop-grace-period=100ms',
+      busyboxImage,
+      'sleep',
+      '300',
+    );
+    const task = await eventually('the failed task', 90_000, async () =>
+      (await cluster.tasks('shop_sick')).find(({ Status }) => Status.State === 'failed'),
+    );
+    const why = async (user: Client) => (await user.enxame(['why', 'shop_sick'])).stdout;
+    expect(await why(ci)).to.include('exited with code 1: hunter2');
+    expect(await why(viewer))
+      .to.include('health check exited with code 1.')
+      .and.not.include('hunter2');
+    const shown = [
+      await viewer.docker(
+        'container',
+        'inspect',
+        task.Status.ContainerStatus?.ContainerID ?? '',
+        await containerOf('shop_web'),
+      ),
+      await viewer.docker('service', 'inspect', 'shop_sick', 'shop_web'),
+      await viewer.docker('inspect', '--type=task', task.ID),
+      await viewer.docker('network', 'inspect', 'shop_default'),
+    ].join();
+    expect(shown).to.not.include('hunter2');
+    const hidden = new Set(
+      Array.from(shown.matchAll(/"([^"]+)": \[?\s*"(?:<|\\u003c)hidden/g), ([, name]) => name),
+    );
+    expect([...hidden]).to.have.members([
+      'Output',
+      'tag',
+      'com.enxame.host-config',
+      'com.docker.network.driver.overlay.vxlanid_list',
+    ]);
+    await ci.docker('service', 'rm', 'shop_sick');
+  });
+
   it('let an operator scale, restart and roll back without seeing or losing the environment', async () => {
     await operator.login(other, '--role', 'operator');
     const environment = ['service', 'inspect', '-f', '{{.Spec.TaskTemplate.ContainerSpec.Env}}', 'shop_web'];
@@ -235,7 +301,6 @@ describe('API tokens', function () {
   });
 
   it('let an admin do everything, also with the enxame command', async () => {
-    await admin.login(follower, '--role', 'admin');
     expect(
       await admin.docker('run', '--rm', '-v', `${directory}:/d`, busyboxImage, 'cat', '/d/key'),
     ).to.equal('the key');

@@ -5,6 +5,7 @@
 import {
   EnxameError,
   genericResourceVariables,
+  hostConfigLabel,
   hostNetwork,
   nanosecondsPerMillisecond,
   stopGracePeriodDefault,
@@ -19,7 +20,7 @@ import {
 import { expandTemplate, type TemplateContext } from '#libs/template';
 import type { ContainerCreateDto, HostConfigDto } from '../engine/containers/request/create-body.dto.js';
 import { memoryBytesMin } from '../engine/containers/request/resources.js';
-import { hostConfigLabel, withLabel } from './host-config-label.js';
+import { withLabel } from './host-config-label.js';
 
 export interface TaskNode {
   id: NodeId;

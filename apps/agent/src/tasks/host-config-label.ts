@@ -3,11 +3,9 @@
  * ... A label of the service's containers asks for them, as the `HostConfig` of `POST /containers/create` in JSON. It
  * passes through every client: `docker service create --container-label`, `labels:` of a stack file.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, hostConfigLabel } from '#libs/model';
 import type { HostConfigDto } from '../engine/containers/request/create-body.dto.js';
 import { hostConfigNames } from '../engine/containers/request/shown-config.js';
-
-export const hostConfigLabel = 'com.enxame.host-config';
 
 /** The orchestrator decides over them: a container that restarts or removes itself would be none of its tasks. */
 const ofService = ['AutoRemove', 'Links', 'NetworkMode', 'PortBindings', 'PublishAllPorts', 'RestartPolicy'];

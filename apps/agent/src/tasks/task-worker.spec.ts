@@ -114,9 +114,9 @@ describe('tasks of a node', () => {
         },
       },
       images: {
-        pull: (reference, { cluster, forTask, signal }) => {
+        pull: (reference, { auth, cluster, forTask, signal }) => {
           if (local) return Promise.resolve(image);
-          pulled.push({ reference, forTask, asksCluster: cluster !== undefined });
+          pulled.push({ reference, forTask, asksCluster: cluster !== undefined, ...auth });
           return pull(reference, signal);
         },
       },
@@ -375,6 +375,25 @@ describe('tasks of a node', () => {
     expect(last()?.error).to.equal('manifest unknown: demo:1');
     expect(pulled).to.deep.equal([{ reference: 'demo:1', forTask: true, asksCluster: true }]);
     expect(runtime.calls).to.deep.equal([]);
+  });
+
+  it("sends the login only to the registry of the service's image", async () => {
+    local = false;
+    const Mounts = ['first.test/data', 'second.test/data'].map((Source) => ({
+      Type: 'image' as const,
+      Source,
+      Target: `/${Source}`,
+    }));
+    const taskTemplate = { ContainerSpec: { Image: 'first.test/app', Mounts } };
+    const task = taskOf('running');
+    worker.assign({
+      tasks: new Map([[task.id, task]]),
+      revisions: new Map([
+        [revision.id, { ...revision, taskTemplate, registryAuth: { password: 'secret' } }],
+      ]),
+    });
+    await until('the pulls', () => pulled.length === 3);
+    expect(pulled.map((each) => 'password' in each)).to.deep.equal([true, true, false]);
   });
 
   it('fails with the step the kernel refused', async () => {

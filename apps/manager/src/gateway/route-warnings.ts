@@ -5,7 +5,7 @@ import { routesIn } from './cluster-routes.js';
 import { gatewaySettings, traefikConfig } from './gateway-settings.js';
 import { sharedMiddlewares } from './traefik/kept-config.js';
 
-const gatewayPorts = [80, 443];
+export const gatewayPorts = [80, 443];
 
 export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, view: ClusterView): string[] {
   const { isEnabled, readsTraefikLabels } = gatewaySettings(view);

@@ -1,12 +1,22 @@
 import type { ClusterHealth } from '#libs/model';
-import { hasRole, type Access } from '../api/routing/index.js';
+import { seesOutput, type Access } from '../api/routing/index.js';
+import type { Evidence } from './task-evidence.js';
 
-/** A failed task's last log line is for operators, like all logs. */
+/** A failed task's last log line and its health check's output are for operators, like all logs. */
 export function withPermittedLogs(access: Access, health: ClusterHealth): ClusterHealth {
-  if (hasRole(access, 'operator')) return health;
+  if (seesOutput(access)) return health;
   const services = health.services?.map((service) => ({
     ...service,
-    tasks: service.tasks.map(({ lastLogLine: _hidden, ...task }) => task),
+    tasks: service.tasks.map(({ lastLogLine: _hidden, ...task }) => withoutHealthOutput(task)),
   }));
   return { ...health, services };
+}
+
+export function permittedEvidence(access: Access, evidence: Evidence): Evidence {
+  return seesOutput(access) ? evidence : { ...withoutHealthOutput(evidence), logLines: [] };
+}
+
+function withoutHealthOutput<Facts extends Pick<Evidence, 'healthCheck'>>(facts: Facts): Facts {
+  const { healthCheck } = facts;
+  return healthCheck ? { ...facts, healthCheck: { exitCode: healthCheck.exitCode, output: '' } } : facts;
 }

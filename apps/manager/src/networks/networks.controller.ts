@@ -19,7 +19,7 @@ import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
 import { admitNetwork } from './network-rules.js';
 import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
-import { Caller, inScope, Permission, requireInScope, type Access } from '../api/routing/index.js';
+import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
 
 const filterNames = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 /** How long `docker network rm` waits for containers that may just have ended. */
@@ -46,7 +46,10 @@ export class NetworksController {
       anyValue(filters, 'type', (value) => value === 'custom') &&
       anyValue(filters, 'dangling', (value) => isTrue(value) === (userOf(view, id) === undefined)) &&
       labelsMatch(filters, 'label', spec.Labels);
-    return listAnswer(view.networks.all(), { matches, present: presentNetwork });
+    return listAnswer(view.networks.all(), {
+      matches,
+      present: (network) => shownTo(access, presentNetwork(network)),
+    });
   }
 
   @Get(':id')
@@ -55,7 +58,7 @@ export class NetworksController {
     const view = this.store.view();
     if (reference === hostNetwork || reference === bridgeNetwork)
       return presentNodesNetwork(reference, view.cluster?.createdAtMs ?? 0);
-    return presentNetwork(requireNetwork(access, view, reference));
+    return shownTo(access, presentNetwork(requireNetwork(access, view, reference)));
   }
 
   @Post('create')

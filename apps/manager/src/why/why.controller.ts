@@ -3,8 +3,9 @@ import { nodeHealth, type ClusterStore, type ClusterView, type NodeHealth, type 
 import { Controller, Get, Inject, Param } from '@nestjs/common';
 import { clockToken, storeToken } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
-import { Caller, hasRole, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
+import { Caller, Operation, Permission, requireInScope, type Access } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
+import { permittedEvidence } from '../health/permitted-logs.js';
 import { troubleOf } from '../health/service-health.js';
 import { readEvidence } from '../health/task-evidence.js';
 import { explainService, suspectsOf, type NodePortConflict } from './explain-service.js';
@@ -34,9 +35,8 @@ export class WhyController {
     requireInScope(access, 'service', service.spec);
     const examined = suspectsOf(view, service, nowMs).map(async (task) => {
       const trouble = troubleOf(view, service, task, nowMs);
-      const evidence = await readEvidence(this.client, trouble);
-      const logLines = hasRole(access, 'operator') ? evidence.logLines : [];
-      return { task, trouble: { ...trouble, ...evidence }, logLines };
+      const evidence = permittedEvidence(access, await readEvidence(this.client, trouble));
+      return { task, trouble: { ...trouble, ...evidence }, logLines: evidence.logLines };
     });
     const [suspects, conflicts] = await Promise.all([
       Promise.all(examined),

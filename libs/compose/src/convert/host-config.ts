@@ -1,10 +1,8 @@
 /** Settings that a service spec has no field for. They reach the node in the container label `com.enxame.host-config`. */
-import type { Privileges } from '#libs/model';
+import { hostConfigLabel, type Privileges } from '#libs/model';
 import { resolve } from 'node:path';
 import type { Project } from '../load/project.js';
 import { unlessEmpty, type Field } from './field.js';
-
-const hostConfigLabel = 'com.enxame.host-config';
 
 /** The container's own labels and privileges, with those settings added. */
 export function hostSettingsOf(

@@ -9,3 +9,6 @@ export * as labelValues from './values.js';
 
 /** Docker's label for the stack that a service, network, secret or config belongs to. */
 export const stackLabel = 'com.docker.stack.namespace';
+
+/** A container label with the settings of `docker run` that a service spec has no field for, as a `HostConfig` in JSON. */
+export const hostConfigLabel = 'com.enxame.host-config';

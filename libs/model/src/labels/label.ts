@@ -22,7 +22,7 @@ interface Declaration<Value> {
   /** A `revision` label describes one version of the program. A `service` label says how the service is operated. */
   scope: 'service' | 'revision';
   /** The lowest role that may set, change or remove the label. */
-  role: 'operator' | 'deployer' | 'admin';
+  role: 'deployer' | 'admin';
   /** The name of another label, without which this one has no effect. */
   needs?: string;
   /** For a label that is newer than its group's `feature`. */

@@ -1,6 +1,6 @@
 /** RUN: what its command is, what tells the step from another one, and how its layer is made. */
 import { argvOfCommand, heredocOpenedBy, type Instruction, type StoredLayer } from '#libs/images';
-import { EnxameError, type ImageId } from '#libs/model';
+import { EnxameError, type BuildConfinement, type ImageId } from '#libs/model';
 import type { BuildOutput } from './build-output.js';
 import type { BuildRequest } from './build-request.js';
 import { variablesIn, type StageState } from './build-state.js';
@@ -41,10 +41,11 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
   const argv = isProgram ? [`${scriptsFolder}/${document.name}`] : written;
   const env = argumentsOf(state, true);
   const shown = argumentsOf(state, false);
+  const cacheOwner = request.confinement && cacheOwnerOf(request.confinement);
   const mounts = await prepareMounts(deps, {
     ...step,
     mounts: asked,
-    cacheOwner: request.confinement?.token,
+    cacheOwner,
     ...(isProgram ? { script: document } : {}),
   });
   const count = shown.length + mounts.contents.length;
@@ -62,7 +63,14 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
   return {
     createdBy: [...before, ...argv].join(' '),
     told: `RUN ${[...declaredIn(state), ...written].join(' ')}`,
-    key: [command.kind, argv, hostConfig['NetworkMode'] ?? '', ...(isInsecure ? ['insecure'] : []), ...asked],
+    key: [
+      command.kind,
+      argv,
+      hostConfig['NetworkMode'] ?? '',
+      ...(isInsecure ? ['insecure'] : []),
+      ...asked,
+      ...(cacheOwner === undefined ? [] : [{ cacheOwner }]),
+    ],
     async layer(image) {
       const opened = await mounts.open();
       try {
@@ -73,6 +81,14 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
       }
     },
   };
+}
+
+/**
+ * A token decides what its commands download, through proxy arguments and `--add-host`, so nobody else may reuse their results.
+ * The stacks count too, because a removed token's name can be given to another stack's token.
+ */
+function cacheOwnerOf({ token, scope }: BuildConfinement): string {
+  return [token, ...(scope?.own ?? [])].join(' ');
 }
 
 /** The stage's ARGs as the history of BuildKit's builds has them: `|2 a=1 b=`. */

@@ -1,39 +1,77 @@
-/** Hides the values that usually hold passwords from the roles that may not deploy. Pure. */
+/**
+ * What the roles that may not deploy see of services, tasks, containers, networks and volumes. This is an allowlist: the text in
+ * a field that is not listed is hidden, so a field that is added later cannot give a password away. Pure.
+ */
+import { hostConfigLabel } from '#libs/model';
 import { hasRole, type Access } from './access.js';
 
 export const hidden = '<hidden>';
 
-/** The map in each of these objects holds a driver's options. */
-const optionsOf: Readonly<Record<string, string>> = {
-  DriverConfig: 'Options',
-  LogDriver: 'Options',
-  LogConfig: 'Config',
-};
+const words = (...lines: string[]): ReadonlySet<string> => new Set(lines.join(' ').split(' '));
+
+/** Shown with all that they contain. Numbers and booleans are always shown. */
+const shownFields = words(
+  'ID Id Name Names Type Created CreatedAt UpdatedAt Driver Scope Warnings message',
+  // Services and tasks
+  'Mode UpdateConfig RollbackConfig EndpointSpec Endpoint UpdateStatus JobStatus Resources RestartPolicy Placement',
+  'Runtime Image Command Args Hostname Dir User Groups Privileges StopSignal Healthcheck Hosts DNSConfig Secrets',
+  'Configs Isolation Sysctls CapabilityAdd CapabilityDrop Ulimits Aliases name remote privileges',
+  'ServiceID NodeID Status DesiredState Addresses GenericResources',
+  // Mounts and volumes
+  'Source Target Destination Consistency Propagation Subpath BindOptions TmpfsOptions ImageOptions Mountpoint',
+  // Containers
+  'Path ImageID ResolvConfPath HostnamePath HostsPath LogPath Platform AppArmorProfile ExecIDs GraphDriver',
+  'Error StartedAt FinishedAt Start End Domainname Cmd Entrypoint Shell WorkingDir Ports',
+  'Binds NetworkMode PortBindings CapAdd CapDrop CgroupnsMode CgroupParent CpusetCpus CpusetMems Devices',
+  'DeviceRequests DeviceCgroupRules Dns DnsOptions DnsSearch ExtraHosts GroupAdd IpcMode PidMode UTSMode',
+  'UsernsMode SecurityOpt Tmpfs MaskedPaths ReadonlyPaths',
+  // Networks
+  'SandboxID SandboxKey NetworkID EndpointID IPAMConfig MacAddress IPAddress GlobalIPv6Address Gateway',
+  'IPv6Gateway DNSNames Subnet IPRange AuxiliaryAddresses ConfigFrom',
+);
+
+/** The fields inside these are judged one by one. */
+const openedFields = words(
+  'Spec PreviousSpec TaskTemplate ContainerSpec PluginSpec LogDriver Mounts VolumeOptions DriverConfig Volumes',
+  'Networks NetworksAttachments Network DriverConfiguration DriverState IPAM IPAMOptions',
+  'State Health Log Config HostConfig LogConfig NetworkSettings',
+);
 
 export function seesValues(access: Access): boolean {
   return hasRole(access, 'deployer');
 }
 
-/** A service, task or container as this caller may see it: variables and driver options keep only their names. */
+/** A container's output, including that of its health check. */
+export function seesOutput(access: Access): boolean {
+  return hasRole(access, 'operator');
+}
+
+/** The document as this caller may see it. It keeps its shape, and variables and options keep their names. */
 export function shownTo<T>(access: Access, document: T): T {
-  return seesValues(access) ? document : (hide(document, '') as T);
+  return seesValues(access) ? document : (open(access, document, '') as T);
 }
 
-export function withHiddenValues(map: object): Record<string, string> {
-  return Object.fromEntries(Object.keys(map).map((name) => [name, hidden]));
-}
-
-function hide(value: unknown, key: string): unknown {
-  if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) {
+function open(access: Access, value: unknown, key: string): unknown {
+  return mapMembers(value, (member, name) => {
+    // A container's `Networks` is a map by name.
+    if (Array.isArray(value) || key === 'Networks') return open(access, member, '');
+    if (shownFields.has(name) || (name === 'Output' && seesOutput(access))) return member;
     // A plugin's spec has `env`.
-    const isEnvironment = key.toLowerCase() === 'env';
-    return value.map((item) => (isEnvironment ? String(item).replace(/=.*/s, `=${hidden}`) : hide(item, '')));
-  }
-  return Object.fromEntries(
-    Object.entries(value).map(([name, member]: [string, unknown]) => [
-      name,
-      optionsOf[key] === name && member ? withHiddenValues(member) : hide(member, name),
-    ]),
-  );
+    if (name.toLowerCase() === 'env')
+      return mapMembers(member, (line) => String(line).replace(/=.*/s, `=${hidden}`));
+    // The host config label and a log driver's `Config` hold driver options.
+    if (name === 'Labels')
+      return mapMembers(member, (text, label) => (label === hostConfigLabel ? hidden : text));
+    return openedFields.has(name) && key !== 'LogConfig' ? open(access, member, name) : hide(member);
+  });
+}
+
+function hide(value: unknown): unknown {
+  return typeof value === 'string' && value !== '' ? hidden : mapMembers(value, hide);
+}
+
+function mapMembers(value: unknown, change: (member: unknown, name: string) => unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map((item) => change(item, ''));
+  return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, change(member, name)]));
 }

@@ -2,4 +2,4 @@
 export * from './access.js';
 export { Operation, Permission, Raw } from './decorators.js';
 export { Field, parseQuery } from './field.js';
-export { seesValues, shownTo } from './hidden-values.js';
+export { seesOutput, seesValues, shownTo } from './hidden-values.js';

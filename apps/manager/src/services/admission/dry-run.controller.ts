@@ -20,7 +20,7 @@ export class DryRunController {
 
   @Post('plan')
   @HttpCode(200)
-  @Permission('deployer', { scoped: true })
+  @Permission('operator', { scoped: true })
   @Operation({
     summary: 'Check whether the cluster would accept a set of services from the caller. Changes nothing',
     response: ServicePlanDto,

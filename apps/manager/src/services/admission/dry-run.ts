@@ -4,6 +4,7 @@ import { isScheduled } from '#libs/orchestrator';
 import { previewChanges } from '#libs/store';
 import { isDeepStrictEqual } from 'node:util';
 import { documentOf } from '../../api/edge/body.js';
+import { requirePermission } from '../../api/routing/decorators.js';
 import { requireInScope } from '../../api/routing/index.js';
 import { routeWarnings } from '../../gateway/route-warnings.js';
 import { NetworkCreateDto } from '../../networks/network-create.dto.js';
@@ -88,12 +89,14 @@ class ClusterCopy {
 
   createNetwork(body: object): void {
     const { view, access, newId } = this.context;
+    this.#requireDeployer('POST /networks/create');
     const spec = admitNetwork(view, access, documentOf(NetworkCreateDto, body) as NetworkCreateDto);
     this.#apply([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
   }
 
   putPayload(noun: PayloadNoun, { Name, Labels = {} }: PlannedPayloadDto): void {
     const { view, access, newId } = this.context;
+    this.#requireDeployer(`POST /${noun}s/create`);
     const spec = { Name, Labels, Data: '' };
     const stored = noun === 'secret' ? view.secretByName(Name) : view.configByName(Name);
     requireInScope(access, noun, spec);
@@ -103,8 +106,9 @@ class ClusterCopy {
     this.#apply([{ op: 'put', table: `${noun}s`, object: { id: newId(), spec } } as Change]);
   }
 
-  putService(body: object): Verdict {
+  putService(body: { Name?: unknown }): Verdict {
     const { view, newId } = this.context;
+    if (view.serviceByName(String(body.Name)) === undefined) this.#requireDeployer('POST /services/create');
     const read = documentOf(ServiceSpecDto, body) as ServiceSpec;
     const sent = withPayloadIds(view, { ...read, Name: read.Name ?? '' });
     const before = view.serviceByName(sent.Name);
@@ -121,8 +125,14 @@ class ClusterCopy {
   }
 
   removeService(name: string): void {
+    this.#requireDeployer('DELETE /services/:id');
     const service = this.context.view.serviceByName(name);
     if (service !== undefined) this.#apply(planRemoval(this.context, service));
+  }
+
+  /** An operator may call the dry run, but of the routes that it stands for, only the update. */
+  #requireDeployer(route: string): void {
+    requirePermission(this.context.access, { role: 'deployer', scoped: true }, route);
   }
 
   #apply(changes: Change[]): void {

@@ -22,12 +22,10 @@ import { configToken, storeToken } from '../../api/edge/providers.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import { findContainer } from '../../api/engine/engine-proxy.js';
 import { requirePermission, type RoutePermission } from '../../api/routing/decorators.js';
-import { withHiddenValues } from '../../api/routing/hidden-values.js';
 import {
   forbidden,
   inScope,
   requireInScope,
-  seesValues,
   serviceOfTask,
   shownTo,
   type Access,
@@ -122,7 +120,7 @@ export class NodeRoutes {
     readHealth: ({ exchange, access }) =>
       this.#readFromAgent<ClusterHealth>(exchange, (health) => withPermittedLogs(access, health)),
     listContainers: (call) => this.#listContainers(call),
-    listVolumes: (call) => this.#listVolumes(call),
+    listVolumes: ({ exchange, access }) => this.#readFromAgent(exchange, (list) => shownTo(access, list)),
     inspectContainer: (call) => this.#inspectContainer(call),
     readContainer: async (call) => this.#passToNode(call, await this.#container(call)),
     enterContainer: async (call) => this.#passToNode(call, await this.#unprivilegedContainer(call)),
@@ -171,22 +169,11 @@ export class NodeRoutes {
   async #listContainers({ exchange, access }: Call): Promise<void> {
     const view = this.store.view();
     await this.#readFromAgent<{ Id: string; Labels?: Record<string, string> }[]>(exchange, (containers) =>
-      containers.filter(({ Id, Labels }) => {
+      shownTo(access, containers).filter(({ Id, Labels }) => {
         const task = view.tasks.get(Labels?.['com.docker.swarm.task.id'] ?? '');
         return task?.status.container?.id === Id && inScope(access, serviceOfTask(view, task));
       }),
     );
-  }
-
-  async #listVolumes({ exchange, access }: Call): Promise<void> {
-    await this.#readFromAgent<{ Volumes: { Options?: object | null }[] }>(exchange, (list) => ({
-      ...list,
-      Volumes: list.Volumes.map((volume) =>
-        seesValues(access) || !volume.Options
-          ? volume
-          : { ...volume, Options: withHiddenValues(volume.Options) },
-      ),
-    }));
   }
 
   async #readFromAgent<Body>(exchange: Exchange, filter: (body: Body) => Body): Promise<void> {

@@ -4,6 +4,7 @@
  * The lists follow the "baseline" level of Kubernetes' Pod Security Standards.
  */
 import {
+  hostConfigLabel,
   publicApiPort,
   type ClusterView,
   type NetworkSpec,
@@ -99,11 +100,35 @@ const mount = fields('Target Source ReadOnly Consistency ImageOptions', {
   }),
 });
 
+/** The settings in the host config label that affect only the container itself. */
+const hostSettings = new Map<string, (value: unknown) => boolean>([
+  ...['ShmSize', 'CpuShares', 'CpuQuota', 'CpuPeriod', 'MemoryReservation', 'PidsLimit'].map(
+    (name) => [name, Number.isInteger] as const,
+  ),
+  ['CpusetCpus', (value) => typeof value === 'string' && /^[\d,-]*$/.test(value)],
+  ['CgroupnsMode', (value) => value === 'private'],
+  ['IpcMode', (value) => value === 'private' || value === 'shareable' || value === 'none'],
+]);
+
+/** Unlike in `fields`, an empty value counts: `"MaskedPaths": []` uncovers the node's /proc. */
+const containerLabels: Rule = (labels, path) => {
+  const text = (labels as Record<string, string>)[hostConfigLabel];
+  if (text === undefined) return undefined;
+  const place = `the label ${hostConfigLabel} (${path})`;
+  try {
+    return first(Object.entries(JSON.parse(text) as object), ([name, value]) =>
+      hostSettings.get(name)?.(value) ? undefined : `the setting ${name.slice(0, 64)} in ${place}`,
+    );
+  } catch {
+    return `a value that is not a JSON object in ${place}`;
+  }
+};
+
 const container = fields(
   'Image Command Args Hostname Env Dir User Groups TTY OpenStdin ReadOnly StopSignal StopGracePeriod Healthcheck ' +
     'Hosts DNSConfig Secrets Configs Isolation Init CapabilityDrop',
   {
-    Labels: keys((key) => key !== 'com.enxame.host-config', 'the label'),
+    Labels: containerLabels,
     Mounts: each(mount),
     CapabilityAdd: each(
       only<string>(

@@ -29,6 +29,12 @@ const reserved: [string, object][] = [
     spec({ Mounts: [{ Type: 'tmpfs', Target: '/t', TmpfsOptions: { Options: [['dev']] } }] }),
   ],
   ['the label com.enxame.host-config', spec({ Labels: { 'com.enxame.host-config': '{"Privileged":true}' } })],
+  [
+    'the setting MaskedPaths',
+    spec({ Labels: { 'com.enxame.host-config': '{"ShmSize":1,"MaskedPaths":[]}' } }),
+  ],
+  ['the setting IpcMode', spec({ Labels: { 'com.enxame.host-config': '{"IpcMode":"host"}' } })],
+  ['not a JSON object', spec({ Labels: { 'com.enxame.host-config': '{' } })],
   ['the added capability SYS_ADMIN', spec({ CapabilityAdd: ['CHOWN', 'SYS_ADMIN'] })],
   ['the added capability ALL', spec({ CapabilityAdd: ['ALL'] })],
   ['the seccomp mode unconfined', spec({ Privileges: { Seccomp: { Mode: 'unconfined' } } })],
@@ -97,6 +103,7 @@ describe('what a token may write', function () {
 
   it('accepts a hardened service, and has the node check its named volumes', async () => {
     const container = {
+      Labels: { 'com.enxame.host-config': '{"ShmSize":268435456,"CpusetCpus":"0-1"}' },
       CapabilityDrop: ['ALL'],
       CapabilityAdd: ['CAP_NET_BIND_SERVICE'],
       Privileges: { NoNewPrivileges: true, SELinuxContext: null },
@@ -151,10 +158,62 @@ describe('what a token may write', function () {
     }
   });
 
+  it("keeps the gateway's ports from a stack's token, unless an admin gave them to the service", async () => {
+    const publishing = (port: object, container = {}) =>
+      spec(container, {}, { EndpointSpec: { Ports: [{ TargetPort: 8080, PublishedPort: 443, ...port }] } });
+    for (const port of [
+      {},
+      { PublishedPort: 80 },
+      { PublishMode: 'host' },
+      { Protocol: 'TCP' },
+      { Protocol: '' },
+    ])
+      expectRefusal(await create(ofShop, publishing(port)), 'may not publish port');
+    expect((await create(ofShop, publishing({ Protocol: 'udp' }))).status).to.equal(201);
+    expectRefusal(await update(ofShop, publishing({})), 'may not publish port 443');
+    await asRoot(updatePath(), publishing({}));
+    expect((await update(ofShop, publishing({}, { Image: 'demo:2' }))).status).to.equal(200);
+    await asRoot(updatePath(), spec());
+    expectRefusal(await update(ofShop, spec(), '&rollback=previous'), 'may not publish port 443');
+  });
+
+  it("refuses to tie another stack's volume to the token's own", async () => {
+    const Labels = { 'enxame.volumes': 'pinned', 'enxame.volumes.together': 'shop_d,blog_d' };
+    expectRefusal(await create(ofShop, spec({}, {}, { Labels })), 'volume blog_d does not start with');
+  });
+
+  it('keeps a stored login for the registry that it was given for', async () => {
+    const auth = { username: 'admin', password: 'hunter2' };
+    const headers = { 'x-registry-auth': Buffer.from(JSON.stringify(auth)).toString('base64url') };
+    await api.local.call('POST', '/services/create', spec({ Image: 'first.test/app:1' }), headers);
+    const loginAfter = async (Image: string, query = '') => {
+      const { status, text } = await update(ofShop, spec({ Image }), query);
+      expect(status, text).to.equal(200);
+      const view = api.local.store.view();
+      return [
+        view.revisions.get(view.serviceByName('shop_web')!.revisionId)?.registryAuth,
+        text.includes('the stored login is for first.test'),
+      ];
+    };
+    expect(await loginAfter('second.test/app:1')).to.deep.equal([undefined, true]);
+    expect(await loginAfter('first.test/app:2')).to.deep.equal([auth, false]);
+    expect(await loginAfter('unused', '&rollback=previous')).to.deep.equal([undefined, false]);
+    expect(await loginAfter('first.test:5000/app:2', '&registryAuthFrom=previous-spec')).to.deep.equal([
+      undefined,
+      true,
+    ]);
+  });
+
   it('hides values from viewers and operators, and join tokens from all but admins', async () => {
     const task = { LogDriver: { Name: 'fluentd', Options: { tag: 'hunter2' } } };
     await asRoot('/services/create', spec({ Env: ['KEY=hunter2'] }, task));
-    await asRoot(updatePath(), spec({ Env: ['KEY=hunter2=2'] }));
+    const Options = { password: 'hunter2' };
+    await asRoot('/networks/create', { Name: 'n', Driver: 'overlay', Options, IPAM: { Options } });
+    const Labels = { 'com.enxame.host-config': JSON.stringify({ LogConfig: { Config: Options } }) };
+    await asRoot(
+      updatePath(),
+      spec({ Env: ['KEY=hunter2=2'], Labels }, { Networks: [{ Target: 'n', DriverOpts: Options }] }),
+    );
     await asRoot('/configs/create', { Name: 'c', Data: Buffer.from('hunter2').toString('base64') });
     await addTask('shop_web');
     for (const role of ['viewer', 'operator', 'deployer', 'admin'] as const) {
@@ -166,6 +225,8 @@ describe('what a token may write', function () {
         '/tasks/task-of',
         '/configs',
         '/configs/c',
+        // An admin's request for networks goes to the agent.
+        ...(role === 'admin' ? [] : ['/networks', '/networks/n']),
         '/volumes',
       ]) {
         const { status, text } = await api.call(token, `GET ${path}`);
@@ -303,10 +364,12 @@ describe('what a token may write', function () {
     expect(mount?.VolumeOptions?.Labels).to.have.property(plainVolumeLabel);
   });
 
-  it("shows a failed task's last log line to operators, but not to viewers", async () => {
+  it("shows a failed task's output to operators, but not to viewers", async () => {
     const healthFor = async (token: string) => (await api.call(token, `GET ${clusterHealth}`)).text;
     expect(await healthFor(await api.token('operator'))).to.include('hunter2');
-    expect(await healthFor(await api.token('viewer'))).to.equal('{"services":[{"tasks":[{}]}]}\n');
+    expect(await healthFor(await api.token('viewer'))).to.equal(
+      '{"services":[{"tasks":[{"healthCheck":{"exitCode":1,"output":""}}]}]}\n',
+    );
   });
 
   it('allows only plain overlay networks', async () => {

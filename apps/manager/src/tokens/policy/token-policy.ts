@@ -1,6 +1,8 @@
 /** What a token below `admin` may write. Pure. */
 import {
+  declaredLabels,
   plainVolumeLabel,
+  serviceLabels,
   settingsOf,
   shownServiceSpec,
   type ClusterView,
@@ -24,6 +26,7 @@ import { certificateSecretsOf } from '../../certificates/own-certificate.js';
 import { essence, scaledLike } from '../../services/admission/scaled-spec.js';
 import { routeRefusal, withLimitedMiddlewares } from '../../gateway/route-policy.js';
 import type { Token } from '../token-table.js';
+import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
@@ -91,6 +94,17 @@ class TokenPolicy implements WritePolicy {
     const access = this.#access;
     requireInScope(access, 'service', spec);
     this.#refuse(serviceRefusal(view, spec));
+    const stored = view.serviceByName(spec.Name)?.spec;
+    const reserved = declaredLabels.find(
+      ({ role, textIn }) => role === 'admin' && textIn(spec) !== textIn(stored ?? {}),
+    );
+    this.#refuse(reserved && `the label ${reserved.name}`);
+    const port = access.stacks && takenGatewayPort(view, spec, stored);
+    if (port !== undefined)
+      throw forbidden(
+        access,
+        `may not publish port ${port}, where the gateway serves the sites of all stacks. Route a host name with the label ${serviceLabels.http.sites.name}, or ask an admin to publish the port`,
+      );
     const { Networks = [], ContainerSpec: container } = spec.TaskTemplate;
     const labelSecrets = certificateSecretsOf(spec).concat(settingsOf(spec).http.auth ?? []);
     const used = [
@@ -113,6 +127,7 @@ class TokenPolicy implements WritePolicy {
     // A secret that a label names may be created later, and then only its name says whose it is.
     for (const name of labelSecrets) ownership.requireOwnName('secret', name);
     for (const { Source } of namedVolumes(spec)) ownership.requireVolumeUse(Source ?? '', spec.Name);
+    for (const name of settingsOf(spec).volumes.together ?? []) ownership.requireOwnName('volume', name);
     for (const image of imagesOf(spec)) {
       if (image.includes('{{'))
         throw forbidden(access, `may not use a placeholder in the image name ${image}`);

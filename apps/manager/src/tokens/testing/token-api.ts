@@ -24,7 +24,9 @@ export class TokenApi {
   readonly #agent = createServer(({ method, url = '', headers }, response) => {
     this.atAgent.push(`${method} ${url} ${headers.authorization ?? ''}`.trim());
     if (url.endsWith(clusterHealth))
-      return void response.end('{"services":[{"tasks":[{"lastLogLine":"hunter2"}]}]}');
+      return void response.end(
+        '{"services":[{"tasks":[{"lastLogLine":"hunter2","healthCheck":{"exitCode":1,"output":"hunter2"}}]}]}',
+      );
     response.end(url.includes('/volumes') ? '{"Volumes":[{"Options":{"o":"password=hunter2"}}]}' : '[]');
   });
   local!: TestApi;
