@@ -16,7 +16,7 @@ interface Rule {
 
 /** The longest path that a file is in counts. Folders that are not named here may import `#libs/model` alone. */
 const rules: Readonly<Record<string, Rule>> = {
-  'libs/acme': { libraries: ['http'] },
+  'libs/acme': { libraries: ['http', 'pki'] },
   // Also runs in a browser.
   'libs/api-client': { isPure: true },
   // Only for the parser of image names.

@@ -1,4 +1,5 @@
 /** Certificates from the cluster's CA, from secrets and from Pebble, as clients of every gateway see them. */
+import { createRootCa, issueSiteCertificate } from '#libs/pki';
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,13 +18,14 @@ describe('certificates of the gateway', function () {
   const file = (name: string): string => join(folder, name);
   const dns = new TestDnsServer();
   const [pebble, shortLived] = [new Pebble(), new Pebble()];
+  const hmacKey = Buffer.alloc(32, 0xfb).toString('base64url');
   let [hostAddress, resolver] = ['', ''];
 
   const tryEnxame = (...args: string[]): Promise<CommandResult> =>
     run(process.execPath, [enxameMain, ...args], { env: cluster.dockerEnvironment() });
   async function enxame(...args: string[]): Promise<string> {
     const { code, stdout, stderr } = await tryEnxame(...args);
-    expect([code, stderr], args.join(' ')).to.deep.equal([0, '']);
+    expect([code, stderr], `${args.join(' ')}: ${stderr}`).to.deep.equal([0, '']);
     return stdout;
   }
   const useAcme = ({ directory, caFile }: Pebble, ...more: string[]): Promise<string> =>
@@ -90,6 +92,7 @@ describe('certificates of the gateway', function () {
     const { stdout } = await run('ip', ['route', 'get', cluster.addressOf(1)]);
     hostAddress = /src (\S+)/.exec(stdout)![1]!;
     resolver = await dns.listen(hostAddress);
+    pebble.externalAccounts = { customer: hmacKey };
     await pebble.start(hostAddress, resolver);
   });
   after(async () => {
@@ -135,7 +138,9 @@ describe('certificates of the gateway', function () {
     };
     dns.names.add('shop.test');
     // The command may lose its connection to the leader that it has just set to work.
-    await useAcme(pebble).catch((error: unknown) => expect(isKilled, String(error)).to.equal(true));
+    await useAcme(pebble, '--eab-kid', 'customer', '--eab-hmac-key', hmacKey).catch((error: unknown) =>
+      expect(isKilled, String(error)).to.equal(true),
+    );
     await served('shop.test', pebble.issuerFile);
     expect([isKilled, pebble.count(/Added order/), pebble.count(/Issued certificate/)]).to.deep.equal([
       true,
@@ -159,7 +164,77 @@ describe('certificates of the gateway', function () {
     await cluster.docker(['service', 'rm', 'more']);
   });
 
-  it('come by DNS-01 for a wildcard', async () => {
+  it('come from one order when the CA is busy, late or loses its answer at every step', async () => {
+    const follower = await toFollower();
+    pebble.route = async () => follower;
+    const counts = (): number[] => [pebble.count(/Added order/), pebble.count(/Issued certificate/)];
+    const expected = counts().map((count) => count + 1);
+    const front = pebble.front!;
+    front.faults = {
+      dir: [503],
+      'nonce-plz': [503],
+      'sign-me-up': [429],
+      'order-plz': [429, 'late'],
+      'my-order': [503],
+      authZ: [503],
+      chalZ: ['lost'],
+      'finalize-order': [503, 'lost'],
+      certZ: [503, 429],
+    };
+    await useAcme(pebble);
+    dns.names.add('busy.internal');
+    await create('busy', 'busy.internal');
+    await served('busy.internal', pebble.issuerFile);
+    expect([counts(), Object.values(front.faults).flat()]).to.deep.equal([expected, []]);
+    await cluster.docker(['service', 'rm', 'busy']);
+  });
+
+  it('come without the long pause after a retry, or once DNS has moved', async () => {
+    const follower = await toFollower();
+    pebble.route = async () => undefined;
+    dns.names.add('retried.test').add('moved.test');
+    dns.address = '127.0.0.2';
+    await create('late', 'retried.test,moved.test');
+    await reported('routes', 'http://retried.test:');
+    await reported('routes', 'http://moved.test:');
+    const orders = pebble.count(/Added order/);
+    expect(await enxame('gateway', 'retry', 'Retried.test.')).to.contain('Ordering again: retried.test\n');
+    await eventually('another order', 60_000, async () => pebble.count(/Added order/) > orders);
+    expect((await tryEnxame('gateway', 'retry', 'typo.test')).stderr).to.contain('no HTTPS route');
+    pebble.route = async () => follower;
+    dns.address = '127.0.0.1';
+    for (const name of ['retried.test', 'moved.test']) await served(name, pebble.issuerFile);
+    await cluster.docker(['service', 'rm', 'late']);
+  });
+
+  it("come from Traefik's acme.json, although one of its entries is damaged", async () => {
+    const nowMs = Date.now();
+    const ca = await createRootCa({ nowMs });
+    const { pem } = await issueSiteCertificate({ ca, names: ['old.test', '*.old.test'], nowMs });
+    const [certificate, key] = pem.split(/(?=-----BEGIN PRIVATE)/).map((part) => btoa(part));
+    const Certificates = [
+      { domain: { main: 'bad.test' }, certificate },
+      { domain: { main: 'old.test' }, certificate, key },
+    ];
+    writeFileSync(file('old.pem'), ca.certificatePem);
+    writeFileSync(file('acme.json'), JSON.stringify({ le: { Certificates } }));
+    const { code, stdout, stderr } = await tryEnxame('gateway', 'import-certificates', file('acme.json'));
+    expect([code, stdout]).to.deep.equal([1, 'Imported old.test, *.old.test\n']);
+    expect(stderr).to.contain('cannot import bad.test: it contains no PEM private key');
+    dns.names.add('old.test').add('www.old.test');
+    await create('old', 'old.test,www.old.test');
+    for (const name of ['old.test', 'www.old.test']) await served(name, file('old.pem'));
+  });
+
+  it('need a DNS provider that lego has, with its variables', async () => {
+    expect(await useAcme(pebble, '--dns', 'nobody').catch(String)).to.contain(
+      'the installed lego does not support it',
+    );
+    expect(await useAcme(pebble, '--dns', 'exec').catch(String)).to.contain('missing: EXEC_PATH');
+    expect(await enxame('gateway', 'acme')).to.not.contain('DNS provider');
+  });
+
+  it('come by DNS-01 for a wildcard with its names, and for a name without an address', async () => {
     const lego = (await run('sh', ['-c', 'command -v lego'])).stdout.trim();
     // Without this option lego would look for the zone's own name servers, through the machine's resolver.
     writeFileSync(file('lego'), `#!/bin/sh\nexec ${lego} --dns.disable-cp "$@"\n`, { mode: 0o755 });
@@ -173,10 +248,13 @@ describe('certificates of the gateway', function () {
     writeFileSync(file('dns.env'), variables.join('\r\n'));
     dns.textsOf = (name) =>
       existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
-    await create('wild', '*.shop.test');
+    await create('wild', '*.shop.test,www.shop.test');
     await reported('routes', 'a wildcard certificate needs the DNS-01');
     await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
-    await served('any.shop.test', pebble.issuerFile);
+    const serial = await served('any.shop.test', pebble.issuerFile);
+    expect(await served('www.shop.test', pebble.issuerFile)).to.equal(serial);
+    await served('shop.internal', pebble.issuerFile);
+    expect(pebble.log).to.not.match(/www\.shop\.test|old\.test/);
     expect(pebble.count(/There are now 2 accounts/)).to.equal(0);
     await cluster.docker(['service', 'rm', 'wild']);
   });
@@ -185,7 +263,10 @@ describe('certificates of the gateway', function () {
     const follower = await toFollower();
     shortLived.route = async () => follower;
     await shortLived.start(hostAddress, resolver, 12);
-    await useAcme(shortLived);
+    expect(await useAcme(shortLived).catch(String)).to.match(
+      /would replace the valid certificates.*add --yes/s,
+    );
+    await useAcme(shortLived, '--yes');
     const first = await served('shop.test', shortLived.issuerFile);
     await eventually('a renewal', 120_000, async () => {
       const isRenewed = shortLived.count(/is a replacement of/) > 0;

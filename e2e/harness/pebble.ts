@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { BusyFront } from './busy-front.js';
 import { eventually, run } from './cluster.js';
 
 export class Pebble {
@@ -13,6 +14,10 @@ export class Pebble {
   route: (port: number) => Promise<string | undefined> = async () => undefined;
   log = '';
   directory = '';
+  /** HMAC keys by key ID. If set before the start, every account must be bound to one of them. */
+  externalAccounts: Record<string, string> | undefined;
+  /** All requests pass through it. */
+  front: BusyFront | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), 'enxame-pebble-'));
   /** The root of Pebble's own HTTPS, for `--ca`. */
   readonly caFile = join(this.#folder, 'ca.pem');
@@ -30,8 +35,11 @@ export class Pebble {
     const ca = await createRootCa({ nowMs: Date.now() });
     const { keyPem, certificatePem } = await issueApiCertificate({ ca, names: [address], nowMs: Date.now() });
     file('ca.pem', ca.certificatePem);
+    const port = await freePort(address);
     const pebble = {
-      listenAddress: `${address}:${await freePort(address)}`,
+      listenAddress: `${address}:${port}`,
+      externalAccountBindingRequired: this.externalAccounts !== undefined,
+      externalAccountMACKeys: this.externalAccounts,
       managementListenAddress: `${address}:${await freePort(address)}`,
       certificate: file('certificate.pem', certificatePem),
       privateKey: file('key.pem', keyPem),
@@ -47,7 +55,11 @@ export class Pebble {
     });
     for (const stream of [this.#process.stdout, this.#process.stderr])
       stream?.on('data', (text: Buffer) => (this.log += text));
-    this.directory = `https://${pebble.listenAddress}/dir`;
+    this.front = new BusyFront(
+      { host: address, port, ca: ca.certificatePem },
+      { key: keyPem, cert: certificatePem },
+    );
+    this.directory = `${await this.front.listen()}/dir`;
     const root = ['-o', this.issuerFile, `https://${pebble.managementListenAddress}/roots/0`];
     const fetches = async (...more: string[]): Promise<boolean> =>
       (await run('curl', ['-sf', '--noproxy', '*', '--cacert', this.caFile, ...more])).code === 0;
@@ -61,6 +73,7 @@ export class Pebble {
 
   stop(): void {
     this.#process?.kill('SIGKILL');
+    this.front?.close();
     for (const relay of this.#relays) relay.close();
     rmSync(this.#folder, { recursive: true, force: true });
   }

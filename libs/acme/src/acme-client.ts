@@ -1,8 +1,9 @@
 /** The requests of ACME, signed with one account's key. The caller decides their order and stores what must last. */
-import { createHash, createPrivateKey, createPublicKey, sign, type KeyObject } from 'node:crypto';
+import { createHash, createHmac, createPrivateKey, createPublicKey, sign, type KeyObject } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AcmeError, type Problem } from './acme-error.js';
 import { exchange, retryAfterMsOf, type Answer } from './exchange.js';
+import { repeatWhileBusy } from './repeat.js';
 
 export interface AcmeAccount {
   /** The URL of the CA's directory. */
@@ -10,8 +11,14 @@ export interface AcmeAccount {
   email: string;
   /** ECDSA P-256. The CA finds the account by this key. */
   keyPem: string;
-  /** The root of the directory's own certificate. Absent: a public one. */
+  /** The root of the directory's own certificate. The machine's CAs are trusted too. */
   caPem?: string;
+}
+
+/** Ties a new ACME account to a customer's account with the CA (RFC 8555, 7.3.4). */
+export interface ExternalAccount {
+  keyId: string;
+  hmacKey: Buffer;
 }
 
 export interface AcmeOrder {
@@ -39,7 +46,7 @@ interface Directory {
   newAccount: string;
   newOrder: string;
   renewalInfo?: string;
-  meta?: { termsOfService?: string };
+  meta?: { termsOfService?: string; externalAccountRequired?: boolean };
 }
 
 const nonceAttemptsMax = 10;
@@ -67,8 +74,8 @@ export class AcmeClient {
   }
 
   /** Finds or creates the account, which accepts the CA's terms of service. Returns their URL. */
-  async register(): Promise<string | undefined> {
-    await this.#findAccount();
+  async register(external?: ExternalAccount): Promise<string | undefined> {
+    await this.#createAccount(external);
     return (await this.#readDirectory()).meta?.termsOfService;
   }
 
@@ -85,19 +92,18 @@ export class AcmeClient {
       return locationOf(await this.#post('the CA refused the order', newOrder, order));
     } catch (error) {
       // An earlier order may have claimed that certificate, or the CA may not know it.
-      if (isReplacement && error instanceof AcmeError && error.type !== 'rateLimited')
-        return this.createOrder(name);
+      if (isReplacement && error instanceof AcmeError && !error.isTemporary) return this.createOrder(name);
       throw error;
     }
   }
 
-  /** Reads an order or an authorization, again and again while its status is one of `busy`. */
+  /** Reads an order or an authorization, again and again while its status is one of `busy` and no challenge has failed. */
   async read<T extends AcmeOrder | AcmeAuthorization>(url: string, busy: readonly string[] = []): Promise<T> {
     let waitedMs = 0;
     for (let restMs = pollMs.first; ; restMs = Math.min(2 * restMs, pollMs.max)) {
       const answer = await this.#post('the CA refused to report the status of the order', url);
       const resource = jsonOf<T>(answer, url);
-      if (!busy.includes(resource.status)) return resource;
+      if (!busy.includes(resource.status) || hasFailedChallenge(resource)) return resource;
       if (waitedMs >= pollMs.total)
         throw new Error(
           `timed out waiting for the CA: it still reports the certificate order as "${resource.status}" after ${pollMs.total / 1000} s`,
@@ -110,12 +116,23 @@ export class AcmeClient {
 
   /** Tells the CA that it can check the challenge now. */
   async accept(challengeUrl: string): Promise<void> {
-    await this.#post('the CA refused the challenge', challengeUrl, {});
+    await this.#advance('the CA refused the challenge', challengeUrl, {}, challengeUrl);
   }
 
-  async finalize(order: AcmeOrder, requestPem: string): Promise<void> {
+  async finalize(url: string, order: AcmeOrder, requestPem: string): Promise<void> {
     const csr = Buffer.from(requestPem.replace(/-----[^-]+-----/g, ''), 'base64').toString('base64url');
-    await this.#post('the CA refused to issue the certificate', order.finalize, { csr });
+    await this.#advance('the CA refused to issue the certificate', order.finalize, { csr }, url);
+  }
+
+  /** If the answer to a step was lost, the CA refuses its repetition. That is no failure when the status has moved on. */
+  async #advance(what: string, url: string, payload: object, statusUrl: string): Promise<void> {
+    try {
+      await this.#post(what, url, payload);
+    } catch (error) {
+      if (!(error instanceof AcmeError) || error.isTemporary) throw error;
+      const { status, error: reason } = await this.read<AcmeOrder>(statusUrl);
+      if (status !== 'processing' && status !== 'valid' && reason === undefined) throw error;
+    }
   }
 
   /** Returns the chain as PEM. */
@@ -140,29 +157,41 @@ export class AcmeClient {
   async #readDirectory(): Promise<Directory> {
     if (this.#directory !== undefined) return this.#directory;
     const url = this.#account.directory;
-    const answer = await this.#exchange('GET', url);
+    const answer = await repeatWhileBusy(this.#signal, () => this.#unsigned('GET', url));
     const directory = parsed<Directory>(answer.text);
     if (!directory?.newNonce || !directory.newAccount || !directory.newOrder)
       throw new Error(`${url} did not answer with an ACME directory (status ${answer.status})`);
     return (this.#directory = directory);
   }
 
-  #findAccount(): Promise<string> {
+  accountUrl(): Promise<string> {
     return (this.#accountUrl ??= this.#createAccount().catch((error: unknown) => {
       this.#accountUrl = undefined;
       throw error;
     }));
   }
 
-  async #createAccount(): Promise<string> {
-    const { newAccount } = await this.#readDirectory();
+  async #createAccount(external?: ExternalAccount): Promise<string> {
+    const { newAccount, meta } = await this.#readDirectory();
     const what = 'the CA refused the account';
     const contact = [`mailto:${this.#account.email}`];
-    const answer = await this.#signed(
-      what,
-      newAccount,
-      { jwk: this.#jwk },
-      { contact, termsOfServiceAgreed: true },
+    // The binding is needed only once, and some CAs accept it only once. Later, the account's key is enough to find the account.
+    const isLookup = external === undefined && meta?.externalAccountRequired === true;
+    const request = isLookup
+      ? { onlyReturnExisting: true }
+      : {
+          contact,
+          termsOfServiceAgreed: true,
+          externalAccountBinding: external && bindingOf(external, newAccount, this.#jwk),
+        };
+    const answer = await this.#signed(what, newAccount, { jwk: this.#jwk }, request).catch(
+      (error: unknown) => {
+        if (!isLookup || !(error instanceof AcmeError) || error.isTemporary) throw error;
+        throw new Error(
+          'the CA requires an external account (run "enxame gateway acme" with --eab-kid and --eab-hmac-key)',
+          { cause: error },
+        );
+      },
     );
     const kid = locationOf(answer);
     // For a key that it knows, the CA returns the account unchanged.
@@ -174,7 +203,7 @@ export class AcmeClient {
   /** Without a payload this is a POST-as-GET. */
   async #post(what: string, url: string, payload?: object): Promise<Answer> {
     try {
-      return await this.#signed(what, url, { kid: await this.#findAccount() }, payload);
+      return await this.#signed(what, url, { kid: await this.accountUrl() }, payload);
     } catch (error) {
       // A private CA that lost its database: the next request registers again.
       if (error instanceof AcmeError && error.type === 'accountDoesNotExist') this.#accountUrl = undefined;
@@ -182,10 +211,14 @@ export class AcmeClient {
     }
   }
 
-  async #signed(what: string, url: string, signer: object, content?: object): Promise<Answer> {
+  #signed(what: string, url: string, signer: object, content?: object): Promise<Answer> {
+    return repeatWhileBusy(this.#signal, () => this.#signAndSend(what, url, signer, content));
+  }
+
+  async #signAndSend(what: string, url: string, signer: object, content?: object): Promise<Answer> {
     let nonce = this.#nonces.pop();
     for (let attempt = 1; ; attempt++) {
-      nonce ??= nonceOf(await this.#exchange('HEAD', (await this.#readDirectory()).newNonce));
+      nonce ??= nonceOf(await this.#unsigned('HEAD', (await this.#readDirectory()).newNonce));
       const header = base64url({ alg: 'ES256', nonce, url, ...signer });
       const payload = content === undefined ? '' : base64url(content);
       const signature = sign('sha256', Buffer.from(`${header}.${payload}`), {
@@ -203,9 +236,29 @@ export class AcmeClient {
     }
   }
 
+  async #unsigned(method: 'GET' | 'HEAD', url: string): Promise<Answer> {
+    const answer = await this.#exchange(method, url);
+    const refusal = refusalOf('the CA is unavailable', answer);
+    if (refusal.isTemporary) throw refusal;
+    return answer;
+  }
+
   #exchange(method: 'GET' | 'HEAD' | 'POST', url: string, body?: string): Promise<Answer> {
     return exchange(url, { method, ...(body && { body }), caPem: this.#account.caPem, signal: this.#signal });
   }
+}
+
+function bindingOf({ keyId, hmacKey }: ExternalAccount, url: string, jwk: object): object {
+  const [header, payload] = [base64url({ alg: 'HS256', kid: keyId, url }), base64url(jwk)];
+  const signature = createHmac('sha256', hmacKey).update(`${header}.${payload}`).digest('base64url');
+  return { protected: header, payload, signature };
+}
+
+/** step-ca leaves a failed challenge pending, with an error. A CA that will try again says `processing` (RFC 8555, 8.2). */
+function hasFailedChallenge(resource: AcmeOrder | AcmeAuthorization): boolean {
+  return (
+    'challenges' in resource && resource.challenges.some(({ status, error }) => status === 'pending' && error)
+  );
 }
 
 function nonceOf({ headers }: Answer): string | undefined {
@@ -219,7 +272,11 @@ function locationOf({ headers: { location } }: Answer): string {
 
 function refusalOf(what: string, { status, headers, text }: Answer): AcmeError {
   const problem = parsed<Problem>(text);
-  return new AcmeError(what, { detail: `status ${status}`, ...problem }, retryAfterMsOf(headers));
+  return new AcmeError(
+    what,
+    { detail: `status ${status}`, ...problem },
+    { status, retryAfterMs: retryAfterMsOf(headers) },
+  );
 }
 
 function jsonOf<T>({ text }: Answer, url: string): T {

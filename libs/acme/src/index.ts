@@ -2,3 +2,4 @@
 export * from './acme-client.js';
 export { AcmeError } from './acme-error.js';
 export { orderWithLego } from './lego.js';
+export { checkLego } from './lego-check.js';

@@ -1,4 +1,5 @@
 /** Orders a certificate with DNS-01 by running lego, which knows the DNS providers' APIs. It never sees the certificate's key. */
+import { outsideVariables } from '#libs/http';
 import { execFile, type ExecFileException } from 'node:child_process';
 import { createPrivateKey } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -8,58 +9,46 @@ import type { AcmeAccount } from './acme-client.js';
 
 export interface LegoOrder {
   account: AcmeAccount;
+  accountUrl: string;
   /** lego's code for the provider, and the environment variables that it reads. */
   dns: { provider: string; credentials: Record<string, string> };
   /** The DNS server that lego asks. Absent: the machine's. */
-  resolver: string | undefined;
+  resolver?: string | undefined;
   requestPem: string;
   /** Created and removed here. It holds the account's key, so it belongs on a file system in memory. */
   folder: string;
   signal: AbortSignal;
+  timeoutMs?: number;
 }
 
 /** Some providers take many minutes to publish a record. */
-const timeoutMs = 30 * 60_000;
+const orderTimeoutMs = 30 * 60_000;
 
-/** Returns the chain as PEM. */
-export async function orderWithLego({
-  account,
-  dns,
-  resolver,
-  requestPem,
-  folder,
-  signal,
-}: LegoOrder): Promise<string> {
-  const { directory, email, keyPem, caPem } = account;
-  // lego finds the cluster's account by a key in this place.
-  const keys = join(folder, 'accounts', new URL(directory).host.replaceAll(':', '_'), email, 'keys');
-  const options = { path: folder, server: directory, email, csr: 'request.pem', dns: dns.provider };
-  const args = Object.entries({ ...options, ...(resolver && { 'dns.resolvers': resolver }) });
-  const env = {
-    PATH: process.env['PATH'],
-    ...(caPem && { LEGO_CA_CERTIFICATES: 'ca.pem' }),
-    ...dns.credentials,
-  };
+export const installAdvice =
+  "Install a current release from https://github.com/go-acme/lego/releases on every manager (Debian's and Ubuntu's packages lack many providers)";
+
+/** Returns the chain as PEM. Works with lego 4 and 5. */
+export async function orderWithLego(order: LegoOrder): Promise<string> {
+  const { account, dns, resolver, requestPem, folder } = order;
+  const options = Object.entries({
+    path: folder,
+    server: account.directory,
+    email: account.email,
+    csr: 'request.pem',
+    dns: dns.provider,
+    'accept-tos': true,
+    // If the CA has external accounts, lego demands this option even for a registered account. Its value does not matter.
+    eab: false,
+    ...(resolver && { 'dns.resolvers': resolver }),
+  }).map(([name, value]) => `--${name}=${value}`);
   try {
-    await mkdir(keys, { recursive: true, mode: 0o700 });
-    await writeFile(
-      join(keys, `${email}.key`),
-      createPrivateKey(keyPem).export({ type: 'sec1', format: 'pem' }),
-    );
+    await mkdir(folder, { recursive: true, mode: 0o700 });
     await writeFile(join(folder, 'request.pem'), requestPem);
-    await writeFile(join(folder, 'ca.pem'), caPem ?? '');
-    await promisify(execFile)(
-      'lego',
-      [...args.map(([name, value]) => `--${name}=${value}`), '--accept-tos', 'run'],
-      {
-        cwd: folder,
-        env,
-        signal,
-        timeout: timeoutMs,
-      },
-    ).catch((error: ExecFileException) => {
-      throw new Error(`DNS-01 failed: ${withoutCredentials(reasonOf(error), dns.credentials)}`);
-    });
+    await writeFile(join(folder, 'ca.pem'), account.caPem ?? '');
+    // lego 5 moved the options behind the command. `--version` does not help: Debian's lego calls itself "dev".
+    const isVersion4 = (await runLego(order, ['--help'])).includes('--accept-tos');
+    await writeAccount(order, isVersion4);
+    await runLego(order, isVersion4 ? [...options, 'run'] : ['run', ...options]);
     const files = await readdir(join(folder, 'certificates'));
     const chain = files.find((name) => name.endsWith('.crt') && !name.endsWith('.issuer.crt')) ?? 'chain.crt';
     return await readFile(join(folder, 'certificates', chain), 'utf8');
@@ -68,16 +57,53 @@ export async function orderWithLego({
   }
 }
 
-function reasonOf({ code, killed, stderr = '' }: ExecFileException): string {
-  if (code === 'ENOENT') return 'lego is not installed. Install it on every manager: apt install lego';
-  if (killed) return `lego did not finish within ${timeoutMs / 60_000} minutes`;
-  // Every entry of lego's log starts with the time, and the last one says why it gave up.
-  return (
-    stderr
-      .split(/^\d{4}\/\d\d\/\d\d [\d:]{8} /m)
-      .at(-1)
-      ?.trim() || `lego exited with code ${code}`
-  );
+/** Without `account.json`, lego 4 would register again, and lego 5 would replace the key and create an account for every order. */
+async function writeAccount({ account, accountUrl, folder }: LegoOrder, isVersion4: boolean): Promise<void> {
+  const { directory, email, keyPem } = account;
+  const home = join(folder, 'accounts', new URL(directory).host.replaceAll(':', '_'), email);
+  const keys = isVersion4 ? join(home, 'keys') : home;
+  const stored = isVersion4
+    ? { email, registration: { body: { status: 'valid' }, uri: accountUrl } }
+    : {
+        id: email,
+        email,
+        keyType: 'EC256',
+        server: directory,
+        registration: { status: 'valid', accountURL: accountUrl },
+      };
+  await mkdir(keys, { recursive: true });
+  await writeFile(join(home, 'account.json'), JSON.stringify(stored));
+  const key = createPrivateKey(keyPem).export({ type: isVersion4 ? 'sec1' : 'pkcs8', format: 'pem' });
+  await writeFile(join(keys, `${email}.key`), key);
+}
+
+async function runLego(
+  { account, dns, folder, signal, timeoutMs = orderTimeoutMs }: LegoOrder,
+  args: string[],
+): Promise<string> {
+  const env = {
+    PATH: process.env['PATH'],
+    ...outsideVariables(),
+    ...(account.caPem && { LEGO_CA_CERTIFICATES: 'ca.pem', LEGO_CA_SYSTEM_CERT_POOL: 'true' }),
+    ...dns.credentials,
+  };
+  const { stdout } = await promisify(execFile)('lego', args, {
+    cwd: folder,
+    env,
+    signal,
+    timeout: timeoutMs,
+  }).catch((error: ExecFileException) => {
+    throw new Error(withoutCredentials(reasonOf(error, timeoutMs), dns.credentials));
+  });
+  return stdout;
+}
+
+function reasonOf({ code, killed, stdout = '', stderr = '' }: ExecFileException, timeoutMs: number): string {
+  if (code === 'ENOENT') return `lego is not installed. ${installAdvice}`;
+  if (killed) return `lego did not finish within ${timeoutMs / 1000} s`;
+  // lego 4 logs to stderr, and lego 5 to stdout. Every entry starts with the time, and the last one says why lego gave up.
+  const entries = `${stdout}\n${stderr}`.split(/^\d{4}[/-]\d\d[/-]\d\d[ T][\d:]{8}\S* /m);
+  return entries.at(-1)?.trim() || `lego exited with code ${code}`;
 }
 
 /** Providers quote URLs and requests in their errors, and viewers can read those. Short values are settings such as a TTL. */

@@ -9,5 +9,5 @@ export {
   useProxies,
 } from './outside.js';
 export { ProxyRules, proxySettings, proxyVariables, rangeOf, withoutCredentials } from './proxy-rules.js';
-export { openRequest, readBytes, readText, send, type HttpRequest } from './request.js';
+export { openRequest, readBytes, readText, send, TimeoutError, type HttpRequest } from './request.js';
 export { Trust } from './trust.js';

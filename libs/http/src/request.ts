@@ -19,6 +19,12 @@ export interface HttpRequest extends RequestHead {
   headTimeoutMs?: number;
 }
 
+export class TimeoutError extends Error {
+  constructor(ms: number) {
+    super(`no answer within ${ms / 1000} s`);
+  }
+}
+
 /** For relays and upgraded connections, which need the request's events. Everything else uses `send`. */
 export function openRequest({ connection, ...options }: RequestHead): ClientRequest {
   // Never Node's global agent: in Node.js 24, NODE_USE_ENV_PROXY makes it send everything to the proxy.
@@ -34,7 +40,7 @@ export function send({ body, timeoutMs, headTimeoutMs, ...head }: HttpRequest): 
     const call = openRequest(head);
     let response: IncomingMessage | undefined;
     const limit = (ms: number | undefined): NodeJS.Timeout | undefined =>
-      ms === undefined ? undefined : setTimeout(() => fail(new Error(`no answer within ${ms / 1000} s`)), ms);
+      ms === undefined ? undefined : setTimeout(() => fail(new TimeoutError(ms)), ms);
     const [timer, headTimer] = [limit(timeoutMs), limit(headTimeoutMs)];
     // Node reports nothing about a request that is still waiting for its agent's connection, not even that it was aborted.
     const abort = (): void => void (head.agent && call.socket === null && fail(head.signal?.reason as Error));

@@ -1,5 +1,5 @@
 /** The subcommands of `enxame gateway` for HTTPS. */
-import { configureAcme, printGatewayCa } from '../gateway/certificates.js';
+import { configureAcme, importCertificates, printGatewayCa, retryOrders } from '../gateway/certificates.js';
 import type { CliCommand } from './command.js';
 
 export function addCertificateCommands(gateway: CliCommand): void {
@@ -23,10 +23,27 @@ export function addCertificateCommands(gateway: CliCommand): void {
       '--resolver <address>',
       "DNS server to use when ordering certificates (default: each manager's system DNS server)",
     )
+    .option('--eab-kid <id>', 'Key ID for a CA that requires external account binding, such as ZeroSSL')
+    .option('--eab-hmac-key <key>', 'HMAC key for external account binding')
+    .option('-y, --yes', 'Do not ask before a CA that browsers may not trust replaces valid certificates')
     .option('--off', 'Stop ordering and renewing certificates')
     .example('enxame gateway acme --email ops@example.com')
     .example('enxame gateway acme --email ops@example.com --dns digitalocean --dns-credentials dns.env')
     .action(configureAcme);
+
+  gateway
+    .command('retry')
+    .description('Retry failed certificate orders now')
+    .argument('[host]', 'Host name to retry (default: all that have failed)')
+    .example('enxame gateway retry shop.example.com')
+    .action(retryOrders);
+
+  gateway
+    .command('import-certificates')
+    .description("Take over Traefik's certificates, and serve them until they are renewed")
+    .argument('<file>', "Traefik's acme.json, or - for standard input")
+    .example('enxame gateway import-certificates acme.json')
+    .action(importCertificates);
 
   gateway
     .command('ca')

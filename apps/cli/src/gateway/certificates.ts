@@ -1,8 +1,11 @@
-/** `enxame gateway acme` and `enxame gateway ca`. */
-import type { Acme } from '#libs/api-client';
+/** `enxame gateway acme`, `retry`, `import-certificates` and `ca`. */
+import { ApiError, type Acme } from '#libs/api-client';
+import { buffer } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
 import { apiClient } from '../api.js';
+import { askWhetherToGoOn } from '../machines/prompts.js';
 import { readFileOf, UserError } from '../user-error.js';
+import { readAcmeJson } from './acme-json.js';
 
 interface AcmeOptions {
   email?: string;
@@ -11,10 +14,13 @@ interface AcmeOptions {
   resolver?: string;
   dns?: string;
   dnsCredentials?: string;
+  eabKid?: string;
+  eabHmacKey?: string;
+  yes?: true;
   off?: true;
 }
 
-export async function configureAcme({ off, ...options }: AcmeOptions): Promise<void> {
+export async function configureAcme({ off, yes, ...options }: AcmeOptions): Promise<void> {
   const { email, directory, ca, resolver, dns, dnsCredentials } = options;
   const hasSettings = Object.keys(options).length > 0;
   if (off) {
@@ -32,10 +38,19 @@ export async function configureAcme({ off, ...options }: AcmeOptions): Promise<v
     directory,
     resolver,
     ca: ca === undefined ? undefined : readFileOf(ca).toString(),
+    eabKeyId: options.eabKid,
+    eabHmacKey: options.eabHmacKey,
     dnsProvider: dns,
     dnsCredentials: dnsCredentials === undefined ? undefined : readCredentials(dnsCredentials),
   };
-  const updated = await apiClient().call('setAcme', { body });
+  const save = (replaceCertificates?: true) =>
+    apiClient().call('setAcme', { body: { ...body, replaceCertificates } });
+  const updated = await save().catch(async (error: unknown) => {
+    if (!(error instanceof ApiError) || error.status !== 409) throw error;
+    if (!yes) console.error(`Warning: ${error.message}`);
+    await askWhetherToGoOn({ yes: yes === true }, 'Replace them?');
+    return save(true);
+  });
   console.log(describe(updated));
   if (updated.termsOfService !== undefined)
     console.log(`Accepted terms of service: ${updated.termsOfService}`);
@@ -66,4 +81,39 @@ function readCredentials(file: string): Record<string, string> {
 
 export async function printGatewayCa(): Promise<void> {
   process.stdout.write((await apiClient().call('getGatewayCa')).certificate);
+}
+
+export async function retryOrders(host: string | undefined): Promise<void> {
+  const { hosts } = await apiClient().call('retryOrders', { body: { host } });
+  if (hosts.length === 0) return console.log(`There is no failed order${host ? ` for ${host}` : ''}.`);
+  console.log(`Ordering again: ${hosts.join(', ')}\nRun "enxame routes" to see the result.`);
+}
+
+export async function importCertificates(file: string): Promise<void> {
+  const certificates =
+    file === '-'
+      ? readAcmeJson(await buffer(process.stdin), 'the input')
+      : readAcmeJson(readFileOf(file), file);
+  const warnings = new Set<string>();
+  const failures: string[] = [];
+  let hasUsable = false;
+  for (const { name, pem } of certificates) {
+    try {
+      const result = await apiClient().call('importCertificate', { body: { pem } });
+      console.log(
+        result.outcome === 'imported'
+          ? `Imported ${result.names.join(', ')}`
+          : `Skipped ${name}: ${result.reason}`,
+      );
+      hasUsable ||= result.outcome !== 'skipped';
+      for (const warning of result.warnings) warnings.add(warning);
+    } catch (error) {
+      // One damaged entry must not keep the others out.
+      if (!(error instanceof ApiError) || error.status !== 400) throw error;
+      failures.push(`cannot import ${name}: ${error.message}`);
+    }
+  }
+  for (const warning of warnings) console.error(`Warning: ${warning}`);
+  if (failures.length > 0) throw new UserError(failures.join('\n'));
+  if (!hasUsable) throw new UserError('none of the certificates can be used');
 }

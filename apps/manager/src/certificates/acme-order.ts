@@ -6,7 +6,14 @@ import {
   type AcmeClient,
   type AcmeOrder,
 } from '#libs/acme';
-import { describeError, type Challenge, type ClusterStore, type Draft, type IdSource } from '#libs/model';
+import {
+  describeError,
+  managersWithout,
+  type Challenge,
+  type ClusterStore,
+  type Draft,
+  type IdSource,
+} from '#libs/model';
 import {
   coversName,
   createCertificateRequest,
@@ -43,6 +50,7 @@ export interface OrderContext {
 type Pending = NonNullable<Order['pending']>;
 
 const errorLengthMax = 1_000;
+const failedAddressesMax = 8;
 
 /** One kind of challenge did not work, and another may. */
 class ValidationFailure extends Error {}
@@ -78,11 +86,13 @@ export class NameOrder {
     });
   }
 
-  /** Stores the certificate, or the error and when to try again. Returns that error. */
-  async attempt(): Promise<string | undefined> {
-    const { clock, signal } = this.#context;
+  /** Stores the certificate, or the error and when to try again. Returns that error. A wildcard has no `addresses`. */
+  async attempt(addresses: string | undefined): Promise<string | undefined> {
+    const { signal } = this.#context;
     const errors: unknown[] = [];
     for (const type of this.#challengeTypes()) {
+      // Only DNS-01 works without an address.
+      if (type !== 'dns-01' && !addresses) continue;
       try {
         await this.#finish(type, await (type === 'dns-01' ? this.#withLego() : this.#withGateways(type)));
         return undefined;
@@ -92,11 +102,30 @@ export class NameOrder {
         if (!(error instanceof ValidationFailure)) break;
       }
     }
+    return errors.length === 0 ? undefined : this.#fail(errors, addresses);
+  }
+
+  async #fail(errors: readonly unknown[], addresses: string | undefined): Promise<string> {
+    const { clock, store } = this.#context;
     const last = errors.at(-1);
-    if (last === undefined) return undefined;
+    const refusal = last instanceof AcmeError ? last : undefined;
+    // After any other error the order and its challenge stay: the CA may be validating, or may have issued the certificate.
+    const isOver = last instanceof ValidationFailure || refusal?.isTemporary === false;
     const failures = (this.row?.failures ?? 0) + 1;
     const retryAtMs =
-      clock.nowMs() + retryDelayMs(failures, last instanceof AcmeError ? last.retryAfterMs : 0);
+      clock.nowMs() +
+      retryDelayMs(failures, {
+        isOutage: !isOver && errors.length === 1 && refusal?.type !== 'rateLimited',
+        retryAfterMs: refusal?.retryAfterMs,
+        remainingMs: this.#current && this.#current.notAfterMs - clock.nowMs(),
+      });
+    const mayMove =
+      last instanceof ValidationFailure &&
+      addresses !== undefined &&
+      managersWithout(store.view(), 'certificate-moves').length === 0;
+    const failedAddresses = mayMove
+      ? [...new Set(this.row?.failedAddresses).add(addresses)].slice(-failedAddressesMax)
+      : undefined;
     // The text comes from the CA or from lego, and goes to terminals.
     const reasons = errors.map((error) =>
       describeError(error)
@@ -104,14 +133,12 @@ export class NameOrder {
         .slice(0, errorLengthMax),
     );
     const error = `${reasons.join('; ')}. Next attempt at ${new Date(retryAtMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-    // An order that only failed to reach the CA stays pending: its certificate may have been issued.
-    const isOver = last instanceof AcmeError || last instanceof ValidationFailure;
     await this.save({
       error,
       failures,
       retryAtMs,
-      challenge: undefined,
-      ...(isOver && { pending: undefined }),
+      failedAddresses,
+      ...(isOver && { pending: undefined, challenge: undefined }),
     });
     return error;
   }
@@ -132,13 +159,14 @@ export class NameOrder {
 
   /** Returns the chain and its key. */
   async #withLego(): Promise<string> {
-    const { settings, folder, newId, signal } = this.#context;
+    const { settings, client, folder, newId, signal } = this.#context;
+    const accountUrl = await client.accountUrl();
     const { keyPem, requestPem } = await createCertificateRequest(undefined, [this.#name]);
     const order = { account: settings, dns: settings.dns!, resolver: settings.resolver, requestPem, signal };
     try {
-      return (await orderWithLego({ ...order, folder: join(folder, newId<never>()) })) + keyPem;
+      return (await orderWithLego({ ...order, accountUrl, folder: join(folder, newId<never>()) })) + keyPem;
     } catch (error) {
-      throw new ValidationFailure(describeError(error));
+      throw new ValidationFailure(`DNS-01 failed: ${describeError(error)}`);
     }
   }
 
@@ -152,7 +180,7 @@ export class NameOrder {
       order = await client.read<AcmeOrder>(url, ['pending']);
     }
     if (order.status === 'ready')
-      await client.finalize(order, (await createCertificateRequest(keyPem, [this.#name])).requestPem);
+      await client.finalize(url, order, (await createCertificateRequest(keyPem, [this.#name])).requestPem);
     order = await client.read<AcmeOrder>(url, ['ready', 'processing']);
     if (order.certificate === undefined)
       throw new AcmeError(
@@ -171,7 +199,7 @@ export class NameOrder {
         ? undefined
         : pending;
     } catch (error) {
-      if (error instanceof AcmeError) return undefined;
+      if (error instanceof AcmeError && !error.isTemporary) return undefined;
       throw error;
     }
   }
@@ -231,10 +259,12 @@ export class NameOrder {
     const renewAtMs = boundedRenewal(twoThirdsOf(certificate), certificate, nowMs);
     const acme = { name, directory: settings.directory, challengeType, renewAtMs, checkAtMs: nowMs };
     const current = this.#current;
+    // The names that a wildcard served must not lose their certificate until the next plan.
+    const names = current?.names.length ? current.names : [name];
     signal.throwIfAborted();
     await store.propose([
       ...(current ? [certificateTable.delete(current.id)] : []),
-      certificateTable.put({ ...certificate, id: newId<never>(), issuer: 'acme', names: [name], acme }),
+      certificateTable.put({ ...certificate, id: newId<never>(), issuer: 'acme', names, acme }),
       ...(this.row ? [orderTable.delete(name)] : []),
     ]);
   }

@@ -1,4 +1,5 @@
-/** What a CA can do that Pebble cannot be made to. `e2e/gateway/certificates.e2e.ts` has the orders that succeed. */
+/** What a CA can do that Pebble cannot be made to. `e2e/gateway/https.e2e.ts` has the orders that succeed. */
+import { supportedFeatures } from '#libs/model';
 import {
   createCertificateRequest,
   createRootCa,
@@ -61,14 +62,17 @@ describe('the queue of ACME orders', () => {
 
   beforeEach(async () => {
     [answers, requests, nowMs] = [{ directory: directory() }, [], Date.parse('2026-03-01T12:00:00Z')];
+    dns.address = '127.0.0.1';
     dns.names.clear();
     dns.names.add('a.test');
     store = new MemoryStore(await smallCluster());
     const [node] = store.view().nodes.all();
     const { keyPem } = await createCertificateRequest();
-    const description = { ...node!.description, gateway: { ports: [80] } };
+    const description = { ...node!.description, features: [...supportedFeatures], gateway: { ports: [80] } };
+    // No challenge waits for this node to answer it.
+    const spec = { ...node!.spec, Labels: { 'enxame.gateway': 'false' } };
     await store.propose([
-      { op: 'patch', table: 'nodes', id: node!.id, fields: { description } },
+      { op: 'patch', table: 'nodes', id: node!.id, fields: { description, spec } },
       acmeTable.put({
         id: 'acme',
         email: 'a@a.test',
@@ -117,6 +121,49 @@ describe('the queue of ACME orders', () => {
     nowMs += hourMs;
     await work('a.test', 'b.test');
     expect(orders()).to.equal(3);
+  });
+
+  it('keeps an order through a long outage, and then continues it', async () => {
+    const busy: (typeof answers)[string] = [503, '<html>', { 'retry-after': '600' }];
+    const valid: typeof busy = [200, { status: 'valid', certificate: `${url}/certificate` }];
+    answers['certificate'] = busy;
+    for (const order of [valid, busy, valid]) {
+      answers['1'] = order;
+      await work('a.test');
+      nowMs += hourMs;
+    }
+    expect([orders(), requests.filter((name) => name === 'certificate').length]).to.deep.equal([1, 2]);
+    expect(errorOf('a.test')).to.contain('status 503. Next attempt at 2026-03-01 14:10 UTC');
+  });
+
+  describe('when a challenge fails and stays pending, as with step-ca', () => {
+    beforeEach(async () => {
+      const challenge = {
+        type: 'http-01',
+        url: `${url}/challenge`,
+        token: 't',
+        status: 'pending',
+        error: { detail: 'refused' },
+      };
+      answers['1'] = [200, { status: 'pending', authorizations: [`${url}/authorization`] }];
+      answers['authorization'] = [200, { status: 'pending', challenges: [challenge] }];
+      await work('a.test');
+    });
+
+    it("reports the CA's reason", () => {
+      expect(errorOf('a.test')).to.equal('HTTP-01 failed: refused. Next attempt at 2026-03-01 12:05 UTC');
+    });
+
+    it('orders again as soon as the address changes, but not for every change of a restless one', async () => {
+      const counts: number[] = [];
+      for (const host of [1, 2, 1, 3, 4, 5]) {
+        dns.address = `127.0.0.${host}`;
+        nowMs += 10_000;
+        await work('a.test');
+        counts.push(orders());
+      }
+      expect(counts).to.deep.equal([1, 2, 2, 3, 3, 3]);
+    });
   });
 
   it('reports a directory that is none', async () => {

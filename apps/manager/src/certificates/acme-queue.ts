@@ -5,9 +5,9 @@ import { renewalIdOf } from '#libs/pki';
 import { createHash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { NameOrder, type OrderContext } from './acme-order.js';
-import { dueWork, lookupDelayMs, renewalIn } from './acme-schedule.js';
+import { dueWork, keepsMoving, lookupDelayMs, moveCheckDelayMs, renewalIn } from './acme-schedule.js';
 import { certificateTable, orderTable } from './certificate-tables.js';
-import { lookupProblem } from './preflight.js';
+import { lookUp } from './preflight.js';
 
 const workersMax = 8;
 const renewalCheckRetryMs = 3_600_000;
@@ -21,7 +21,10 @@ export class AcmeQueue {
   #waiting: string[] = [];
   readonly #running = new Map<string, Promise<void>>();
   /** Names that could not be ordered. Kept in memory, or thousands without DNS records would keep writing to the store. */
-  readonly #postponed = new Map<string, { count: number; untilMs: number }>();
+  readonly #postponed = new Map<
+    string,
+    { count: number; untilMs: number; orderVersion: number | undefined }
+  >();
 
   constructor(context: Omit<OrderContext, 'client' | 'signal'>, log: Log) {
     const { signal } = this.#stopped;
@@ -45,9 +48,7 @@ export class AcmeQueue {
     const { store, settings, clock } = this.#context;
     const [view, nowMs] = [store.view(), clock.nowMs()];
     const due = [...this.#names].filter(
-      (name) =>
-        nowMs >= (this.#postponed.get(name)?.untilMs ?? 0) &&
-        dueWork(view, settings, name, nowMs) !== undefined,
+      (name) => !this.#isPostponed(name) && dueWork(view, settings, name, nowMs) !== undefined,
     );
     // Renewals come first, then new names, and last those that failed before.
     const rankOf = (name: string): number =>
@@ -90,30 +91,49 @@ export class AcmeQueue {
   async #work(name: string): Promise<void> {
     const { store, settings, clock } = this.#context;
     const due = dueWork(store.view(), settings, name, clock.nowMs());
-    if (due === 'order') await this.#order(name);
-    else if (due === 'ask-about-renewal') await this.#askAboutRenewal(name);
+    if (due === 'ask-about-renewal') await this.#askAboutRenewal(name);
+    else if (due !== undefined) await this.#order(name, due === 'order-if-moved');
   }
 
-  async #order(name: string): Promise<void> {
+  async #order(name: string, onlyIfMoved: boolean): Promise<void> {
+    const { resolver, dns } = this.#context.settings;
     const order = new NameOrder(name, this.#context);
     if (!order.isPossible) return;
     // A wildcard has no address of its own.
-    const problem = name.startsWith('*.')
-      ? undefined
-      : await lookupProblem(name, this.#context.settings.resolver);
-    if (problem !== undefined) {
-      this.#postpone(name);
-      if (order.row?.error !== problem) await order.save({ error: problem, challenge: undefined });
-      return;
+    const lookup = name.startsWith('*.') ? undefined : await lookUp(name, resolver);
+    const failedAddresses = order.row?.failedAddresses;
+    if (onlyIfMoved && failedAddresses !== undefined) {
+      if (!lookup?.addresses || failedAddresses.includes(lookup.addresses))
+        return this.#postpone(name, moveCheckDelayMs(failedAddresses));
+      // The CA may still have the old address in its cache, so the pauses start again from the shortest.
+      await order.save({ retryAtMs: 0, ...(!keepsMoving(failedAddresses) && { failures: 0 }) });
+    }
+    if (lookup?.problem !== undefined && dns === undefined) {
+      if (order.row?.error !== lookup.problem)
+        await order.save({ error: lookup.problem, challenge: undefined });
+      return this.#postpone(name);
     }
     this.#postponed.delete(name);
-    const error = await order.attempt();
+    const error = await order.attempt(lookup?.addresses);
     if (error !== undefined) this.#log('warn', 'cannot get a certificate', { name, error });
+    if (order.row?.failedAddresses) this.#postpone(name, moveCheckDelayMs(order.row.failedAddresses));
   }
 
-  #postpone(name: string): void {
-    const count = (this.#postponed.get(name)?.count ?? 0) + 1;
-    this.#postponed.set(name, { count, untilMs: this.#context.clock.nowMs() + lookupDelayMs(count) });
+  /** Without `delayMs`, each postponement in a row is longer. */
+  #postpone(name: string, delayMs?: number): void {
+    const count = delayMs === undefined ? (this.#postponed.get(name)?.count ?? 0) + 1 : 0;
+    const untilMs = this.#context.clock.nowMs() + (delayMs ?? lookupDelayMs(count));
+    this.#postponed.set(name, { count, untilMs, orderVersion: this.#orderVersion(name) });
+  }
+
+  /** `enxame gateway retry` ends a postponement by changing the order. */
+  #isPostponed(name: string): boolean {
+    const { untilMs = 0, orderVersion } = this.#postponed.get(name) ?? {};
+    return this.#context.clock.nowMs() < untilMs && orderVersion === this.#orderVersion(name);
+  }
+
+  #orderVersion(name: string): number | undefined {
+    return orderTable.rows(this.#context.store.view()).get(name)?.version;
   }
 
   async #askAboutRenewal(name: string): Promise<void> {

@@ -8,12 +8,13 @@ import {
   type Certificate,
   type ChallengeType,
 } from './certificate-tables.js';
+import { suitsDirectory } from './known-cas.js';
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
 
-export type AcmeWork = 'order' | 'ask-about-renewal';
+export type AcmeWork = 'order' | 'order-if-moved' | 'ask-about-renewal';
 
 export function dueWork(
   view: ClusterView,
@@ -22,21 +23,43 @@ export function dueWork(
   nowMs: number,
 ): AcmeWork | undefined {
   const acme = certificateTable.find(view, 'acmeName', name)?.acme;
-  // A certificate from another directory, such as a staging one, is replaced at once.
-  if (acme?.directory === settings.directory && nowMs < acme.renewAtMs)
+  if (acme && suitsDirectory({ acme }, settings.directory) && nowMs < acme.renewAtMs)
     return acme.checkAtMs !== undefined && nowMs >= acme.checkAtMs ? 'ask-about-renewal' : undefined;
-  return nowMs >= (orderTable.rows(view).get(name)?.retryAtMs ?? 0) ? 'order' : undefined;
+  const order = orderTable.rows(view).get(name);
+  if (nowMs >= (order?.retryAtMs ?? 0)) return 'order';
+  return order?.failedAddresses && 'order-if-moved';
 }
 
-/**
- * 5, 20 and 80 minutes, then 6 hours. An attempt can fail two validations, and Let's Encrypt allows five per name and hour.
- * `retryAfterMs` is what the CA asked for.
- */
-export function retryDelayMs(failures: number, retryAfterMs = 0): number {
-  return Math.max(
-    Math.min(5 * minuteMs * 4 ** (failures - 1), 6 * hourMs),
-    Math.min(retryAfterMs, 7 * dayMs),
-  );
+/** An attempt can fail two validations. Let's Encrypt allows five per name, and one more every 12 minutes. */
+const sustainableDelayMs = 30 * minuteMs;
+
+interface Failure {
+  /** The CA was busy or unreachable, so the attempt counted against no limit. */
+  isOutage?: boolean;
+  /** What the CA asked for. */
+  retryAfterMs?: number | undefined;
+  /** Until the name's certificate expires. */
+  remainingMs?: number | undefined;
+}
+
+/** 5, 20 and 80 minutes, then 6 hours, but less as the certificate nears its end. During an outage, 15 seconds up to 15 minutes. */
+export function retryDelayMs(
+  failures: number,
+  { isOutage, retryAfterMs = 0, remainingMs = Infinity }: Failure = {},
+): number {
+  const growth = 4 ** (failures - 1);
+  const delayMs = isOutage
+    ? Math.min(15_000 * growth, 15 * minuteMs)
+    : Math.min(5 * minuteMs * growth, 6 * hourMs, Math.max(Math.round(remainingMs / 4), sustainableDelayMs));
+  return Math.max(delayMs, Math.min(retryAfterMs, 7 * dayMs));
+}
+
+/** A CDN may give other addresses at every lookup. An order for each of them would use up the CA's limits. */
+export const keepsMoving = (failedAddresses: readonly string[] = []): boolean => failedAddresses.length >= 3;
+
+/** How often a name that failed validation is looked up, to notice that its DNS record has changed. */
+export function moveCheckDelayMs(failedAddresses: readonly string[]): number {
+  return keepsMoving(failedAddresses) ? sustainableDelayMs : 10_000;
 }
 
 /** For a name that does not resolve. Looking costs the CA nothing, and the user may be waiting. */

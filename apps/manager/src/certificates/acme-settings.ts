@@ -1,8 +1,10 @@
 /** Checks what a user gives to `enxame gateway acme`. */
-import { invalidArgument, type Draft } from '#libs/model';
+import type { ExternalAccount } from '#libs/acme';
+import { invalidArgument, type Draft, type NodeConfig } from '#libs/model';
 import { certificatesIn } from '#libs/pki';
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
+import { dirname, join } from 'node:path';
 import type { AcmeSettings } from './certificate-tables.js';
 import type { SetAcmeDto } from './certificates.dto.js';
 
@@ -21,6 +23,18 @@ export function acmeSettingsFrom(given: SetAcmeDto): Omit<Draft<AcmeSettings>, '
       dns: { provider: dnsProvider, credentials: checkCredentials(dnsCredentials ?? {}) },
     }),
   };
+}
+
+/** Beside the manager's socket, which is on a file system in memory. */
+export const legoFolderOf = ({ managerSocket }: NodeConfig): string => join(dirname(managerSocket), 'lego');
+
+export function externalAccountFrom({ eabKeyId, eabHmacKey }: SetAcmeDto): ExternalAccount | undefined {
+  const [keyId, key] = [eabKeyId?.trim(), eabHmacKey?.trim()];
+  if (keyId === undefined && key === undefined) return undefined;
+  if (!keyId || !key) throw invalidArgument('an external account needs both --eab-kid and --eab-hmac-key');
+  if (!/^[\w+/-]+={0,2}$/.test(key))
+    throw invalidArgument('invalid --eab-hmac-key: must be base64, as the CA shows it');
+  return { keyId, hmacKey: Buffer.from(key, 'base64url') };
 }
 
 function checkDirectory(text: string): string {

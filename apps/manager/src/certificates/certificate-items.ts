@@ -5,27 +5,35 @@ import { gatewayAudience } from '../gateway/gateway-nodes.js';
 import type { ItemKind } from '../sessions/index.js';
 import { certificateTable, orderTable, type Certificate } from './certificate-tables.js';
 
+/** An item's names go to HAProxy in one command, and a wildcard can serve any number of names. */
+const itemNamesMax = 100;
+
 /** `ROW-HASH`: an item never changes, so a row with other names is another item. */
-function itemOf({ id, names, issuer, pem }: Readonly<Certificate>): CertificateItem | undefined {
-  const item = { kind: 'certificates/certificate', id, names, issuer, pem } as const;
-  if (id === defaultCertificateId) return item;
-  const hash = createHash('sha256').update(names.join()).digest('hex').slice(0, 12);
-  return names.length === 0 ? undefined : { ...item, id: `${id}-${hash}` };
+function itemsOf({ id, names: all, issuer, pem }: Readonly<Certificate>): CertificateItem[] {
+  const item = { kind: 'certificates/certificate', id, names: all, issuer, pem } as const;
+  if (id === defaultCertificateId) return [item];
+  return Array.from({ length: Math.ceil(all.length / itemNamesMax) }, (_, index) => {
+    const names = all.slice(index * itemNamesMax, (index + 1) * itemNamesMax);
+    return {
+      ...item,
+      names,
+      id: `${id}-${createHash('sha256').update(names.join()).digest('hex').slice(0, 12)}`,
+    };
+  });
 }
 
 const certificates: ItemKind = {
   kind: 'certificates/certificate',
   ...gatewayAudience,
-  ids: (view) => [...certificateTable.rows(view).all()].flatMap((row) => itemOf(row)?.id ?? []),
+  ids: (view) => [...certificateTable.rows(view).all()].flatMap(itemsOf).map(({ id }) => id),
   build(view, id) {
     const row = certificateTable.rows(view).get(id.replace(/-[^-]*$/, ''));
-    const item = row && itemOf(row);
-    return item?.id === id ? item : undefined;
+    return row && itemsOf(row).find((item) => item.id === id);
   },
   onChange(change, _view, rebuild) {
     if (change.table !== certificateTable.name) return;
     for (const { before, after } of certificateTable.changesIn({ changes: [change] }))
-      for (const item of [after && itemOf(after), before && itemOf(before)]) if (item) rebuild(item.id);
+      for (const item of [after, before].flatMap((row) => (row ? itemsOf(row) : []))) rebuild(item.id);
   },
 };
 

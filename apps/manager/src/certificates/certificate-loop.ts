@@ -12,13 +12,13 @@ import {
 } from '#libs/model';
 import { createRootCa, issueSiteCertificate, type RootCa } from '#libs/pki';
 import { Inject, Injectable } from '@nestjs/common';
-import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { clockToken, configToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import type { Clock } from '../clock.js';
 import { settingsTable, traefikTable } from '../gateway/gateway-settings.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { AcmeQueue } from './acme-queue.js';
+import { legoFolderOf } from './acme-settings.js';
 import { planCertificates, type CertificatePlan } from './certificate-plan.js';
 import {
   acmeSettingsOf,
@@ -51,6 +51,8 @@ function affectsPlan({ table, before, after }: AppliedChange): boolean {
       !isDeepStrictEqual(before?.description.features, after?.description.features) &&
       (before ?? after)?.manager !== undefined
     );
+  // Names wait for their wildcard's order until it fails.
+  if (table === orderTable.name) return after?.id.startsWith('*.') === true;
   return watchedTables.has(table);
 }
 
@@ -105,7 +107,14 @@ export class CertificateLoop extends LeaderLoop {
     const plan = planCertificates({
       sites: sites ?? [],
       certificates: [...certificateTable.rows(view).all()],
-      acme: settings && { hasDns: settings.dns !== undefined },
+      acme: settings && {
+        directory: settings.directory,
+        hasDns: settings.dns !== undefined,
+        hasFailed: (name) => {
+          const order = orderTable.rows(view).get(name);
+          return order?.settingsVersion === settings.version && order.failures !== undefined;
+        },
+      },
       nowMs: clock.nowMs(),
     });
     const restMs = restAfter(startedAtMs);
@@ -116,7 +125,7 @@ export class CertificateLoop extends LeaderLoop {
     ];
     if (changes.length > 0) await store.propose(changes);
     if (settings !== undefined) {
-      const folder = join(dirname(this.config.managerSocket), 'lego');
+      const folder = legoFolderOf(this.config);
       this.#queue ??= new AcmeQueue({ store, clock, newId, settings, folder }, this.log);
       this.#queue.update(plan.acmeNames);
     }
@@ -124,11 +133,13 @@ export class CertificateLoop extends LeaderLoop {
   }
 
   /** A name whose route is gone keeps its back-off, or deploying again and again would reach the CA's rate limits. */
-  #staleOrders(view: ClusterView, { acmeNames }: CertificatePlan): Change[] {
+  #staleOrders(view: ClusterView, { acmeNames, coveredNames }: CertificatePlan): Change[] {
     const settingsVersion = acmeSettingsOf(view)?.version;
     const isStale = ({ id, settingsVersion: version, retryAtMs = 0 }: Order): boolean =>
       version !== settingsVersion ||
-      (!acmeNames.has(id) && !this.#queue?.isRunning(id) && retryAtMs <= this.clock.nowMs());
+      (!acmeNames.has(id) &&
+        !this.#queue?.isRunning(id) &&
+        (coveredNames.has(id) || retryAtMs <= this.clock.nowMs()));
     return [...orderTable.rows(view).all()].filter(isStale).map(({ id }) => orderTable.delete(id));
   }
 

@@ -2,13 +2,16 @@ import { expect } from 'chai';
 import { boundedRenewal, challengeTypesFor, renewalIn, retryDelayMs } from './acme-schedule.js';
 import { planCertificates, type CertificatePlan, type PlanInput } from './certificate-plan.js';
 import type { Certificate } from './certificate-tables.js';
+import { namesAtRisk } from './known-cas.js';
 import type { OwnCertificate } from './own-certificate.js';
 
 const dayMs = 24 * 3_600_000;
+const directory = 'https://acme-v02.api.letsencrypt.org/directory';
+const staging = 'https://acme-staging-v02.api.letsencrypt.org/directory';
 const life = { notBeforeMs: 0, notAfterMs: 90 * dayMs };
 
 function stored(id: string, issuer: Certificate['issuer'], names: string[]): Certificate {
-  const acme = { name: names[0]!, directory: '', challengeType: 'http-01', renewAtMs: 0 } as const;
+  const acme = { name: names[0]!, directory, challengeType: 'http-01', renewAtMs: 60 * dayMs } as const;
   const meta = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
   return {
     id,
@@ -46,7 +49,8 @@ function plan({
 }
 
 describe('the plan of certificates', () => {
-  const acme = { hasDns: false };
+  const acme = { directory, hasDns: false, hasFailed: () => false };
+  const withDns = { ...acme, hasDns: true };
 
   it("gives every name a certificate of the cluster's CA, and orders only public names", () => {
     const names = ['a.test', 'db.internal', 'demo.localhost', 'intranet', '10.0.0.1'];
@@ -55,12 +59,64 @@ describe('the plan of certificates', () => {
     expect(plan({ sites: [{ names }], acme })).to.deep.equal({ issued, acmeNames: ['a.test'] });
   });
 
+  it('orders private names from a private CA', () => {
+    const sites = [{ names: ['db.internal', 'intranet', 'demo.localhost', '10.0.0.1'] }];
+    const orderedFrom = (url: string) => plan({ sites, acme: { ...acme, directory: url } }).acmeNames;
+    expect([orderedFrom('https://ca.internal/acme'), orderedFrom(staging)]).to.deep.equal([
+      ['db.internal', 'intranet'],
+      undefined,
+    ]);
+  });
+
+  it('serves and renews a wildcard for the names that it covers, and orders nothing for them', () => {
+    const sites = [{ names: ['x.a.test', 'a.test', 'y.x.a.test'] }];
+    expect(plan({ sites, certificates: [stored('w', 'acme', ['*.a.test'])], acme: withDns })).to.deep.equal({
+      kept: { w: ['x.a.test'] },
+      issued: [['a.test'], ['y.x.a.test']],
+      acmeNames: ['*.a.test', 'a.test', 'y.x.a.test'],
+    });
+  });
+
+  it("waits for a wildcard's first order, unless that fails", () => {
+    const sites = [{ names: ['*.a.test', 'x.a.test'] }];
+    expect(plan({ sites, acme: withDns }).acmeNames).to.deep.equal(['*.a.test']);
+    expect(plan({ sites, acme: { ...withDns, hasFailed: () => true } }).acmeNames).to.deep.equal(
+      sites[0]!.names,
+    );
+  });
+
+  it('orders the names under a wildcard that cannot be renewed before it expires, or says that ACME is off', () => {
+    const input = { sites: [{ names: ['x.a.test'] }], certificates: [stored('w', 'acme', ['*.a.test'])] };
+    const kept = { w: ['x.a.test'] };
+    expect(plan({ ...input, acme, nowMs: 74 * dayMs })).to.deep.equal({ kept });
+    expect(plan({ ...input, acme, nowMs: 75 * dayMs })).to.deep.equal({ kept, acmeNames: ['x.a.test'] });
+    expect(plan({ ...input, nowMs: 80 * dayMs }).problems)
+      .to.have.property('x.a.test')
+      .that.contains('ACME is off');
+  });
+
+  it('sees a risk only where a CA that browsers may not trust would replace one that they may', () => {
+    const row = stored('a', 'acme', ['a.test']);
+    const cases = [
+      [directory, staging, ['a.test']],
+      ['imported', 'https://ca.test/', ['a.test']],
+      ['imported', directory, []],
+      [directory, 'https://acme.zerossl.com/v2/DV90', []],
+      [staging, 'https://ca.test/', []],
+    ] as const;
+    for (const [from, to, names] of cases)
+      expect(
+        namesAtRisk([{ ...row, acme: { ...row.acme!, directory: from } }], to, 0),
+        `${from} to ${to}`,
+      ).to.deep.equal(names);
+  });
+
   it('orders wildcards only with DNS credentials', () => {
     const sites = [{ names: ['*.a.test'] }];
     expect(plan({ sites, acme }).problems)
       .to.have.property('*.a.test')
       .that.contains('needs the DNS-01 challenge');
-    expect(plan({ sites, acme: { hasDns: true } }).acmeNames).to.deep.equal(['*.a.test']);
+    expect(plan({ sites, acme: withDns }).acmeNames).to.deep.equal(['*.a.test']);
   });
 
   it("prefers ACME's certificates, and keeps them without a route until they expire", () => {
@@ -132,7 +188,12 @@ describe('the schedule of ACME', () => {
   it('backs off, and waits as long as the CA asks', () => {
     const minutes = [1, 2, 3, 5, 5_000].map((failures) => retryDelayMs(failures) / 60_000);
     expect(minutes).to.deep.equal([5, 20, 80, 360, 360]);
-    expect([retryDelayMs(1, dayMs), retryDelayMs(1, 99 * dayMs)]).to.deep.equal([dayMs, 7 * dayMs]);
+    expect([
+      retryDelayMs(1, { retryAfterMs: dayMs }),
+      retryDelayMs(1, { retryAfterMs: 99 * dayMs }),
+    ]).to.deep.equal([dayMs, 7 * dayMs]);
+    const sooner = [{ isOutage: true }, { remainingMs: dayMs / 6 }, { remainingMs: 1 }];
+    expect(sooner.map((failure) => retryDelayMs(9, failure) / 60_000)).to.deep.equal([15, 60, 30]);
   });
 
   it("renews within the CA's window, but neither at once nor too late", () => {

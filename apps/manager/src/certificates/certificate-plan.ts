@@ -3,7 +3,9 @@ import { defaultCertificateId } from '#libs/model';
 import { coversName, type SiteCertificate } from '#libs/pki';
 import { isIP } from 'node:net';
 import type { Certificate } from './certificate-tables.js';
+import { kindOfCa } from './known-cas.js';
 import type { OwnCertificate } from './own-certificate.js';
+import { wildcardCover, type AcmeState } from './wildcard-cover.js';
 
 /** Names that one service decides the certificate of. */
 export interface Site {
@@ -16,7 +18,7 @@ export interface PlanInput {
   sites: readonly Site[];
   certificates: readonly Readonly<Certificate>[];
   /** Absent: ACME is off. */
-  acme: { hasDns: boolean } | undefined;
+  acme: AcmeState | undefined;
   nowMs: number;
 }
 
@@ -29,6 +31,8 @@ export interface CertificatePlan {
   issued: string[][];
   /** Names that should have a certificate from ACME, whether or not they have one. */
   acmeNames: Set<string>;
+  /** Names that need no order, because a wildcard covers them or is about to. */
+  coveredNames: Set<string>;
   problems: Map<string, string>;
 }
 
@@ -39,10 +43,17 @@ export interface CertificatePlan {
 const sharing = { fromCount: 200, namesMax: 40 };
 const expiryWarningMs = 14 * 24 * 3_600_000;
 
-/** No public CA issues certificates for these. */
-export function isPrivateName(name: string): boolean {
-  return /\.(internal|localhost|local|home\.arpa)$/.test(name) || !name.includes('.') || isIP(name) !== 0;
+/** Only a private CA issues certificates for private names, and no CA can reach `localhost`. */
+function canOrder(name: string, isPrivateCa: boolean): boolean {
+  if (/(^|\.)localhost$/.test(name) || isIP(name) !== 0) return false;
+  return isPrivateCa || (name.includes('.') && !/\.(internal|local|home\.arpa)$/.test(name));
 }
+
+function isEnding(certificate: SiteCertificate, nowMs: number): boolean {
+  return nowMs > Math.max(certificate.notAfterMs - expiryWarningMs, twoThirdsOf(certificate));
+}
+
+const day = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
 
 export function twoThirdsOf({
   notBeforeMs,
@@ -57,10 +68,11 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
     added: [],
     issued: [],
     acmeNames: new Set(),
+    coveredNames: new Set(),
     problems: new Map(),
   };
   const stored = sortStored(certificates, nowMs);
-  for (const id of stored.fromAcme.values()) plan.kept.set(id, []);
+  for (const { id } of stored.fromAcme.values()) plan.kept.set(id, []);
   const added = new Map<string, CertificatePlan['added'][number]>();
   const missing: string[] = [];
   const serve = (name: string, id: string | undefined): void => {
@@ -74,12 +86,23 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
     else if (added.has(pem)) added.get(pem)!.names.push(name);
     else added.set(pem, { certificate, names: [name] });
   };
+  const routed = new Set(sites.flatMap(({ names, own }) => (own ? [] : names)));
+  const isPrivateCa = acme !== undefined && kindOfCa(acme.directory) === 'private';
 
   for (const site of sites) {
     const { certificate, problem } = judgeOwn(site, nowMs);
     for (const name of site.names) {
       const isCovered = certificate !== undefined && coversName(certificate.subjects, name);
-      const automatic = stored.fromAcme.get(name) ?? stored.fromCluster.get(name);
+      const parent = name.replace(/^[^.]+/, '*');
+      const wildcard = {
+        name: parent,
+        certificate: stored.fromAcme.get(parent),
+        isRouted: routed.has(parent),
+      };
+      const cover = parent === name ? undefined : wildcardCover(wildcard, acme, nowMs);
+      const fromAcme =
+        cover?.state === 'ready' ? wildcard.certificate : (stored.fromAcme.get(name) ?? wildcard.certificate);
+      const automatic = fromAcme?.id ?? stored.fromCluster.get(name);
       if (problem !== undefined && (isCovered || certificate === undefined)) plan.problems.set(name, problem);
       if (isCovered) serveOwn(name, certificate);
       else if (site.own !== undefined && certificate === undefined) {
@@ -87,8 +110,15 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
         serve(name, stored.ownByName.get(name) ?? automatic);
       } else {
         serve(name, automatic);
-        if (acme === undefined || isPrivateName(name)) continue;
-        if (acme.hasDns || !name.startsWith('*.')) plan.acmeNames.add(name);
+        if (acme === undefined && fromAcme && isEnding(fromAcme, nowMs))
+          plan.problems.set(
+            name,
+            `the certificate expires on ${day(fromAcme.notAfterMs)}, and ACME is off. To renew it, run "enxame gateway acme --email ADDRESS"`,
+          );
+        if (acme === undefined || !canOrder(name, isPrivateCa)) continue;
+        if (cover?.isOrdered) plan.acmeNames.add(parent);
+        if (cover && cover.state !== 'none') plan.coveredNames.add(name);
+        else if (acme.hasDns || !name.startsWith('*.')) plan.acmeNames.add(name);
         else plan.problems.set(name, wildcardProblem);
       }
     }
@@ -107,7 +137,12 @@ const wildcardProblem =
 /** The ids of the stored certificates that may still be served. */
 function sortStored(certificates: readonly Readonly<Certificate>[], nowMs: number) {
   const table = (): Map<string, string> => new Map();
-  const stored = { fromAcme: table(), fromCluster: table(), ownByName: table(), ownByPem: table() };
+  const stored = {
+    fromAcme: new Map<string, Readonly<Certificate>>(),
+    fromCluster: table(),
+    ownByName: table(),
+    ownByPem: table(),
+  };
   const clusterIds: string[] = [];
   let hasDefault = false;
   for (const certificate of certificates) {
@@ -116,7 +151,7 @@ function sortStored(certificates: readonly Readonly<Certificate>[], nowMs: numbe
       stored.ownByPem.set(pem, id);
       for (const name of names) stored.ownByName.set(name, id);
     } else if (acme !== undefined) {
-      if (nowMs < notAfterMs) stored.fromAcme.set(acme.name, id);
+      if (nowMs < notAfterMs) stored.fromAcme.set(acme.name, certificate);
     } else if (notBeforeMs <= nowMs && nowMs < twoThirdsOf(certificate)) {
       if (id === defaultCertificateId) hasDefault = true;
       else clusterIds.push(id);
@@ -133,17 +168,15 @@ function judgeOwn({ names, own }: Site, nowMs: number): { certificate?: SiteCert
   const { certificate, source } = own;
   const { subjects, notBeforeMs, notAfterMs } = certificate;
   const subject = `the certificate in ${source}`;
-  const day = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
   if (!names.some((name) => coversName(subjects, name)))
     return {
       problem: `${subject} does not match any of the service's host names (it covers ${subjects.slice(0, 5).join(', ') || 'no host name'})`,
     };
   if (nowMs < notBeforeMs) return { problem: `${subject} is not valid before ${day(notBeforeMs)}` };
   if (nowMs >= notAfterMs) return { problem: `${subject} expired on ${day(notAfterMs)}. Replace it` };
-  const isEnding = nowMs > Math.max(notAfterMs - expiryWarningMs, twoThirdsOf(certificate));
   return {
     certificate,
-    ...(isEnding && { problem: `${subject} expires on ${day(notAfterMs)}. Replace it` }),
+    ...(isEnding(certificate, nowMs) && { problem: `${subject} expires on ${day(notAfterMs)}. Replace it` }),
   };
 }
 

@@ -21,7 +21,8 @@ export function certificateStatus(view: ClusterView, name: string): CertificateS
   const certificate = certificatesByName(certificateTable.rows(view)).get(name);
   if (certificate === undefined) return undefined;
   // A failed order is remembered for its back-off, also after the user has supplied a certificate.
-  const order = certificate.issuer === 'secret' ? undefined : orderTable.rows(view).get(name);
+  const orders = certificate.issuer === 'secret' ? undefined : orderTable.rows(view);
+  const order = orders?.get(name) ?? orders?.get(certificate.acme?.name ?? name);
   const error = problemTable.rows(view).get(name)?.error ?? order?.error;
   return { issuer: certificate.issuer, expiresAtMs: certificate.notAfterMs, ...(error && { error }) };
 }

@@ -29,7 +29,7 @@ export interface AcmeSettings extends ObjectMeta, AcmeAccount {
   dns?: { provider: string; credentials: Record<string, string> };
 }
 
-/** Writer: the certificate loop, and its orders. */
+/** Writer: the certificate loop, its orders, and imports. */
 export interface Certificate extends ObjectMeta, SiteCertificate {
   id: string;
   issuer: CertificateIssuer;
@@ -54,7 +54,9 @@ export interface Order extends ObjectMeta {
   settingsVersion: number;
   pending?: { url: string; keyPem: string; challengeType: Challenge['type'] } | undefined;
   challenge?: Challenge | undefined;
-  error?: string;
+  error?: string | undefined;
+  /** The name's addresses at its recent failed validations, each set as one text. Absent: other addresses would not help. */
+  failedAddresses?: string[] | undefined;
   /** Failed attempts in a row. A name that does not resolve is not attempted. */
   failures?: number;
   retryAtMs?: number;

@@ -43,6 +43,21 @@ export class SetAcmeDto {
     description: "The DNS provider's environment variables. They cannot be read back",
   })
   dnsCredentials?: Record<string, string>;
+  @MaxLength(1_000)
+  @Field('string', { optional: true, description: 'The key ID for external account binding' })
+  eabKeyId?: string;
+  @MaxLength(1_000)
+  @Field('string', {
+    optional: true,
+    description: 'The HMAC key for external account binding, in base64. It is used once and not stored',
+  })
+  eabHmacKey?: string;
+  @Field('boolean', {
+    optional: true,
+    description:
+      'Allows a CA that browsers may not trust to replace valid certificates. Without it, such a change returns 409',
+  })
+  replaceCertificates?: boolean;
 }
 
 export class AcmeDto {
@@ -59,5 +74,31 @@ export class UpdatedAcmeDto extends AcmeDto {
     description: 'The URL of the terms of service that the account has accepted',
   })
   termsOfService?: string;
+  @Field(['string']) warnings!: string[];
+}
+
+export class RetryOrdersDto {
+  @MaxLength(300)
+  @Field('string', { optional: true, description: 'Defaults to every host name whose order has failed' })
+  host?: string;
+}
+
+export class RetriedOrdersDto {
+  @Field(['string']) hosts!: string[];
+}
+
+export class ImportCertificateDto {
+  @Field('string', { description: 'The certificate, its intermediates and its private key, in PEM format' })
+  pem!: string;
+}
+
+export class ImportedCertificateDto {
+  @Field('string', {
+    description:
+      '`imported`, `kept` (the cluster has a certificate that is as good) or `skipped` (expired, or from a staging CA)',
+  })
+  outcome!: 'imported' | 'kept' | 'skipped';
+  @Field('string', { optional: true, description: 'Why it was not imported' }) reason?: string;
+  @Field(['string'], { description: 'The host names that it was stored for' }) names!: string[];
   @Field(['string']) warnings!: string[];
 }

@@ -8,7 +8,7 @@ import { managerId } from '../api/testing/test-api.js';
 import { TokenApi, until } from '../tokens/testing/token-api.js';
 import { certificateItemKinds } from './certificate-items.js';
 import { certificateStatus } from './certificate-status.js';
-import { acmeSettingsOf } from './certificate-tables.js';
+import { acmeSettingsOf, acmeTable } from './certificate-tables.js';
 
 describe('certificates in the manager', function () {
   this.timeout(60_000);
@@ -112,16 +112,15 @@ describe('certificates in the manager', function () {
     const saved = await api.call(token, `PUT ${acmePath}`, account);
     expect(saved.text).to.contain('orders will fail: cannot reach the CA at 127.0.0.1:1');
     const { keyPem } = acmeSettingsOf(view())!;
-    const withDns = {
+    const changed = {
       ...account,
       resolver: '::1',
-      dnsProvider: 'exec',
-      dnsCredentials: { TOKEN: 'hunter2' },
     };
-    const replies = [
-      await api.call(token, `PUT ${acmePath}`, withDns),
-      await api.call(token, `GET ${acmePath}`),
-    ];
+    const replies = [await api.call(token, `PUT ${acmePath}`, changed)];
+    // Setting a provider through the API would run lego.
+    const dns = { provider: 'exec', credentials: { TOKEN: 'hunter2' } };
+    await api.local.store.propose([acmeTable.patch(acmeSettingsOf(view())!, { dns })]);
+    replies.push(await api.call(token, `GET ${acmePath}`));
     expect(JSON.parse(replies[1]!.text)).to.deep.equal({
       enabled: true,
       ...account,
@@ -139,6 +138,35 @@ describe('certificates in the manager', function () {
     expect((await api.call(token, `GET ${acmePath}`)).text).to.equal('{"enabled":false}');
   });
 
+  async function importCertificate(names: string[], { daysOld = 0, name = 'CA' } = {}): Promise<string> {
+    const nowMs = Date.now() - daysOld * 24 * 3_600_000;
+    const { pem } = await issueSiteCertificate({ ca: await createRootCa({ nowMs, name }), names, nowMs });
+    return JSON.stringify((await api.local.call('POST', '/enxame/v1/gateway/certificates', { pem })).body);
+  }
+
+  it('imports only certificates that are valid, trusted and newer, and protects them from another CA', async () => {
+    expect(await importCertificate(['a.test'], { daysOld: 400 })).to.contain('it has expired');
+    expect(await importCertificate(['a.test'], { name: '(STAGING) Pretend Pear' })).to.contain('staging CA');
+    expect(await importCertificate(['a.test'])).to.contain('ACME is off');
+    expect(await importCertificate(['a.test', 'b.test'], { daysOld: 1 })).to.contain('"names":["b.test"]');
+    const { status, body } = await api.local.call('PUT', acmePath, account);
+    expect([status, JSON.stringify(body)]).to.match(/^409,.*valid certificates of a.test, b.test/);
+    expect(acmeSettingsOf(view())).to.equal(undefined);
+  });
+
+  it("sends a wildcard's names to gateways in parts", async () => {
+    await importCertificate(['*.a.test']);
+    for (let group = 0; group < 6; group++)
+      await create(
+        'services',
+        service(`shop_${group}`, Array.from({ length: 20 }, (_, host) => `${group}-${host}.a.test`).join()),
+      );
+    await issuedBy('5-19.a.test', 'acme');
+    const kind = certificateItemKinds[0]!;
+    const sizes = [...kind.ids(view())].map((id) => (kind.build(view(), id) as CertificateItem).names.length);
+    expect(sizes).to.have.members([0, 100, 20]);
+  });
+
   it('refuses wrong ACME settings by name', async () => {
     const cases: [object, string][] = [
       [{ email: '../x@a.test' }, 'one email address'],
@@ -148,6 +176,10 @@ describe('certificates in the manager', function () {
       [{ resolver: 'dns.test' }, 'invalid resolver'],
       [{ resolver: '127.0.0.1:0' }, 'invalid resolver'],
       [{ dnsProvider: '--help' }, 'code of a provider'],
+      [{ dnsProvider: 'hetzner', dnsCredentials: { HETZNER_API_KEY: 'k' } }, 'set HETZNER_API_TOKEN'],
+      [{ eabKeyId: 'a' }, 'needs both'],
+      [{ eabKeyId: 'a', eabHmacKey: '<key>' }, 'must be base64'],
+      [{ eabKeyId: 'a', eabHmacKey: 'a2V5' }, 'were not saved: cannot reach the CA'],
       [{ dnsCredentials: { A: 'b' } }, 'need a DNS provider'],
       [{ dnsProvider: 'exec', dnsCredentials: { 'A B': 'c' } }, 'valid environment variable name'],
     ];

@@ -13,20 +13,28 @@ const gatewayWaitMsMax = 15_000;
 /** All gateways get a challenge in the same round, so a sample will do. */
 const probedGatewaysMax = 10;
 
-/** Why the name has no address in DNS; undefined if it has one. Like the CA, this ignores /etc/hosts. */
-export async function lookupProblem(name: string, server: string | undefined): Promise<string | undefined> {
+export interface Lookup {
+  /** Sorted and joined, for comparing. */
+  addresses: string;
+  /** Why there are none. */
+  problem?: string;
+}
+
+/** Like the CA, this ignores /etc/hosts. */
+export async function lookUp(name: string, server: string | undefined): Promise<Lookup> {
   const resolver = new Resolver({ timeout: 2_000, tries: 2 });
   if (server !== undefined) resolver.setServers([server]);
-  try {
-    await Promise.any([resolver.resolve4(name), resolver.resolve6(name)]);
-    return undefined;
-  } catch (error) {
-    const [{ code }] = (error as AggregateError).errors as [{ code: string }];
-    const advice = ['ENOTFOUND', 'ENODATA'].includes(code)
-      ? 'Add a DNS record that points to the gateways'
-      : `The DNS lookup failed with error ${code}`;
-    return `no certificate was ordered, because ${name} does not resolve. ${advice}`;
-  }
+  const results = await Promise.allSettled([resolver.resolve4(name), resolver.resolve6(name)]);
+  const addresses = results
+    .flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+    .sort()
+    .join();
+  if (addresses !== '') return { addresses };
+  const code = results[0].status === 'rejected' ? (results[0].reason as { code: string }).code : 'ENODATA';
+  const advice = ['ENOTFOUND', 'ENODATA'].includes(code)
+    ? 'Add a DNS record that points to the gateways'
+    : `The DNS lookup failed with error ${code}`;
+  return { addresses, problem: `no certificate was ordered, because ${name} does not resolve. ${advice}` };
 }
 
 /**

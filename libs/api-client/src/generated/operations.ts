@@ -311,6 +311,21 @@ export interface Identity {
   stacks?: Array<string>;
 }
 
+export interface ImportCertificate {
+  /** The certificate, its intermediates and its private key, in PEM format */
+  pem: string;
+}
+
+export interface ImportedCertificate {
+  /** `imported`, `kept` (the cluster has a certificate that is as good) or `skipped` (expired, or from a staging CA) */
+  outcome: string;
+  /** Why it was not imported */
+  reason?: string;
+  /** The host names that it was stored for */
+  names: Array<string>;
+  warnings: Array<string>;
+}
+
 export interface LoginLink {
   /** The single-use login link. It works on any manager */
   url: string;
@@ -438,6 +453,15 @@ export interface Refusal {
   /** The error code that the write would fail with, such as forbidden */
   code: string;
   message: string;
+}
+
+export interface RetriedOrders {
+  hosts: Array<string>;
+}
+
+export interface RetryOrders {
+  /** Defaults to every host name whose order has failed */
+  host?: string;
 }
 
 export interface Rollout {
@@ -622,6 +646,12 @@ export interface SetAcme {
   dnsProvider?: string;
   /** The DNS provider's environment variables. They cannot be read back */
   dnsCredentials?: Record<string, string>;
+  /** The key ID for external account binding */
+  eabKeyId?: string;
+  /** The HMAC key for external account binding, in base64. It is used once and not stored */
+  eabHmacKey?: string;
+  /** Allows a CA that browsers may not trust to replace valid certificates. Without it, such a change returns 409 */
+  replaceCertificates?: boolean;
 }
 
 export interface SkippedService {
@@ -1029,6 +1059,13 @@ export interface Operations {
     request: object;
     response: FeatureList;
   };
+  /** Retry failed certificate orders now */
+  retryOrders: {
+    request: {
+      body: RetryOrders;
+    };
+    response: RetriedOrders;
+  };
   /** Turn off ACME and forget its account. Issued certificates are served until they expire */
   removeAcme: {
     request: object;
@@ -1050,6 +1087,13 @@ export interface Operations {
   getGatewayCa: {
     request: object;
     response: GatewayCa;
+  };
+  /** Import a certificate from another ACME client, to serve it until it is renewed */
+  importCertificate: {
+    request: {
+      body: ImportCertificate;
+    };
+    response: ImportedCertificate;
   };
   /** Get the options that the cluster keeps from Traefik's configuration */
   getTraefik: {
@@ -1399,10 +1443,12 @@ export const routes = {
   setSwarmCronjob: ['PUT', '/enxame/v1/cron/swarm-cronjob'],
   listCronJobs: ['GET', '/enxame/v1/cron'],
   listFeatures: ['GET', '/enxame/v1/features'],
+  retryOrders: ['POST', '/enxame/v1/gateway/acme/retry'],
   removeAcme: ['DELETE', '/enxame/v1/gateway/acme'],
   getAcme: ['GET', '/enxame/v1/gateway/acme'],
   setAcme: ['PUT', '/enxame/v1/gateway/acme'],
   getGatewayCa: ['GET', '/enxame/v1/gateway/ca'],
+  importCertificate: ['POST', '/enxame/v1/gateway/certificates'],
   getTraefik: ['GET', '/enxame/v1/gateway/traefik'],
   updateTraefik: ['PATCH', '/enxame/v1/gateway/traefik'],
   importTraefik: ['PUT', '/enxame/v1/gateway/traefik'],

@@ -6,8 +6,9 @@ import { once } from 'node:events';
 const noSuchName = 3;
 
 export class TestDnsServer {
-  /** Names that resolve to 127.0.0.1. */
+  /** Names that resolve to `address`. */
   readonly names = new Set<string>();
+  address = '127.0.0.1';
   textsOf: (name: string) => string[] = () => [];
   readonly #socket = createSocket('udp4', (message, { port, address }) => {
     const { id, questions = [] } = decode(message);
@@ -28,7 +29,7 @@ export class TestDnsServer {
   }
 
   #answer({ type, name }: Question): Answer[] {
-    if (type === 'A' && this.names.has(name)) return [{ type, name, data: '127.0.0.1' }];
+    if (type === 'A' && this.names.has(name)) return [{ type, name, data: this.address }];
     if (type === 'TXT') return this.textsOf(name).map((data) => ({ type, name, data }));
     return [];
   }

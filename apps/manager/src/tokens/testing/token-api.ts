@@ -38,7 +38,13 @@ export class TokenApi {
   async start(publicApi: NodeConfig['publicApi'] = {}): Promise<this> {
     const apiSocket = join(this.#directory, 'agent.sock');
     await once(this.#agent.listen(apiSocket), 'listening');
-    const config = { nodeName: 'node-1', address: '10.9.0.1', clusterPort: 2377, apiSocket };
+    const config = {
+      nodeName: 'node-1',
+      address: '10.9.0.1',
+      clusterPort: 2377,
+      apiSocket,
+      managerSocket: join(this.#directory, 'manager.sock'),
+    };
     this.local = await openTestApi(await smallCluster(), undefined, {
       config: { ...config, publicApi: { address: '127.0.0.1', port: 0, ...publicApi } } as NodeConfig,
       clock: { nowMs: () => Date.now() + this.clockAheadMs },
