@@ -4,6 +4,7 @@ import type { TrafficEncryption } from '#libs/model';
 import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
 import { waitFor } from '../dev/engine-client.js';
+import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
 import { callNode, sshArgumentsOf, type Machine } from './machine.js';
 import type { Step } from './step.js';
@@ -75,15 +76,11 @@ interface Task {
 
 export async function carryOut(step: Step, reach: Reach): Promise<void> {
   switch (step.do) {
-    case 'install':
-      await reach
-        .machine(step.host)
-        .run(
-          installation,
-          [step.file === undefined ? step.version : ''],
-          step.file === undefined ? '' : readFileOf(step.file),
-        );
-      return;
+    case 'install': {
+      const machine = reach.machine(step.host);
+      const [version, content] = step.file === undefined ? [step.version, ''] : ['', readFileOf(step.file)];
+      return whenAptIsFree(machine, () => machine.run(installation, [version], content));
+    }
     case 'open-ports':
       await reach.machine(step.host).run(opening, [step.firewall, ...step.ports]);
       return;
@@ -120,8 +117,10 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
     case 'close-ports':
       await reach.machine(step.host).run(closing);
       return;
-    case 'uninstall':
-      await reach.machine(step.host).run(removal, [step.withState ? 'purge' : 'remove']);
+    case 'uninstall': {
+      const machine = reach.machine(step.host);
+      await whenAptIsFree(machine, () => machine.run(removal, [step.withState ? 'purge' : 'remove']));
+    }
   }
 }
 
