@@ -15,6 +15,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bundledPackages } from './components.mjs';
+import { writeNotices } from './notices.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -28,6 +30,7 @@ export function makeClientPackage(output) {
     for (const name of ['enxame.js', 'enxame.js.map', 'build.json'])
       copyFileSync(join(root, 'dist/programs', name), join(files, name));
     copyFileSync(join(root, 'LICENSE'), join(files, 'LICENSE'));
+    writeNotices(files, { name: 'enxame-client', version }, bundledPackages(root, { clientOnly: true }));
     const description = 'The enxame command, for managing Enxame clusters from another machine';
     const manifest = { name: 'enxame-client', version, description, license, engines, type: 'module' };
     writeFileSync(join(files, 'package.json'), JSON.stringify({ ...manifest, bin: { enxame: 'enxame.js' } }));

@@ -1,10 +1,12 @@
 /** Files of a package, laid out as on the machine. */
-import { chmodSync, copyFileSync, cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { bundledPackages, dockerCliComponent, haproxyComponents, nativeLibraries } from './components.mjs';
 import { haproxyNotices } from './haproxy-build.mjs';
 import { programs } from './native-programs.mjs';
+import { writeNotices } from './notices.mjs';
 import { run } from './run.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
@@ -22,7 +24,8 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, dem
     mkdirSync(dirname(join(files, to)), { recursive: true });
     writeFileSync(join(files, to), content, { mode: 0o644 });
   };
-  put(join(node, 'bin/node'), `${home}/bin/node`, 0o755);
+  for (const path of readdirSync(node.files, { recursive: true, encoding: 'utf8' }))
+    if (path.includes('/')) put(join(node.files, path), `${home}/${path}`, path === 'bin/node' ? 0o755 : 0o644);
   put(join(dockerCli, 'usr/bin/docker'), `${home}/bin/docker`, 0o755);
   put(join(haproxy, 'haproxy'), `${home}/bin/haproxy`, 0o755);
   put(join(here, 'docker-setup'), `${home}/bin/docker-setup`, 0o755);
@@ -30,7 +33,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, dem
   write(`${home}/package.json`, `${JSON.stringify(manifest, null, 2)}\n`);
   cpSync(join(root, 'dist/programs'), join(files, home, 'dist/programs'), {
     recursive: true,
-    filter: (path) => !path.endsWith('/inputs.json'),
+    filter: (path) => !/\/(inputs|packages)\.json$/.test(path),
   });
   cpSync(demo, join(files, home, 'build/demo'), { recursive: true });
   for (const [library, names] of Object.entries(programs)) {
@@ -46,8 +49,15 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, dem
   put(join(here, 'enxame.service'), 'usr/lib/systemd/system/enxame.service');
   put(join(here, 'network/networkmanager.conf'), 'usr/lib/NetworkManager/conf.d/10-enxame.conf');
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');
-  put(join(node, 'LICENSE'), 'usr/share/doc/enxame/copyright.node');
-  put(join(dockerCli, 'usr/share/doc/docker-cli/copyright'), 'usr/share/doc/enxame/copyright.docker-cli');
+  // Next to the programs, because minimal systems do not install /usr/share/doc.
+  writeNotices(join(files, home), { name: 'enxame', version }, [
+    ...node.components,
+    ...haproxyComponents(haproxy),
+    dockerCliComponent(dockerCli),
+    ...nativeLibraries(),
+    ...bundledPackages(root),
+  ]);
+  symlinkSync('../../../lib/enxame/NOTICES', join(files, 'usr/share/doc/enxame/NOTICES'));
   for (const name of haproxyNotices) put(join(haproxy, name), `usr/share/doc/enxame/haproxy/${name}`);
   write(
     'usr/share/doc/enxame/haproxy/README',

@@ -2,10 +2,12 @@
  * `prepare` in package.json: npm runs it for `npm pack`, and for `npm install git+...`, whose clone has no build. Its environment
  * tells these from a plain `npm install` in the project and from `npx enxame` there, for which nothing is built.
  */
-import { copyFileSync, cpSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bundledPackages, haproxyComponents, nativeLibraries } from './components.mjs';
 import { buildHaproxy } from './haproxy-build.mjs';
+import { writeNotices } from './notices.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -42,14 +44,20 @@ function build() {
       mode: 0o755,
     },
   );
+  // Only dpkg can describe the C libraries. Elsewhere the package is built for the machine's own use.
+  const components = [...bundledPackages(root), ...(existsSync('/var/lib/dpkg') ? nativeLibraries() : [])];
   try {
-    cpSync(buildHaproxy(), join(root, 'dist/package/haproxy'), { recursive: true });
+    const haproxy = buildHaproxy();
+    components.push(...haproxyComponents(haproxy));
+    cpSync(haproxy, join(root, 'dist/package/haproxy'), { recursive: true });
   } catch (error) {
     // Everything else works without it, also on machines without apt.
     console.error(
       `Warning: cannot build HAProxy, so this package has no HTTP gateway. It needs: apt install debian-archive-keyring patch xz-utils\n${error.message}`,
     );
   }
+  const { name, version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  writeNotices(join(root, 'dist/package'), { name, version }, components);
 }
 
 // `npx enxame` in a clone links the project into npm's cache: there it is built, and its commands are found.

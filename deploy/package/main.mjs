@@ -39,7 +39,7 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   run(process.execPath, [join(root, 'deploy/demo/build-image.mjs'), demo], {
     env: { ...process.env, CC: `${architecture.triplet}-gcc`, DEMO_ARCH: name },
   });
-  const node = provideNode(join(output, 'node'), architecture);
+  const node = provideNode(architecture);
   const dockerCli = provideDockerCli(join(output, 'docker-cli'), architecture);
   const haproxy = buildHaproxy(architecture);
   // The GPL requires that this is published wherever the package is.
@@ -47,6 +47,7 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   const files = join(folder, 'files');
   rmSync(files, { recursive: true, force: true });
   layOutFiles({ root, files, native: join(folder, 'native'), node, dockerCli, haproxy, demo, version });
+  copyFileSync(join(files, 'usr/lib/enxame/sbom.cdx.json'), join(output, `enxame_${version}_${name}.cdx.json`));
   const parts = { files, output, version, architecture: name, builtAtSeconds };
   for (const make of makers) {
     const file = make(parts);

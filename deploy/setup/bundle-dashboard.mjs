@@ -2,6 +2,8 @@
 import { build } from 'esbuild';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { npmComponent, packagesOf } from '../package/components.mjs';
+import { noticesOf } from '../package/notices.mjs';
 import { isNewerThanInputs } from './bundle-programs.mjs';
 
 const source = 'apps/dashboard/src';
@@ -37,18 +39,12 @@ export async function bundleDashboard(root) {
   );
   writeFileSync(join(folder, 'index.html'), page);
   const inputs = Object.keys(metafile.inputs);
-  writeFileSync(join(folder, 'assets/licenses.txt'), licensesOf(root, inputs));
+  const packages = packagesOf(inputs);
+  writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));
+  // Every browser gets a copy of these packages, so their notices are served too.
+  const components = packages.map((directory) => npmComponent(join(root, directory)));
+  writeFileSync(join(folder, 'assets/licenses.txt'), noticesOf(components));
   const own = inputs.filter((input) => !input.includes('node_modules/'));
   const others = [`${source}/index.html`, 'package-lock.json', 'deploy/setup/bundle-dashboard.mjs'];
   writeFileSync(inputsFile, JSON.stringify([...own, ...others]));
-}
-
-/** The licenses of the bundled packages and the font require their text to go with every copy. */
-function licensesOf(root, inputs) {
-  const packages = new Set(
-    inputs.flatMap((input) => /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(input)?.[1] ?? []),
-  );
-  return [...packages]
-    .map((name) => `${name}\n\n${readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8')}`)
-    .join('\n\n');
 }

@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { packagesOf } from '../package/components.mjs';
 
 /** Entry points by bundle name. The bundles find each other in dist/programs. */
 const programs = {
@@ -122,6 +123,10 @@ export async function bundlePrograms(root) {
     },
     define: { bundleHash: JSON.stringify(bundleHash) },
   });
+  const packages = [small, manager, modules]
+    .flatMap(({ metafile }) => Object.entries(metafile.outputs))
+    .map(([bundle, { inputs }]) => [basename(bundle), packagesOf(Object.keys(inputs))]);
+  writeFileSync(join(folder, 'packages.json'), JSON.stringify(Object.fromEntries(packages)));
   const inputs = [small, manager, modules].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^empty:/.test(input));
   writeFileSync(

@@ -32,7 +32,7 @@ import {
   benchTools,
   browserPackage,
   debianKeyring,
-  haproxyBuildPackages,
+  bundledProgramPackages,
   packagingPackages,
   runtimePackages,
   slowTestTools,
@@ -53,7 +53,7 @@ const forQuickTests = forTests || process.argv.includes('--for-quick-tests');
 const packages = [
   ...runtimePackages,
   ...(inPath('apt-get') ? [debianKeyring] : []),
-  ...(forTests || forPackage ? haproxyBuildPackages : []),
+  ...(forTests || forPackage ? bundledProgramPackages : []),
   ...(forQuickTests ? testPackages : []),
   ...(forTests ? [browserPackage] : []),
   ...(forBench ? benchPackages : []),

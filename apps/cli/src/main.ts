@@ -5,9 +5,14 @@ import { sourcePositions } from '#libs/log';
 import { isEnxameError } from '#libs/model';
 import { program } from './program.js';
 import { UserError } from './user-error.js';
+import { verboseVersion } from './version.js';
+
+// Not an option of the program, which would take --verbose away from its commands.
+const wantsVersions = /^--verbose (--version|-v)$/.test(process.argv.slice(2).sort().join(' '));
 
 try {
-  await program.parseAsync();
+  if (wantsVersions) console.log(verboseVersion());
+  else await program.parseAsync();
 } catch (error) {
   if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
     console.error(`enxame: ${error.message}`);

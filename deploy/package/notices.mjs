@@ -1,0 +1,33 @@
+/** The licence notices and the software bill of materials (SBOM) of a package. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** Debian's notices refer to these texts, which a machine that installs the tarball may not have. */
+const commonLicense = /\/usr\/share\/common-licenses\/(?:Apache-2\.0|L?GPL-[23](?:\.1)?)/g;
+
+export function noticesOf(components) {
+  const notices = components.map(({ name, version, license, notice }) => `${name} ${version} (${license})\n\n${notice.trim()}`);
+  const referenced = [...new Set(notices.join('\n').match(commonLicense))];
+  const texts = referenced.map((file) => `${file}\n\n${readFileSync(file, 'utf8')}`);
+  return `${[...notices, ...texts].join(`\n\n${'='.repeat(80)}\n`)}\n`;
+}
+
+/** Writes NOTICES and sbom.cdx.json (CycloneDX 1.5). The SBOM has no time or serial number, so that builds are reproducible. */
+export function writeNotices(directory, product, components) {
+  const distinct = [...new Map(components.map((component) => [component.purl, component])).values()];
+  const sbom = {
+    bomFormat: 'CycloneDX',
+    specVersion: '1.5',
+    version: 1,
+    metadata: { component: { type: 'application', ...product } },
+    components: distinct.map(({ name, version, license, purl }) => ({
+      type: ['nodejs', 'haproxy', 'docker-cli'].includes(name) ? 'application' : 'library',
+      name,
+      version,
+      purl,
+      licenses: [{ expression: license }],
+    })),
+  };
+  writeFileSync(join(directory, 'sbom.cdx.json'), `${JSON.stringify(sbom, null, 1)}\n`, { mode: 0o644 });
+  writeFileSync(join(directory, 'NOTICES'), noticesOf(distinct), { mode: 0o644 });
+}

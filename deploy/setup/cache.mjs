@@ -1,0 +1,25 @@
+/** ~/.cache/enxame: results that take minutes to build or download, shared by all clones of a user. */
+import { createHash } from 'node:crypto';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'enxame');
+
+/** Returns the directory for these inputs. If there is none yet, `fill` writes its contents. */
+export function cachedDirectory(name, inputs, fill) {
+  const hash = createHash('sha256').update(JSON.stringify(inputs)).digest('hex').slice(0, 12);
+  const result = join(cache, `${name}-${hash}`);
+  if (existsSync(result)) return result;
+  mkdirSync(cache, { recursive: true });
+  const unfinished = mkdtempSync(join(cache, 'unfinished-'));
+  try {
+    chmodSync(unfinished, 0o755);
+    fill(unfinished);
+    // Another clone may have finished first.
+    if (!existsSync(result)) renameSync(unfinished, result);
+    return result;
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+}
