@@ -10,6 +10,12 @@ import type { Entry, MemberId, Message } from './types.js';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
+/**
+ * A probe is sent again after every heartbeat, and heartbeats overtake entries. With large entries, the copies would fill the
+ * link faster than it drains, so such a probe goes without its entries.
+ */
+const probeBytesMax = 64 * 1024;
+
 /** Writes own-term entries to the log and sends them; the disk here and those of the others work at the same time. */
 export function appendAsLeader(state: CoreState, leadership: Leadership, entries: readonly Entry[]): void {
   for (const { index, data } of entries) leadership.uncommitted.add(index, data.length);
@@ -36,14 +42,15 @@ function sendAppend(state: CoreState, peer: MemberId, progress: Progress): boole
     sendSnapshot(state, peer, progress);
     return true;
   }
-  const entries =
+  const waiting =
     progress.state === 'replicate' && progress.inflights.isFull
       ? []
       : log.slice(progress.next, log.lastIndex, config.appendBytesMax, config.appendEntriesMax);
-  if (entries === undefined) {
+  if (waiting === undefined) {
     load(state, peer, progress.next);
     return false;
   }
+  const entries = progress.state === 'probe' && bytesOf(waiting) > probeBytesMax ? [] : waiting;
   const last = prevIndex + entries.length;
   state.sendNow(peer, { kind: 'append-request', term, prevIndex, prevTerm, entries, commit });
   progress.sent(entries.length, bytesOf(entries), Math.min(commit, last));

@@ -47,6 +47,42 @@ describe('raft: nodes of a group', function () {
       await same('after six proposals');
     });
 
+    describe('that are large, while acknowledgements are slow', () => {
+      const large = 'x'.repeat(512 * 1024);
+
+      /** Holds back acknowledgements for 50 ticks, and returns how many large entries one follower was sent meanwhile. */
+      async function copiesSent(begin: () => Promise<unknown>, to: string): Promise<number> {
+        let copies = 0;
+        group.network.passes = (_from, receiver, message) => {
+          if (receiver === to && message.kind === 'append-request')
+            copies += message.entries.filter(({ data }) => data.length > large.length).length;
+          return message.kind !== 'append-response';
+        };
+        const proposed = begin();
+        await group.pass(50);
+        group.network.passes = () => true;
+        await group.until(() => group.get(to).ledger.lines.includes(large), 'it is applied');
+        await proposed;
+        return copies;
+      }
+
+      it('enter the log once, although their member sends them again', async () => {
+        await group.bootstrap('a', 'b', 'c');
+        const follower = await group.follower();
+        await propose(follower, 'first');
+        expect(await copiesSent(() => propose(follower, large), follower.id)).to.equal(1);
+      });
+
+      it('are not repeated in the probes of a new leader', async () => {
+        group.network.passes = (_from, _to, { kind }) => kind !== 'append-response';
+        await group.bootstrap('a', 'b', 'c');
+        const findLeader = () => [...group.members.values()].find(({ node }) => node.status().role === 'leader');
+        await group.until(() => findLeader() !== undefined, 'an election');
+        const leader = findLeader()!;
+        expect(await copiesSent(() => propose(leader, large), leader.id === 'a' ? 'b' : 'a')).to.equal(0);
+      });
+    });
+
     it('are applied once though messages are lost and doubled', async () => {
       await group.bootstrap('a', 'b', 'c');
       await group.leader();

@@ -45,8 +45,8 @@ describe('raft: a group over gRPC', function () {
         transport: peer.transport,
         clock: systemClock,
         random: Math.random,
-        // Three members share one thread. On a busy machine, repeated copies of a large proposal would starve their heartbeats.
-        limits: { proposalRetryTicks: 100, proposalTimeoutTicks: 1_000, ...limits },
+        // Three members share one thread, which makes a large proposal slow on a busy machine.
+        limits: { proposalTimeoutTicks: 1_000, ...limits },
       });
       members.set(id, { node, ledger, peer });
       await node.start();

@@ -37,6 +37,11 @@ export interface ProposerDependencies {
 
 /** Sequences that the session table must tell apart, for each proposal that may be pending. */
 const windowFactor = 8;
+/** A large proposal gets one more tick for each of these, because it takes longer to arrive. */
+const transferBytesPerTick = 256 * 1024;
+
+const transferTicks = ({ entry }: Pending): number => Math.floor(entry.length / transferBytesPerTick);
+const keyOf = ({ session, bornAt, sequence }: SessionHeader): string => `${session} ${bornAt} ${sequence}`;
 
 export class Proposer {
   /** By sequence, which only grows: the oldest first. */
@@ -50,7 +55,9 @@ export class Proposer {
   #leader: MemberId | 'self' | undefined;
   #tickCount = 0;
   /** Proposals of other members that the core has not placed yet, by the negative number they were given. */
-  readonly #foreign = new Map<number, { from: MemberId; sequence: number }>();
+  readonly #foreign = new Map<number, { from: MemberId; header: SessionHeader }>();
+  /** Forwarded proposals that this leader has in its log and has not applied yet. Further copies would only delay them. */
+  readonly #inLog = new Set<string>();
   #nextForeign = -1;
   readonly #dependencies: ProposerDependencies;
 
@@ -131,7 +138,7 @@ export class Proposer {
       const pending = this.#pending.get(sequence);
       if (pending === undefined) continue;
       pending.attempts++;
-      pending.retryAtTick = leader === 'self' ? Number.POSITIVE_INFINITY : this.#retryTick(pending.attempts);
+      pending.retryAtTick = leader === 'self' ? Number.POSITIVE_INFINITY : this.#retryTick(pending.attempts) + transferTicks(pending);
       proposals.push({ ref: sequence, data: pending.entry });
     }
     if (proposals.length === 0) return;
@@ -162,6 +169,7 @@ export class Proposer {
     if (leader === this.#leader) return;
     this.#leader = leader;
     this.#foreign.clear();
+    this.#inLog.clear();
     this.#handOn([...this.#pending.keys()]);
   }
 
@@ -185,6 +193,7 @@ export class Proposer {
 
   /** An entry with this header was applied here. */
   applied(header: SessionHeader, verdict: Verdict, outcome: ProposalResult): void {
+    if (this.#inLog.size > 0) this.#inLog.delete(keyOf(header));
     const session = this.#session;
     if (header.session !== session?.session || header.bornAt !== session.bornAt) return;
     if (verdict === 'expired') {
@@ -223,7 +232,10 @@ export class Proposer {
   }
 
   placed(ref: number): void {
-    if (ref < 0) this.#foreign.delete(ref);
+    const origin = this.#foreign.get(ref);
+    if (origin === undefined) return;
+    this.#foreign.delete(ref);
+    this.#inLog.add(keyOf(origin.header));
   }
 
   refused(ref: number, reason: Refusal): void {
@@ -248,9 +260,9 @@ export class Proposer {
     const proposals: { ref: number; data: Uint8Array }[] = [];
     for (const data of entries) {
       const header = unwrapProposal(data)?.header;
-      if (header === undefined) continue;
+      if (header === undefined || this.#inLog.has(keyOf(header))) continue;
       const ref = this.#nextForeign--;
-      this.#foreign.set(ref, { from, sequence: header.sequence });
+      this.#foreign.set(ref, { from, header });
       proposals.push({ ref, data });
     }
     this.#dependencies.step({ kind: 'propose', proposals });
@@ -261,14 +273,14 @@ export class Proposer {
     if (origin === undefined) return;
     this.#foreign.delete(ref);
     const reason = refusal === 'uncommitted-full' ? 'overloaded' : 'not-leader';
-    this.#dependencies.send(origin.from, { kind: 'forward-refused', sequences: [origin.sequence], reason });
+    this.#dependencies.send(origin.from, { kind: 'forward-refused', sequences: [origin.header.sequence], reason });
   }
 
   forwardRefused(sequences: readonly number[]): void {
     // An earlier copy may be on its way all the same: only asking again is safe.
     for (const sequence of sequences) {
       const pending = this.#pending.get(sequence);
-      if (pending !== undefined) pending.retryAtTick = this.#tickCount + 1;
+      if (pending !== undefined) pending.retryAtTick = this.#tickCount + 1 + transferTicks(pending);
     }
   }
 
