@@ -25,8 +25,7 @@ const requests: Record<string, Large> = {
     starts: false,
   },
   'the UDP ports of a TURN server': {
-    // Below the ephemeral ports, which any other process on this machine may be using.
-    body: { HostConfig: { PortBindings: ports('udp', 19_000, 13_000) } },
+    body: { HostConfig: { PortBindings: ports('udp', 49_152, 16_383) } },
     starts: true,
   },
   'ports of any number': {
@@ -51,23 +50,25 @@ const ticksPerSecond = 100;
 
 describe('requests for thousands of things', function () {
   this.timeout(180_000);
-  const cluster = new TestCluster('e2e-large', 0);
+  const cluster = new TestCluster('e2e-large', 1);
+  // The first node shares this machine's network, where any process may hold a port.
+  const worker = 2;
   before(async () => {
     await cluster.up();
-    await loadBusybox(cluster);
+    await loadBusybox(cluster, worker);
   });
   after(() => cluster.end());
 
   /** Of the agent, user and system: columns 14 and 15 of its stat file, whose second may hold spaces. */
-  const cpuSeconds = (): number => {
-    const columns = readFileSync(`/proc/${cluster.agentPid(1)}/stat`, 'utf8')
+  const cpuSeconds = (node: number): number => {
+    const columns = readFileSync(`/proc/${cluster.agentPid(node)}/stat`, 'utf8')
       .replace(/^.*\) /, '')
       .split(' ');
     return (Number(columns[11]) + Number(columns[12])) / ticksPerSecond;
   };
 
   async function expectStatus(status: number, method: string, path: string, body?: object): Promise<void> {
-    const answer = await cluster.ask<{ message?: string } | undefined>(1, method, path, {
+    const answer = await cluster.ask<{ message?: string } | undefined>(worker, method, path, {
       body,
       waitMs: 120_000,
     });
@@ -76,7 +77,7 @@ describe('requests for thousands of things', function () {
 
   for (const [what, { body, starts }] of Object.entries(requests)) {
     it(`take seconds of a processor: ${what}`, async () => {
-      const before = cpuSeconds();
+      const before = cpuSeconds(worker);
       const program = { Image: busyboxImage, Cmd: ['sleep', '999'] };
       await expectStatus(201, 'POST', '/containers/create?name=large', { ...program, ...body });
       try {
@@ -86,7 +87,7 @@ describe('requests for thousands of things', function () {
       } finally {
         await expectStatus(204, 'DELETE', '/containers/large?force=1');
       }
-      expect(cpuSeconds() - before).to.be.lessThan(cpuSecondsMax);
+      expect(cpuSeconds(worker) - before).to.be.lessThan(cpuSecondsMax);
     });
   }
 
@@ -99,10 +100,10 @@ describe('requests for thousands of things', function () {
         Ports: Array.from({ length: 5_000 }, (_, i) => ({ TargetPort: i + 1, PublishedPort: i + 10_000 })),
       },
     };
-    const before = cpuSeconds();
+    const before = cpuSeconds(1);
     expect((await cluster.ask(1, 'POST', '/services/create', { body: service })).status).to.equal(201);
     expect((await cluster.ask(1, 'GET', '/services/large')).status).to.equal(200);
     expect((await cluster.ask(1, 'DELETE', '/services/large')).status).to.equal(200);
-    expect(cpuSeconds() - before).to.be.lessThan(cpuSecondsMax);
+    expect(cpuSeconds(1) - before).to.be.lessThan(cpuSecondsMax);
   });
 });
