@@ -46,7 +46,7 @@ describe('docker swarm and docker node', function () {
     for (const node of on) {
       await eventually(`${expected.join(', ')} on node ${node}`, 20_000, async () => {
         const now = await shown(node);
-        expect(now).to.deep.equal([...expected].sort());
+        if (now.join() !== [...expected].sort().join()) throw new Error(now.join(', '));
         return true;
       });
     }
@@ -338,7 +338,7 @@ describe('docker swarm and docker node', function () {
       return now.includes('node-1') && now.some((line) => line.endsWith('Leader'));
     });
     await eventually('node-1 is told that it is a worker', 20_000, async () =>
-      (await words(first, 'node', 'ls')).includes("Worker nodes can't be used"),
+      (await cluster.tryDocker(['node', 'ls'], { node: first })).stderr.includes("Worker nodes can't be used"),
     );
     await cluster.docker(['node', 'promote', 'node-1'], { node: second });
     await cluster.allReachable([first, second, third], 4);

@@ -43,7 +43,7 @@ describe('telemetry in Redis', function () {
 
   async function stats(query: string, node = 1): Promise<Stats[]> {
     const { status, body } = await cluster.ask<{ items: Stats[] }>(node, 'GET', `/enxame/v1/stats?${query}`);
-    expect(status, JSON.stringify(body)).to.equal(200);
+    if (status !== 200) throw new Error(`status ${status}: ${JSON.stringify(body)}`);
     return body.items;
   }
 

@@ -1,4 +1,5 @@
 /** A real cluster for a test: started through the product's own command, driven by the stock docker CLI. */
+import { eventually } from '#libs/concurrency/testing';
 import { execFile, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { get, request } from 'node:http';
@@ -6,6 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
+
+export { eventually };
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 export const enxameMain = join(root, 'dist/programs/enxame.js');
@@ -49,28 +52,6 @@ export function enxame(...args: string[]): Promise<CommandResult> {
 
 function enxameOf(program: string, ...args: string[]): Promise<CommandResult> {
   return run(process.execPath, [program, ...args], { timeoutMs: 100_000 });
-}
-
-/** Polls until the probe returns something; the error says what the last try saw. */
-export async function eventually<T>(
-  what: string,
-  timeoutMs: number,
-  probe: () => Promise<T | undefined | false>,
-): Promise<T> {
-  const deadline = performance.now() + timeoutMs;
-  let last: unknown = 'nothing yet';
-  for (;;) {
-    try {
-      const value = await probe();
-      if (value !== undefined && value !== false) return value as T;
-      last = value;
-    } catch (error) {
-      last = error instanceof Error ? error.message : error;
-    }
-    if (performance.now() > deadline)
-      throw new Error(`${what}: not within ${timeoutMs} ms (last: ${String(last)})`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
 }
 
 export class TestCluster {

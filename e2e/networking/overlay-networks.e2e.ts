@@ -13,6 +13,9 @@ describe('docker run on overlay networks', function () {
   };
   const sleeper = [busyboxImage, 'sleep', '9999'];
   const ping = (name: string): string[] => ['ping', '-c', '1', '-W', '10', name];
+  /** Other nodes learn of a container shortly after its start, and a single ping is never sent again. */
+  const reaches = (node: number, from: string, ...target: string[]): Promise<string> =>
+    eventually(`an answer from ${target.at(-1)}`, 10_000, () => on(node, 'exec', from, 'ping', '-c', '1', '-W', '2', ...target));
   const read = (name: string): string[] => [
     'timeout',
     '10',
@@ -38,8 +41,8 @@ describe('docker run on overlay networks', function () {
     await on(1, 'service', 'create', '-d', '--name', 'web', '--network', 'shared', 'enxame/demo:1');
     await on(2, 'run', '-d', '--name', 'two', '--network', 'shared', '--network-alias', 'second', ...sleeper);
     await on(1, 'run', '-d', '--name', 'one', '--network', 'shared', ...sleeper);
-    for (const name of ['two', 'second']) await on(1, 'exec', 'one', ...ping(name));
-    await on(2, 'exec', 'two', ...ping('one'));
+    for (const name of ['two', 'second']) await reaches(1, 'one', name);
+    await reaches(2, 'two', 'one');
     for (const [node, name] of [
       [1, 'one'],
       [2, 'two'],
@@ -86,8 +89,8 @@ describe('docker run on overlay networks', function () {
     await on(2, 'run', '-d', '--name', 'six-2', '--network', 'six', '--ip6', 'fd00:77::99', ...sleeper);
     const own = '{{.NetworkSettings.Networks.six.GlobalIPv6Address}}';
     expect(await on(2, 'inspect', 'six-2', '--format', own)).to.equal('fd00:77::99');
-    await on(1, 'exec', 'six-1', 'ping', '-6', '-c', '1', '-W', '10', 'six-2');
-    await on(2, 'exec', 'six-2', 'ping', '-6', '-c', '1', '-W', '10', 'six-1');
+    await reaches(1, 'six-1', '-6', 'six-2');
+    await reaches(2, 'six-2', '-6', 'six-1');
     await cluster.allRunning('both', 2);
     const format = '{{(index .Endpoint.VirtualIPs 1).Addr}}';
     const [virtual = ''] = (await on(1, 'service', 'inspect', 'both', '--format', format)).split('/');
@@ -136,8 +139,8 @@ describe('docker run on overlay networks', function () {
       '{{.NetworkSettings.Networks.wide.IPAddress}} {{.NetworkSettings.Networks.wide.GlobalIPv6Address}}';
     const last = await on(2, 'inspect', 'wide-2', '--format', format);
     for (const address of last.split(' ')) {
-      await on(1, 'exec', 'wide-0', ...ping(address));
-      await on(2, 'exec', 'wide-1', ...ping(address));
+      await reaches(1, 'wide-0', address);
+      await reaches(2, 'wide-1', address);
     }
     for (const [index, node] of places.entries()) await on(node, 'rm', '-f', `wide-${index}`);
     await on(1, 'network', 'rm', 'wide');
@@ -191,7 +194,7 @@ describe('docker run on overlay networks', function () {
       '/srv',
     );
     await on(2, 'network', 'connect', '--alias', 'guest', 'shared', 'walker');
-    await on(1, 'exec', 'one', ...ping('guest'));
+    await reaches(1, 'one', 'guest');
     await on(2, 'network', 'disconnect', 'bridge', 'walker');
     const before = await addressOf(2, 'walker');
     await on(2, 'restart', '-t', '0', 'walker');
@@ -210,11 +213,11 @@ describe('docker run on overlay networks', function () {
     const [subnet = ''] = (await on(1, 'network', 'inspect', 'shared', '--format', format)).split('.0.0/');
     const address = `${subnet}.77.7`;
     await on(2, 'run', '-d', '--name', 'brief', '--network', 'shared', '--ip', address, ...sleeper);
-    await on(1, 'exec', 'one', ...ping(address));
+    await reaches(1, 'one', address);
     const container = Number(await on(2, 'inspect', 'brief', '--format', '{{.State.Pid}}'));
     process.kill(cluster.agentPid(2), 'SIGKILL');
     process.kill(container, 'SIGKILL');
-    await on(1, 'exec', 'one', ...ping('two'));
+    await reaches(1, 'one', 'two');
     const taker = ['run', '--rm', '--network', 'shared', '--ip', address, busyboxImage, 'ip', 'addr'];
     const shown = await eventually('the address is free', 30_000, async () => {
       const { code, stdout } = await cluster.tryDocker(taker);

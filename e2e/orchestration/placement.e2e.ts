@@ -82,10 +82,7 @@ describe('placement and scheduled services', function () {
     for (const [kind, , shown] of cases) {
       await eventually(`the cause ${kind}`, waitMs, async () => {
         const { causes } = await get<{ causes: { kind: string }[] }>(`services/${kind}/why`);
-        expect(
-          causes.map((cause) => cause.kind),
-          JSON.stringify(causes),
-        ).to.deep.equal([kind]);
+        if (causes.map((cause) => cause.kind).join() !== kind) throw new Error(JSON.stringify(causes));
         return true;
       });
       const { code, stdout } = await enxame('why', kind);

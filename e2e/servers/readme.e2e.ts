@@ -73,7 +73,7 @@ describe('the commands of the README', function () {
 
   async function sh(script: string, prefix: string[] = []): Promise<string> {
     const { code, stdout, stderr } = await trySh(script, prefix);
-    expect(code, `${script}\n${stdout}${stderr}`).to.equal(0);
+    if (code !== 0) throw new Error(`${script} exited with code ${code}\n${stdout}${stderr}`);
     return stdout;
   }
 

@@ -1,9 +1,10 @@
 /** What the two ends of a session refuse to believe of each other, over real gRPC and mutual TLS on loopback. */
+import { eventually } from '#libs/concurrency/testing';
 import type { ClusterEvent, NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
 import type { SessionClientOptions } from '../../apps/agent/src/session/session-options.js';
-import { LiveCluster, until } from './live-cluster.js';
+import {LiveCluster } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
 describe('claims in a session', function () {
@@ -24,7 +25,7 @@ describe('claims in a session', function () {
   async function ready(...args: Parameters<typeof join>) {
     const joined = await join(...args);
     joined.agent.client.start();
-    await until('ready', () => joined.agent.set.generation > 0 && statusOf(joined.id)?.state === 'ready');
+    await eventually('ready', () => joined.agent.set.generation > 0 && statusOf(joined.id)?.state === 'ready');
     return joined;
   }
 
@@ -51,7 +52,7 @@ describe('claims in a session', function () {
       const { agent, id } = await join('wrong', '10.9.9.2', claims);
       const before = statusOf(id);
       agent.client.start();
-      await until('a verdict', () => agent.client.refusal !== undefined || agent.client.connected);
+      await eventually('a verdict', () => agent.client.refusal !== undefined || agent.client.connected);
       expect(agent.client.refusal?.message).to.contain(words);
       expect({ ...statusOf(id), message: '' }).to.deep.equal({ ...before, message: '' });
     });
@@ -100,7 +101,7 @@ describe('claims in a session', function () {
       };
       agent.client.publishEvent(event as ClusterEvent);
     }
-    await until('the last event', () => cluster.events.at(-1)?.Type === 'container');
+    await eventually('the last event', () => cluster.events.at(-1)?.Type === 'container');
     expect(cluster.events).to.have.length(1);
   });
 
@@ -109,18 +110,18 @@ describe('claims in a session', function () {
     const { nodeId } = cluster.managers[0]!.identity();
     agent.managers.replaceRoster({ managerIds: [], demotedAtMs: { [nodeId]: Date.now() } });
     agent.client.start();
-    await until('refused', () => agent.logged.some((line) => line.includes('is no longer a manager')));
+    await eventually('refused', () => agent.logged.some((line) => line.includes('is no longer a manager')));
     expect([agent.client.connected, agent.told]).to.deep.equal([false, []]);
   });
 
   it('a node hears of a promotion before the new manager has joined the others', async () => {
     const [{ agent }, { id }] = [await join('worker'), await join('promoted')];
     agent.client.start();
-    await until('the first roster', () => agent.managers.roster.managerIds.length === 1);
+    await eventually('the first roster', () => agent.managers.roster.managerIds.length === 1);
     const { spec } = cluster.store.view().nodes.get(id)!;
     await cluster.store.propose([
       { op: 'patch', table: 'nodes', id, fields: { spec: { ...spec, Role: 'manager' } } },
     ]);
-    await until('the next roster', () => agent.managers.roster.managerIds.includes(id));
+    await eventually('the next roster', () => agent.managers.roster.managerIds.includes(id));
   });
 });

@@ -1,4 +1,5 @@
 /** Certificates from a time when the clock was ahead, over real gRPC and mutual TLS on loopback. TLS always has the right time. */
+import { eventually } from '#libs/concurrency/testing';
 import {
   createCertificateRequest,
   createRootCa,
@@ -9,7 +10,7 @@ import {
 } from '#libs/pki';
 import { expect } from 'chai';
 import { clockMessage } from '../../apps/agent/src/node/refusal-messages.js';
-import { LiveAgent, LiveCluster, until } from './live-cluster.js';
+import {LiveAgent, LiveCluster } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
 const dayMs = 24 * 3_600_000;
@@ -41,7 +42,7 @@ describe('a clock that was ahead', function () {
     await cluster.start();
     expect(managerIsValid()).to.equal(false);
     cluster.aheadMs = 0;
-    await until('the renewal', managerIsValid);
+    await eventually('the renewal', managerIsValid);
     await cluster.addAgent('worker');
   });
 
@@ -52,7 +53,7 @@ describe('a clock that was ahead', function () {
     const agent = new LiveAgent(options, early, cluster.port);
     cluster.agents.push(agent);
     agent.start();
-    await until('its session', () => agent.begun === 1);
+    await eventually('its session', () => agent.begun === 1);
     const renewed = readNodeIdentity(options.config.stateDir)!;
     expect([renewed.identity, isValid(renewed.certificatePem)]).to.deep.equal([early.identity, true]);
   });
@@ -78,10 +79,10 @@ describe('a clock that was ahead', function () {
     const { renewer } = await cluster.addAgent('worker');
     renewer.stop();
     cluster.aheadMs = 100 * dayMs;
-    await until('a certificate from the future', () => !managerIsValid());
+    await eventually('a certificate from the future', () => !managerIsValid());
     const { client } = new TestAgent(renewer.identity, cluster.port, '127.0.0.1');
     client.start();
-    await until('the refusal', () => client.refusal !== undefined).finally(() => client.stop());
+    await eventually('the refusal', () => client.refusal !== undefined).finally(() => client.stop());
     expect(clockMessage(renewer.identity, client.refusal, Date.now())).to.match(
       /^the manager's certificate is not yet valid by this machine's clock.*this node's clock says 2/,
     );
@@ -98,7 +99,7 @@ describe('a clock that was ahead', function () {
     const agent = new LiveAgent(options, identity, cluster.port);
     cluster.agents.push(agent);
     agent.start();
-    await until('two attempts', () => failures >= 2);
+    await eventually('two attempts', () => failures >= 2);
     expect(agent.renewals).to.equal(0);
     expect(clockMessage(identity, undefined, nowMs())).to.match(
       /^this node's certificate is not valid until .*, but this machine's current time is /,

@@ -1,4 +1,5 @@
 /** Certificates of running managers and agents: replaced under sessions that go on. */
+import { eventually } from '#libs/concurrency/testing';
 import type { Change, Cluster } from '#libs/model';
 import {
   caHashOf,
@@ -23,7 +24,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
 import { CertificateRenewer } from '../../apps/agent/src/node/certificate-renewer.js';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
-import { LiveCluster, until, type LiveAgent } from './live-cluster.js';
+import {LiveCluster, type LiveAgent } from './live-cluster.js';
 import {
   requestedRoot,
   storedSpec,
@@ -86,14 +87,14 @@ describe('certificates of a running cluster', function () {
   it('get another root, with every session unbroken; tokens name the new one', async () => {
     const before = cluster();
     await rotate();
-    await until('the end of the rotation', over);
-    await until('the trust of all', () => allAsWanted(agents()));
+    await eventually('the end of the rotation', over);
+    await eventually('the trust of all', () => allAsWanted(agents()));
     unbroken(agents());
     expect(cluster().rootCa.certificatePem).to.not.equal(before.rootCa.certificatePem);
     const { caHash } = parseJoinToken(cluster().joinTokens.worker);
     expect(caHash).to.equal(caHashOf(cluster().rootCa.certificatePem));
     expect(cluster().joinTokens.worker).to.not.equal(before.joinTokens.worker);
-    await until('all say so', () =>
+    await eventually('all say so', () =>
       [...live.store.view().nodes.all()].every(
         ({ tls }) => tls?.trustRootPem === cluster().rootCa.certificatePem,
       ),
@@ -107,9 +108,9 @@ describe('certificates of a running cluster', function () {
   it('wait for a node that is down, over a change of leader, and take it in when it comes back', async () => {
     worker.stop();
     await rotate();
-    await until('the others have theirs', () => allAsWanted([first, second]));
+    await eventually('the others have theirs', () => allAsWanted([first, second]));
     await live.lead();
-    await until('the others are back', () => first.begun === 2 && second.begun === 2);
+    await eventually('the others are back', () => first.begun === 2 && second.begun === 2);
     expect(over()).to.equal(false);
     // Whoever joins meanwhile does so by the old token, and trusts the old root.
     const late = await live.addAgent('late');
@@ -117,83 +118,83 @@ describe('certificates of a running cluster', function () {
     expect(over()).to.equal(false);
     const again = await live.addAgent('worker');
     expect(again.id).to.equal(worker.id);
-    await until('the end of the rotation', over);
-    await until('the trust of all', () => allAsWanted([first, second, late, again]));
+    await eventually('the end of the rotation', over);
+    await eventually('the trust of all', () => allAsWanted([first, second, late, again]));
   });
 
   it('are known to a new leader, which registers nodes while they get theirs', async () => {
     const release = live.holdSessions();
     live.waiting = 0;
     await live.lead();
-    await until('all nodes come back', () => live.waiting === live.agents.length);
+    await eventually('all nodes come back', () => live.waiting === live.agents.length);
     await rotate();
     const wanted = wantedTls(cluster());
     const isRenewed = ({ renewer }: LiveAgent): boolean => hasIssuer(heldTls(renewer.identity), wanted);
     // As the leader before has told them.
     for (const { renewer } of live.agents) renewer.follow(wanted);
-    await until('all have a new certificate', () => live.agents.every(isRenewed));
+    await eventually('all have a new certificate', () => live.agents.every(isRenewed));
     release();
-    await until('the end of the rotation', over);
+    await eventually('the end of the rotation', over);
   });
 
   it('do not wait for a node that was removed', async () => {
     worker.stop();
     await rotate();
-    await until('the others have theirs', () => allAsWanted([first, second]));
+    await eventually('the others have theirs', () => allAsWanted([first, second]));
     expect(over()).to.equal(false);
     await live.store.propose([{ op: 'delete', table: 'nodes', id: worker.id }]);
-    await until('the end of the rotation', over);
+    await eventually('the end of the rotation', over);
   });
 
   it('let a node in that was away when the trust changed', async () => {
     await rotate();
     // It has its certificate of the new root, but never heard that the old one is not trusted any more.
-    await until('its new certificate', () =>
+    await eventually('its new certificate', () =>
       hasIssuer(heldTls(worker.renewer.identity), wantedTls(cluster())),
     );
     const stale = worker.renewer.identity;
-    await until('the end of the rotation', over);
-    await until('the trust of all', () => allAsWanted(agents()));
+    await eventually('the end of the rotation', over);
+    await eventually('the trust of all', () => allAsWanted(agents()));
     worker.stop();
     writeNodeIdentity(`${live.folder}/worker`, stale);
     await live.reissue();
     const again = await live.addAgent('worker');
-    await until('its trust', () => allAsWanted([again]));
+    await eventually('its trust', () => allAsWanted([again]));
   });
 
   it('let a node in that was away when the trust changed, and the root after that one has begun', async () => {
     await rotate();
-    await until('its new certificate', () =>
+    await eventually('its new certificate', () =>
       hasIssuer(heldTls(worker.renewer.identity), wantedTls(cluster())),
     );
     const stale = worker.renewer.identity;
-    await until('the end of the rotation', over);
+    await eventually('the end of the rotation', over);
     worker.stop();
     writeNodeIdentity(`${live.folder}/worker`, stale);
     await rotate();
-    await until('the others have theirs', () => allAsWanted([first, second]));
+    await eventually('the others have theirs', () => allAsWanted([first, second]));
     const again = await live.addAgent('worker');
-    await until('the end of the second rotation', over);
-    await until('the trust of all', () => allAsWanted([first, second, again]));
+    await eventually('the end of the second rotation', over);
+    await eventually('the trust of all', () => allAsWanted([first, second, again]));
   });
 
   it('go back to the old root when the rotation is given up', async () => {
     worker.stop();
     await rotate();
-    await until('the others have theirs', () => allAsWanted([first, second]));
+    await eventually('the others have theirs', () => allAsWanted([first, second]));
     await patch({ rootRotation: undefined } as never);
-    await until('the old issuer', () => allAsWanted([first, second]));
+    await eventually('the old issuer', () => allAsWanted([first, second]));
     unbroken([first, second]);
   });
 
   it('go on to a third root where a second rotation begins in the first', async () => {
     worker.stop();
     await rotate();
-    await until('the others have theirs', () => allAsWanted([first, second]));
+    await eventually('the others have theirs', () => allAsWanted([first, second]));
     await rotate();
     const again = await live.addAgent('worker');
-    await until('the end of the rotation', over);
-    await until('the trust of all', () => allAsWanted([first, second, again]));
+    await eventually('the end of the rotation', over);
+    await eventually('the trust of all', () => allAsWanted([first, second, again]));
     unbroken([first, second]);
   });
 
@@ -203,7 +204,7 @@ describe('certificates of a running cluster', function () {
     await patch({ unlockKey });
     const text = (): string => readFileSync(`${live.folder}/second/certificates/node-identity.pem`, 'utf8');
     // A key that lay there in the open is not the one that is kept.
-    await until('another key, sealed', () => second.renewals === 1 && text().includes('ENCRYPTED'));
+    await eventually('another key, sealed', () => second.renewals === 1 && text().includes('ENCRYPTED'));
     expect(text()).to.not.contain('BEGIN PRIVATE KEY');
     expect(second.renewer.identity.keyPem).to.not.equal(/-----BEGIN PRIVATE[^]+?KEY-----\n/.exec(lay)?.[0]);
     const sealed = (): StoredIdentity & { kind: 'sealed' } => {
@@ -219,7 +220,7 @@ describe('certificates of a running cluster', function () {
     expect(live.identityOnDisk('worker')).to.deep.equal(worker.renewer.identity);
     const another = makeUnlockKey(randomBytes(32));
     await patch({ unlockKey: another });
-    await until('locked with a different', () => {
+    await eventually('locked with a different', () => {
       try {
         return sealed().open(another).keyPem === second.renewer.identity.keyPem;
       } catch {
@@ -227,7 +228,7 @@ describe('certificates of a running cluster', function () {
       }
     });
     await patch({ unlockKey: '' });
-    await until('open again', () => !text().includes('ENCRYPTED'));
+    await eventually('open again', () => !text().includes('ENCRYPTED'));
     unbroken(agents());
   });
 
@@ -237,9 +238,9 @@ describe('certificates of a running cluster', function () {
     const before = [live.tlsOf(0), live.tlsOf(1)].map(({ certificatePem }) => certificatePem);
     await patch({ spec: { ...cluster().spec, CAConfig: { NodeCertExpiry: 2 * hourMs * 1_000_000 } } });
     const renewed = async (times: number, was: string[]): Promise<string[]> => {
-      await until(`agents renew, ${times}`, () => agents().every(({ renewals }) => renewals === times));
+      await eventually(`agents renew, ${times}`, () => agents().every(({ renewals }) => renewals === times));
       const pems = (): string[] => [live.tlsOf(0), live.tlsOf(1)].map(({ certificatePem }) => certificatePem);
-      await until(`managers renew, ${times}`, () => pems().every((pem, manager) => pem !== was[manager]));
+      await eventually(`managers renew, ${times}`, () => pems().every((pem, manager) => pem !== was[manager]));
       return pems();
     };
     live.aheadMs = -1.5 * hourMs;
@@ -249,7 +250,7 @@ describe('certificates of a running cluster', function () {
     unbroken(agents());
     // New sessions begin with them, too.
     await live.lead();
-    await until('all are back', () => agents().every(({ begun }) => begun === 2));
+    await eventually('all are back', () => agents().every(({ begun }) => begun === 2));
   });
 
   it('of a node that was off past its end: by a fresh token it joins again, by an old one it hears what to do', async () => {
@@ -343,8 +344,8 @@ describe('certificates of a running cluster', function () {
 
     it('have its signature on every certificate, and lose nothing while it does not answer', async () => {
       await ask({ ExternalCAs: external(), SigningCACert: root.certificatePem });
-      await until('the end of the rotation', over);
-      await until('the trust of all', () => allAsWanted(agents()));
+      await eventually('the end of the rotation', over);
+      await eventually('the trust of all', () => allAsWanted(agents()));
       unbroken(agents());
       expect(cluster().rootCa).to.include({ certificatePem: root.certificatePem, keyPem: '' });
       expect(signer.signed).to.be.greaterThan(4);
@@ -370,7 +371,7 @@ describe('certificates of a running cluster', function () {
 
     it('have expired on a manager: it says what to do, and gets another one once the CA answers', async () => {
       await ask({ ExternalCAs: external(), SigningCACert: root.certificatePem });
-      await until('the end of the rotation', over);
+      await eventually('the end of the rotation', over);
       const late = await live.restartExpired(second, 'r2', root);
       const words = await late.certify().then(
         () => 'certified',
@@ -387,11 +388,11 @@ describe('certificates of a running cluster', function () {
 
     it('go back to a root of their own, which the external one certifies', async () => {
       await ask({ ExternalCAs: external(), SigningCACert: root.certificatePem });
-      await until('the end of the rotation', over);
+      await eventually('the end of the rotation', over);
       const { ExternalCAs = [] } = cluster().spec.CAConfig ?? {};
       await ask({ ExternalCAs, ForceRotate: 1 });
-      await until('the end of the second rotation', over);
-      await until('the trust of all', () => allAsWanted(agents()));
+      await eventually('the end of the second rotation', over);
+      await eventually('the trust of all', () => allAsWanted(agents()));
       expect(cluster().rootCa.keyPem).to.contain('PRIVATE KEY');
       unbroken(agents());
       const { signed } = signer;

@@ -2,6 +2,7 @@
  * For tests: managers and agents of one cluster over real gRPC and mutual TLS on loopback, as far as certificates go.
  * The store is one for all, the clock is the test's.
  */
+import { eventually } from '#libs/concurrency/testing';
 import type { ClusterEvent, NodeConfig, NodeId } from '#libs/model';
 import {
   certificateLifeMsMin,
@@ -35,14 +36,6 @@ const deadlineMs = 10_000;
 const signerWaitMs = 2_000;
 const log = (): void => undefined;
 const random = { bytes: (length: number) => randomBytes(length), fraction: () => 0.5 };
-
-export async function until(what: string, predicate: () => boolean): Promise<void> {
-  const endMs = Date.now() + deadlineMs;
-  while (!predicate()) {
-    if (Date.now() > endMs) throw new Error(`timed out: ${what}`);
-    await new Promise<void>((resolve) => setTimeout(resolve, 2));
-  }
-}
 
 export class LiveAgent {
   readonly renewer: CertificateRenewer;
@@ -218,7 +211,7 @@ export class LiveCluster {
     );
     this.agents.push(agent);
     agent.start();
-    await until(`${name} registers`, () => agent.begun === 1);
+    await eventually(`${name} registers`, () => agent.begun === 1);
     return agent;
   }
 
@@ -235,7 +228,7 @@ export class LiveCluster {
     );
     this.agents.push(agent);
     agent.start();
-    await until('the first agent registers', () => agent.begun === 1);
+    await eventually('the first agent registers', () => agent.begun === 1);
     return agent;
   }
 

@@ -2,6 +2,7 @@
  * Both ends of a session over real gRPC and mutual TLS on loopback: the leader's server and the agent's client, on
  * the real tables.
  */
+import { eventually } from '#libs/concurrency/testing';
 import {
   EnxameError,
   nanosecondsPerMillisecond,
@@ -27,7 +28,7 @@ import { Membership } from '../../apps/manager/src/membership/membership.js';
 import { MemoryStore } from '../../apps/manager/src/sessions/testing/memory-store.js';
 import { heartbeatsPerSecondMax, SessionServer } from '../../apps/manager/src/sessions/session-server.js';
 import { steadyClock } from '../../apps/manager/src/sessions/steady-clock.js';
-import { freePort, until } from './live-cluster.js';
+import {freePort } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
 let looks = 0;
@@ -250,15 +251,15 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.9');
     const { nodeId } = identity.identity;
-    await until('directives', () => agent.role === 'worker');
+    await eventually('directives', () => agent.role === 'worker');
     const node = store.view().nodes.get(nodeId);
     await store.propose([
       { op: 'patch', table: 'nodes', id: nodeId, fields: { spec: { ...node!.spec, Role: 'manager' } } },
     ]);
-    await until('new directives', () => agent.role === 'manager');
+    await eventually('new directives', () => agent.role === 'manager');
     await agent.client.farewell();
     agent.client.stop();
-    await until('down', () => stateOf(nodeId) === 'down');
+    await eventually('down', () => stateOf(nodeId) === 'down');
     expect(store.view().nodes.get(nodeId)?.status.message).to.equal('the node has left the cluster');
   });
 
@@ -266,15 +267,15 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.7');
     const status = () => store.view().nodes.get(identity.identity.nodeId)?.status;
-    await until('a session', () => agent.client.connected);
+    await eventually('a session', () => agent.client.connected);
     await agent.client.restarting();
     agent.client.stop();
-    await until('the end of the session', () => status()?.state === 'disconnected');
+    await eventually('the end of the session', () => status()?.state === 'disconnected');
     expect(status()?.message).to.equal("the node's daemon is restarting");
     const next = connect(identity, '10.9.9.7');
-    await until('ready again', () => next.client.connected && status()?.state === 'ready');
+    await eventually('ready again', () => next.client.connected && status()?.state === 'ready');
     next.client.stop();
-    await until('the end of the next one', () => status()?.state === 'disconnected');
+    await eventually('the end of the next one', () => status()?.state === 'disconnected');
     expect(status()?.message).to.equal("the node's connection to the leader was closed");
   });
 
@@ -282,14 +283,14 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.8');
     const status = () => store.view().nodes.get(identity.identity.nodeId)?.status;
-    await until('ready', () => status()?.state === 'ready');
+    await eventually('ready', () => status()?.state === 'ready');
     agent.startFault = 'no space left on device';
     agent.client.startFaultChanged();
-    await until('the fault', () => status()?.startFault === true);
+    await eventually('the fault', () => status()?.startFault === true);
     expect(status()).to.deep.include({ state: 'ready', message: 'no space left on device' });
     agent.startFault = undefined;
     agent.client.startFaultChanged();
-    await until('the end of the fault', () => status()?.startFault === undefined);
+    await eventually('the end of the fault', () => status()?.startFault === undefined);
     expect(status()).to.deep.include({ state: 'ready', message: '' });
   });
 
@@ -328,22 +329,22 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     const nodeId = identity.identity.nodeId;
-    await until(
+    await eventually(
       'both ready',
       () => stateOf(nodeId) === 'ready' && stateOf(membership.identity().nodeId) === 'ready',
     );
     expect(store.view().nodes.get(nodeId)?.description.hostname).to.equal('host-10.9.9.9');
     await putService([{ id: 't1', nodeId }]);
-    await until('task told', () => worker.desired('t1') === 'running');
+    await eventually('task told', () => worker.desired('t1') === 'running');
     expect(manager.desired('t1')).to.equal(undefined);
     worker.report('t1', 'accepted');
     worker.report('t1', 'running');
-    await until('task running', () => taskState('t1') === 'running');
-    await until('all balance to it', () =>
+    await eventually('task running', () => taskState('t1') === 'running');
+    await eventually('all balance to it', () =>
       [manager, worker].every((agent) => agent.endpoints().includes('t1')),
     );
     worker.report('gone', 'running');
-    await until('unknown task told', () => worker.unknown.includes('gone'));
+    await eventually('unknown task told', () => worker.unknown.includes('gone'));
     expect(worker.told.filter(({ complete }) => complete)).to.have.length(1);
   });
 
@@ -352,21 +353,21 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await putService([{ id: 't1', nodeId: identity.identity.nodeId }]);
-    await until('task told', () => worker.desired('t1') === 'running');
+    await eventually('task told', () => worker.desired('t1') === 'running');
     worker.report('t1', 'running');
-    await until('balanced', () => manager.endpoints().includes('t1'));
+    await eventually('balanced', () => manager.endpoints().includes('t1'));
     manager.applies = false;
     await want('t1', 'shutdown');
-    await until('out of both sets', () =>
+    await eventually('out of both sets', () =>
       [manager, worker].every((agent) => !agent.endpoints().includes('t1')),
     );
     // The manager's node has been told but has not acknowledged: the worker still hears "running".
     expect(worker.desired('t1')).to.equal('running');
     manager.applies = true;
     manager.client.applied(manager.set.generation);
-    await until('stop allowed', () => worker.desired('t1') === 'shutdown');
+    await eventually('stop allowed', () => worker.desired('t1') === 'shutdown');
     worker.report('t1', 'shutdown');
-    await until('stopped', () => taskState('t1') === 'shutdown');
+    await eventually('stopped', () => taskState('t1') === 'shutdown');
   });
 
   it('waits for a silent node no longer than its heartbeat timeout', async () => {
@@ -375,13 +376,13 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await putService([{ id: 't1', nodeId: membership.identity().nodeId }]);
-    await until('task told', () => manager.desired('t1') === 'running');
+    await eventually('task told', () => manager.desired('t1') === 'running');
     manager.report('t1', 'running');
-    await until('balanced', () => worker.endpoints().includes('t1'));
+    await eventually('balanced', () => worker.endpoints().includes('t1'));
     worker.client.stop();
-    await until('disconnected', () => stateOf(identity.identity.nodeId) === 'disconnected');
+    await eventually('disconnected', () => stateOf(identity.identity.nodeId) === 'disconnected');
     await want('t1', 'shutdown');
-    await until('stop allowed', () => manager.desired('t1') === 'shutdown');
+    await eventually('stop allowed', () => manager.desired('t1') === 'shutdown');
     expect(stateOf(identity.identity.nodeId)).to.equal('disconnected');
   });
 
@@ -390,7 +391,7 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const { nodeId } = identity.identity;
     connect(identity, '10.9.9.9');
-    await until('ready', () => stateOf(nodeId) === 'ready');
+    await eventually('ready', () => stateOf(nodeId) === 'ready');
     const states = new Set<string | undefined>();
     const unwatch = store.watch(() => states.add(stateOf(nodeId)));
     const machineNowMs = Date.now;
@@ -399,7 +400,7 @@ describe('sessions', () => {
       for (let jump = 0; jump < 12; jump++) {
         Date.now = () => machineNowMs() + (jump % 2 === 0 ? 3_600_000 : 0);
         const before = looks;
-        await until('some looks at its nodes', () => looks > before + 12);
+        await eventually('some looks at its nodes', () => looks > before + 12);
       }
     } finally {
       Date.now = machineNowMs;
@@ -423,13 +424,13 @@ describe('sessions', () => {
     );
     expect(server.heartbeatPeriodMs()).to.equal(1_000);
     connect(identity, '10.9.9.9');
-    await until('ready', () => stateOf(nodeId) === 'ready');
+    await eventually('ready', () => stateOf(nodeId) === 'ready');
     await store.propose(others.map((id) => ({ op: 'delete', table: 'nodes', id })));
     expect(server.heartbeatPeriodMs()).to.equal(200);
     const states = new Set<string | undefined>();
     const unwatch = store.watch(() => states.add(stateOf(nodeId)));
     const enoughMs = clock.nowMs() + 1_000;
-    await until('more than three short periods', () => clock.nowMs() > enoughMs);
+    await eventually('more than three short periods', () => clock.nowMs() > enoughMs);
     unwatch();
     expect([...states].filter((state) => state !== 'ready')).to.deep.equal([]);
   });
@@ -438,33 +439,33 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await putService([{ id: 't1', nodeId: identity.identity.nodeId }]);
-    await until('task told', () => worker.desired('t1') === 'running');
+    await eventually('task told', () => worker.desired('t1') === 'running');
     worker.report('t1', 'starting');
-    await until('starting', () => taskState('t1') === 'starting');
+    await eventually('starting', () => taskState('t1') === 'starting');
     const before = worker.set.generation;
     await stopManager();
     // It goes on while nobody listens; the leader hears of it later.
     worker.report('t1', 'running');
     await startManager();
-    await until('told again', () => worker.told.filter(({ complete }) => complete).length === 2);
+    await eventually('told again', () => worker.told.filter(({ complete }) => complete).length === 2);
     expect(worker.set.generation).to.be.greaterThan(before);
-    await until('running', () => taskState('t1') === 'running');
-    await until('ready', () => stateOf(identity.identity.nodeId) === 'ready');
-    await until('balanced', () => worker.endpoints().includes('t1'));
+    await eventually('running', () => taskState('t1') === 'running');
+    await eventually('ready', () => stateOf(identity.identity.nodeId) === 'ready');
+    await eventually('balanced', () => worker.endpoints().includes('t1'));
   });
 
   it('sends agents to the leader when it does not lead, and takes them again when it does', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
-    await until('connected', () => worker.client.connected);
+    await eventually('connected', () => worker.client.connected);
     const before = worker.set.generation;
     // Stands for the leader's address: the same server, reached another way.
     elsewhere = `localhost:${port}`;
     server.stop();
-    await until('left', () => !worker.client.connected);
+    await eventually('left', () => !worker.client.connected);
     await server.start(++term, new AbortController().signal);
-    await until('back', () => worker.client.connected);
-    await until('told again', () => worker.set.generation > before);
+    await eventually('back', () => worker.client.connected);
+    await eventually('told again', () => worker.set.generation > before);
     expect(worker.set.generation).to.be.at.least(term * 2 ** 32);
     expect(stateOf(identity.identity.nodeId)).to.equal('ready');
   });
@@ -472,34 +473,34 @@ describe('sessions', () => {
   it('is told no list of managers by one that knows no leader, whose list may be an old one', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
-    await until('connected', () => worker.client.connected);
+    await eventually('connected', () => worker.client.connected);
     const moved = [...store.view().nodes.all()].find(({ manager }) => manager !== undefined)!;
     server.stop();
     const manager = { ...moved.manager!, address: '127.0.0.1:1' };
     await store.propose([{ op: 'patch', table: 'nodes', id: moved.id, fields: { manager } }]);
-    await until('asked without a leader', () => asked >= 2);
+    await eventually('asked without a leader', () => asked >= 2);
     await store.propose([{ op: 'patch', table: 'nodes', id: moved.id, fields: { manager: moved.manager! } }]);
     await server.start(++term, new AbortController().signal);
-    await until('back', () => worker.client.connected);
+    await eventually('back', () => worker.client.connected);
   });
 
   it('leaves a leader that hangs when another one calls', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     const complete = (): number => worker.told.filter((delta) => delta.complete).length;
-    await until('connected', () => worker.client.connected && complete() === 1);
+    await eventually('connected', () => worker.client.connected && complete() === 1);
     // From where it is already, the call changes nothing.
     worker.client.leaderIs(`127.0.0.1:${port}`);
     expect(worker.client.connected).to.equal(true);
     worker.client.leaderIs(`localhost:${port}`);
     expect(worker.client.connected).to.equal(false);
-    await until('connected anew', () => worker.client.connected && complete() === 2);
+    await eventually('connected anew', () => worker.client.connected && complete() === 2);
   });
 
   it('keeps its nodes when a restored backup calls them, until that is to take over', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
-    await until('connected', () => worker.client.connected);
+    await eventually('connected', () => worker.client.connected);
     const call = (takesOver: boolean) => (): void =>
       worker.client.leaderIs(`localhost:${port}`, { atMs: 5, takesOver });
     expect(call(false)).to.throw('its own copy, which is still running');
@@ -513,32 +514,32 @@ describe('sessions', () => {
     };
     await restoredAs(false);
     server.stop();
-    await until('left', () => !worker.client.connected);
+    await eventually('left', () => !worker.client.connected);
     const told = worker.told.length;
     await server.start(++term, new AbortController().signal);
-    await until('refused', () => worker.refused > 0);
+    await eventually('refused', () => worker.refused > 0);
     expect([worker.client.connected, worker.told.length, worker.kept]).to.deep.equal([false, told, []]);
 
     await restoredAs(true);
-    await until('followed', () => worker.client.connected);
+    await eventually('followed', () => worker.client.connected);
     expect(worker.kept).to.deep.equal([5]);
     worker.client.stop();
     worker.client.start();
-    await until('followed again', () => worker.client.connected);
+    await eventually('followed again', () => worker.client.connected);
   });
 
   it('replaces a session by a newer one of the same node', async () => {
     const identity = await joinAs('worker');
     const first = connect(identity, '10.9.9.9');
-    await until('first', () => first.client.connected);
+    await eventually('first', () => first.client.connected);
     first.client.stop();
     const second = connect(identity, '10.9.9.8');
-    await until(
+    await eventually(
       'second',
       () => store.view().nodes.get(identity.identity.nodeId)?.status.address === '10.9.9.8',
     );
-    await until('ready', () => stateOf(identity.identity.nodeId) === 'ready');
-    await until('second connected', () => second.client.connected);
+    await eventually('ready', () => stateOf(identity.identity.nodeId) === 'ready');
+    await eventually('second connected', () => second.client.connected);
     expect(store.view().nodes.get(identity.identity.nodeId)?.status.enginePort).to.equal(2378);
   });
 
@@ -547,7 +548,7 @@ describe('sessions', () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     manager.images = [{ id: 'sha256:1', references: ['demo:1'] }];
-    await until('both', () => manager.client.connected && worker.client.connected);
+    await eventually('both', () => manager.client.connected && worker.client.connected);
     manager.client.imagesChanged();
     const holders = async (reference: string, isHeld = false): Promise<string[] | undefined> =>
       (await worker.client.locateImage(reference, { isHeld }))?.peers.map(
@@ -558,11 +559,11 @@ describe('sessions', () => {
     expect(await holders('demo:2', true)).to.deep.equal([]);
     elsewhere = `localhost:${port}`;
     server.stop();
-    await until('left', () => !worker.client.connected);
+    await eventually('left', () => !worker.client.connected);
     const peers = holders('demo:1');
     await server.start(++term, new AbortController().signal);
     expect(await peers).to.deep.equal(found);
-    await until('both again', () => manager.client.connected && worker.client.connected);
+    await eventually('both again', () => manager.client.connected && worker.client.connected);
     const networks = ['xy1', 'xy2'].map((id) => ({ id, spec: { Name: `net-${id}` }, blocks: {} }));
     await store.propose(
       networks.map((object) => ({ op: 'put', table: 'networks', object }) as unknown as Change),
@@ -579,16 +580,16 @@ describe('sessions', () => {
       timeNano: 1e9,
       nodeId: 'pretended' as NodeId,
     });
-    await until('event', () => events.length === 1);
+    await eventually('event', () => events.length === 1);
     expect(events[0]).to.include({ Action: 'die', nodeId: identity.identity.nodeId });
   });
 
   it('ends the session of a node that was removed, and lets it in no more', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
-    await until('connected', () => worker.client.connected);
+    await eventually('connected', () => worker.client.connected);
     await store.propose([{ op: 'delete', table: 'nodes', id: identity.identity.nodeId }]);
-    await until('ended', () => !worker.client.connected);
+    await eventually('ended', () => !worker.client.connected);
     expect(server.connectedNodes()).to.deep.equal([]);
   });
 });

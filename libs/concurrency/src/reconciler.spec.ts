@@ -1,5 +1,5 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { eventually } from '#libs/raft/testing';
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { Reconciler, type ReconcilerOptions } from './reconciler.js';
 

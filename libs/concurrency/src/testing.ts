@@ -2,16 +2,22 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 const pauseMsMax = 20;
+const defaultTimeoutMs = 30_000;
+
+type Probe<T> = () => T | undefined | false | Promise<T | undefined | false>;
+/** What is awaited. A function is called after the timeout, so it can describe the last state. */
+type Subject = string | (() => string);
 
 /**
  * Calls the probe until it returns something other than undefined or false. A probe that throws is called again, except after
  * a failed assertion: a later try must not hide it. The error for a timeout says what the last try saw.
  */
-export async function eventually<T>(
-  what: string,
-  timeoutMs: number,
-  probe: () => T | undefined | false | Promise<T | undefined | false>,
-): Promise<T> {
+export function eventually<T>(probe: Probe<T>): Promise<T>;
+export function eventually<T>(what: Subject, probe: Probe<T>): Promise<T>;
+export function eventually<T>(what: Subject, timeoutMs: number, probe: Probe<T>): Promise<T>;
+export async function eventually<T>(...args: (Subject | number | Probe<T>)[]): Promise<T> {
+  const probe = args.pop() as Probe<T>;
+  const [what = String(probe), timeoutMs = defaultTimeoutMs] = args as [Subject?, number?];
   const deadline = performance.now() + timeoutMs;
   for (let pauseMs = 1; ; pauseMs = Math.min(pauseMs * 2, pauseMsMax)) {
     let last: unknown;
@@ -23,8 +29,10 @@ export async function eventually<T>(
       if (error instanceof Error && error.name === 'AssertionError') throw error;
       last = error instanceof Error ? error.message : error;
     }
-    if (performance.now() > deadline)
-      throw new Error(`${what}: not within ${timeoutMs} ms (last: ${String(last)})`);
+    if (performance.now() > deadline) {
+      const subject = typeof what === 'string' ? what : what();
+      throw new Error(`${subject}: not within ${timeoutMs} ms (last: ${String(last)})`);
+    }
     await delay(pauseMs);
   }
 }

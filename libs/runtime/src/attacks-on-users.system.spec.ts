@@ -1,11 +1,12 @@
 /** Attacks by containers and users of the node, with user namespaces, mounts and other runtimes. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { chmod, chown, copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { externalRuntimes } from './external-runtimes.js';
-import { eventually, runtimeOfSuite } from './testing/runtime-fixture.js';
+import {runtimeOfSuite } from './testing/runtime-fixture.js';
 import { createVolumeStore } from './volumes/volume-store.js';
 
 const someUser = 1_000;

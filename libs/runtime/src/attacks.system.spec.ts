@@ -2,6 +2,7 @@
  * Known attacks of hostile images and containers on other runtimes, tried on this one. Each test names the class; the
  * container is given what it would need, and the node must not have changed.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -11,7 +12,7 @@ import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isEnxameError } from '#libs/model';
 import type { ContainerConfig } from './contract.js';
-import { eventually, launcherPath, runtimeOfSuite } from './testing/runtime-fixture.js';
+import {launcherPath, runtimeOfSuite } from './testing/runtime-fixture.js';
 
 describe('attacks on the runtime', function () {
   this.timeout(60_000);

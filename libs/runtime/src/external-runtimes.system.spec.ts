@@ -1,4 +1,5 @@
 /** The same sentences about the port, with the containers made by other runtimes. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
@@ -8,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ContainerId } from '#libs/model';
 import type { ContainerMount } from './contract.js';
 import { externalRuntimes, nameRuntimes } from './external-runtimes.js';
-import { eventually, RuntimeFixture } from './testing/runtime-fixture.js';
+import {RuntimeFixture } from './testing/runtime-fixture.js';
 
 const trap = 'trap "exit 3" TERM; echo up; while :; do sleep 0.05; done';
 

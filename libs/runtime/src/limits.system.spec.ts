@@ -2,6 +2,7 @@
  * Effects of limits on real containers, whatever the cgroup version: the same file runs on nodes with version 1 and, in a
  * virtual machine, on version 2 alone.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
@@ -9,7 +10,7 @@ import { join } from 'node:path';
 import type { ContainerId } from '#libs/model';
 import { cgroupDirectories } from './cgroup/cgroup-plan.js';
 import { detectCgroups, type CgroupLayout } from './cgroup/detect.js';
-import { eventually, runtimeOfSuite } from './testing/runtime-fixture.js';
+import {runtimeOfSuite } from './testing/runtime-fixture.js';
 
 const mebibyte = 1 << 20;
 

@@ -2,13 +2,14 @@
  * Containers whose users are other users of the node: they notice nothing of it, and the node is safe from their root.
  * The same file runs on cgroup v2 alone and on an older kernel, in a virtual machine.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { chmodSync, existsSync, lstatSync, readFileSync, statSync } from 'node:fs';
 import { chown, copyFile, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerMount } from './contract.js';
-import { eventually, runtimeOfSuite } from './testing/runtime-fixture.js';
+import {runtimeOfSuite } from './testing/runtime-fixture.js';
 
 const firstUid = 300_000;
 const firstGid = 400_000;

@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { joinCompanyNetwork, listenOnLoopback } from '#libs/http/testing';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,21 +8,12 @@ import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { ClusterEvent } from '#libs/model';
 import { createTelemetry } from './create-telemetry.js';
 import type { Telemetry } from './contract.js';
 
 const hasRedis = spawnSync('redis-server', ['--version']).status === 0;
-
-async function until(what: string, predicate: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + 10_000;
-  while (!(await predicate())) {
-    if (Date.now() > deadline) throw new Error(`did not come true in 10 s: ${what}`);
-    await delay(10);
-  }
-}
 
 function event(action: string): ClusterEvent {
   const now = Date.now();
@@ -62,7 +54,7 @@ describe('telemetry: Redis', function () {
     const telemetry = createTelemetry({ url: socket, limits: { redisTimeoutMs: 10_000 } });
     opened.push(telemetry);
     await telemetry.start();
-    await until('connected', () => telemetry.health().connected);
+    await eventually('connected', () => telemetry.health().connected);
     return telemetry;
   }
 
@@ -102,9 +94,9 @@ describe('telemetry: Redis', function () {
     try {
       network.useLogin('ana:wrong');
       await telemetry.start();
-      await until('the reason', () => /proxy.*rejected/.test(telemetry.health().problem ?? ''));
+      await eventually('the reason', () => /proxy.*rejected/.test(telemetry.health().problem ?? ''));
       network.useLogin('ana:p%40ss');
-      await until('connected', () => telemetry.health().connected);
+      await eventually('connected', () => telemetry.health().connected);
     } finally {
       await telemetry.close();
       front.close();
@@ -116,7 +108,7 @@ describe('telemetry: Redis', function () {
     const first = await open();
     for (const action of ['create', 'update', 'remove']) first.publishEvent(event(action));
     const second = await open();
-    await until('all three are there', async () => (await history(second)).length === 3);
+    await eventually('all three are there', async () => (await history(second)).length === 3);
     expect(await history(second)).to.deep.equal(['create', 'update', 'remove']);
     expect(first.health()).to.deep.equal({ kind: 'redis', connected: true, dropped: 0 });
   });
@@ -131,7 +123,7 @@ describe('telemetry: Redis', function () {
     second.recordUsage(nowMs, [['node/a', [50, 1, 0, 0]]]);
     const cpus = async (range: 'hour' | 'day'): Promise<number[]> =>
       (await second.usageHistory('node/a', range, nowMs)).map(({ usage }) => usage[0]);
-    await until('the first minute is there', async () => (await cpus('day')).length === 2);
+    await eventually('the first minute is there', async () => (await cpus('day')).length === 2);
     expect(await cpus('day')).to.deep.equal([5, 50]);
     expect(await cpus('hour')).to.deep.equal([0, 2, 4, 6, 8, 10, 50]);
   });
@@ -143,8 +135,8 @@ describe('telemetry: Redis', function () {
   for (const [what, command, undo, problem] of refusals) {
     it(`says so when Redis ${what}, and recovers`, async () => {
       const telemetry = await open();
-      const writeUntil = (predicate: (problem: string) => boolean): Promise<void> =>
-        until('the problem changes', () => {
+      const writeUntil = (predicate: (problem: string) => boolean): Promise<true> =>
+        eventually('the problem changes', () => {
           telemetry.publishEvent(event('more'));
           return predicate(telemetry.health().problem ?? '');
         });
@@ -162,7 +154,7 @@ describe('telemetry: Redis', function () {
     const telemetry = createTelemetry({ url: `${socket}?password=wrong` });
     opened.push(telemetry);
     await telemetry.start();
-    await until('the reason is known', () => (telemetry.health().problem ?? '').startsWith('WRONGPASS'));
+    await eventually('the reason is known', () => (telemetry.health().problem ?? '').startsWith('WRONGPASS'));
   });
 
   it('goes on when Redis is killed, counts what is lost, and uses it again when it is back', async () => {
@@ -174,20 +166,20 @@ describe('telemetry: Redis', function () {
         live.push(each.Action);
     })();
     telemetry.publishEvent(event('before'));
-    await until('written', async () => (await history(telemetry)).length === 1);
+    await eventually('written', async () => (await history(telemetry)).length === 1);
 
     await endServer();
-    await until('the loss is noticed', () => !telemetry.health().connected);
+    await eventually('the loss is noticed', () => !telemetry.health().connected);
     telemetry.publishEvent(event('while-down'));
     expect(telemetry.health().dropped).to.be.greaterThan(0);
     // The memory of this process answers.
     expect(await history(telemetry)).to.deep.equal(['before', 'while-down']);
 
     startServer();
-    await until('connected again', () => telemetry.health().connected);
+    await eventually('connected again', () => telemetry.health().connected);
     telemetry.publishEvent(event('after'));
     const other = await open();
-    await until('the new one is in Redis', async () => (await history(other)).includes('after'));
+    await eventually('the new one is in Redis', async () => (await history(other)).includes('after'));
     expect(await history(other)).to.deep.equal(['after']);
     expect(await history(telemetry)).to.deep.equal(['before', 'while-down', 'after']);
     abort.abort();

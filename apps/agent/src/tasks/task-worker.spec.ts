@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { LastResort } from '#libs/faults/testing';
 import type { Image } from '#libs/images';
 import {
@@ -22,7 +23,6 @@ import { containerIdOf } from './task-controller.js';
 import { TaskRecords } from './task-records.js';
 import { TaskWorker } from './task-worker.js';
 
-const deadlineMs = 5_000;
 const revision: RevisionItem = {
   kind: 'revision',
   id: 'rev1' as RevisionId,
@@ -43,14 +43,6 @@ function taskOf(desiredState: TaskItem['desiredState'], id = 't1'): TaskItem {
     networks: [{ networkId: 'net1' as NetworkId, address: '10.1.1.5' }],
     desiredState,
   };
-}
-
-async function until(what: string, predicate: () => boolean): Promise<void> {
-  const endMs = Date.now() + deadlineMs;
-  while (!predicate()) {
-    if (Date.now() > endMs) throw new Error(`timed out: ${what}`);
-    await new Promise<void>((resolve) => setTimeout(resolve, 2));
-  }
 }
 
 describe('tasks of a node', () => {
@@ -167,7 +159,7 @@ describe('tasks of a node', () => {
   const states = (): string[] => reports.map(({ status }) => status.state);
   const last = (): TaskStatusReport['status'] | undefined => reports.at(-1)?.status;
   const container = containerIdOf('t1' as TaskId);
-  const running = (): Promise<void> => until('running', () => last()?.state === 'running');
+  const running = (): Promise<true> => eventually('running', () => last()?.state === 'running');
 
   /** From now on only counts of connections take time, so that a stall cannot use up the grace period. */
   function moveClockByCounts(): void {
@@ -208,11 +200,11 @@ describe('tasks of a node', () => {
     const stop = runtime.stop.bind(runtime);
     runtime.stop = (id) => stopping.then(() => stop(id));
     assign(taskOf('running', 't2'));
-    await until('starting', () => last()?.state === 'starting');
+    await eventually('starting', () => last()?.state === 'starting');
     await new Promise((resolve) => setImmediate(resolve));
     expect(runtime.get(containerIdOf('t2' as TaskId))?.phase).to.equal('created');
     letStop();
-    await until('the successor runs', () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running');
+    await eventually('the successor runs', () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running');
   });
 
   it('ends its tasks as shut down when the machine stops, and starts no other', async () => {
@@ -247,7 +239,7 @@ describe('tasks of a node', () => {
 
   it('waits prepared until it is to run', async () => {
     assign(taskOf('ready'));
-    await until('ready', () => last()?.state === 'ready');
+    await eventually('ready', () => last()?.state === 'ready');
     // The leader waits for it.
     expect(steps).not.to.include('ready');
     expect(runtime.calls).to.deep.equal(['create']);
@@ -276,16 +268,16 @@ describe('tasks of a node', () => {
     expect(states()).to.deep.equal(['accepted', 'preparing', 'ready', 'starting', 'running']);
     expect(runtime.calls).to.deep.equal(['create', 'run']);
     runtime.end(container, { exitCode: 1 });
-    await until('failed', () => last()?.state === 'failed');
+    await eventually('failed', () => last()?.state === 'failed');
   });
 
   it('is made ready while the kernel gets its network, and a stop waits for none', async () => {
     settled = new Promise(() => undefined);
     assign(taskOf('running'));
-    await until('made ready', () => runtime.calls.includes('run'));
+    await eventually('made ready', () => runtime.calls.includes('run'));
     expect(last()?.state).to.equal('starting');
     assign(taskOf('shutdown'));
-    await until('shut down', () => last()?.state === 'shutdown');
+    await eventually('shut down', () => last()?.state === 'shutdown');
     expect(runtime.calls).to.deep.equal(['create', 'run', 'stop']);
   });
 
@@ -298,12 +290,12 @@ describe('tasks of a node', () => {
       tasks: new Map([['t1', taskOf('running')]]),
       revisions: new Map([[revision.id, checked]]),
     });
-    await until('started', () => runtime.get(container)?.phase === 'running');
+    await eventually('started', () => runtime.get(container)?.phase === 'running');
     expect(last()?.state).to.equal('starting');
     runtime.setHealth(container, 'healthy');
     await running();
     runtime.setHealth(container, 'unhealthy');
-    await until('failed', () => last()?.state === 'failed');
+    await eventually('failed', () => last()?.state === 'failed');
     expect(last()?.error).to.equal('task: non-zero exit (143): dockerexec: unhealthy container');
     expect(withdrawn).to.deep.equal(['t1']);
   });
@@ -328,7 +320,7 @@ describe('tasks of a node', () => {
       assign(taskOf('running'));
       await running();
       runtime.end(container, exit);
-      await until('ended', () => last()?.state === state);
+      await eventually('ended', () => last()?.state === state);
       expect(last()?.error).to.equal(error);
       expect(last()?.container?.exitCode).to.equal(exit.exitCode);
       expect(withdrawn).to.deep.equal(['t1']);
@@ -352,17 +344,17 @@ describe('tasks of a node', () => {
     expect([...installed]).to.deep.equal([[revision.serviceId, true]]);
     installed.set(revision.serviceId, false);
     pluginsChanged();
-    await until('failed', () => last()?.state === 'failed');
+    await eventually('failed', () => last()?.state === 'failed');
     expect(last()?.error).to.equal('the plugin was disabled');
     assignPlugin('store', taskOf('shutdown'), taskOf('running', 't2'));
-    await until('the next', () => reports.at(-1)?.taskId === 't2' && last()?.state === 'running');
+    await eventually('the next', () => reports.at(-1)?.taskId === 't2' && last()?.state === 'running');
     assignPlugin('store', taskOf('running', 't2'));
-    await until('removal of the first', () => worker.reports().length === 1);
+    await eventually('removal of the first', () => worker.reports().length === 1);
     expect([...installed]).to.deep.equal([[revision.serviceId, true]]);
     assignPlugin('store');
-    await until('removal', () => installed.size === 0);
+    await eventually('removal', () => installed.size === 0);
     assignPlugin('broken', taskOf('running', 't3'));
-    await until('rejected', () => last()?.state === 'rejected');
+    await eventually('rejected', () => last()?.state === 'rejected');
     expect(last()?.error).to.equal('no such plugin');
     expect(runtime.calls).to.deep.equal([]);
   });
@@ -371,7 +363,7 @@ describe('tasks of a node', () => {
     local = false;
     pull = () => Promise.reject(new EnxameError('not-found', 'manifest unknown: demo:1'));
     assign(taskOf('running'));
-    await until('rejected', () => last()?.state === 'rejected');
+    await eventually('rejected', () => last()?.state === 'rejected');
     expect(last()?.error).to.equal('manifest unknown: demo:1');
     expect(pulled).to.deep.equal([{ reference: 'demo:1', forTask: true, asksCluster: true }]);
     expect(runtime.calls).to.deep.equal([]);
@@ -399,7 +391,7 @@ describe('tasks of a node', () => {
   it('fails with the step the kernel refused', async () => {
     runtime.failRun = 'mount /proc: EPERM';
     assign(taskOf('running'));
-    await until('failed', () => last()?.state === 'failed');
+    await eventually('failed', () => last()?.state === 'failed');
     expect(last()?.error).to.equal('mount /proc: EPERM');
     expect(suspected).to.equal(1);
   });
@@ -411,9 +403,9 @@ describe('tasks of a node', () => {
         signal?.addEventListener('abort', () => reject(new Error('aborted'))),
       );
     assign(taskOf('running'));
-    await until('pulling', () => pulled.length === 1);
+    await eventually('pulling', () => pulled.length === 1);
     assign(taskOf('shutdown'));
-    await until('shut down', () => last()?.state === 'shutdown');
+    await eventually('shut down', () => last()?.state === 'shutdown');
     expect(states()).to.deep.equal(['accepted', 'preparing', 'shutdown']);
   });
 
@@ -426,10 +418,10 @@ describe('tasks of a node', () => {
     await new Promise<void>((resolve) => setImmediate(resolve));
     expect(runtime.calls).to.not.include('stop');
     connections = 0;
-    await until('shut down', () => last()?.state === 'shutdown');
+    await eventually('shut down', () => last()?.state === 'shutdown');
     expect(runtime.get(container)?.phase).to.equal('exited');
     assign();
-    await until('removed', () => runtime.list().length === 0);
+    await eventually('removed', () => runtime.list().length === 0);
     expect(worker.reports()).to.deep.equal([]);
   });
 
@@ -439,10 +431,10 @@ describe('tasks of a node', () => {
     moveClockByCounts();
     arriving = 1;
     assign(taskOf('shutdown'));
-    await until('more counts', () => counted >= 6);
+    await eventually('more counts', () => counted >= 6);
     expect(runtime.calls).to.not.include('stop');
     connections = 0;
-    await until('shut down', () => last()?.state === 'shutdown');
+    await eventually('shut down', () => last()?.state === 'shutdown');
   });
 
   it('drains no longer than the grace period', async () => {
@@ -450,14 +442,14 @@ describe('tasks of a node', () => {
     await running();
     connections = 1;
     assign(taskOf('shutdown'));
-    await until('shut down', () => last()?.state === 'shutdown');
+    await eventually('shut down', () => last()?.state === 'shutdown');
   });
 
   it('stops and removes what a complete assignment does not name', async () => {
     assign(taskOf('running'));
     await running();
     assign();
-    await until('removed', () => runtime.list().length === 0);
+    await eventually('removed', () => runtime.list().length === 0);
     expect(runtime.calls).to.deep.equal(['create', 'run', 'stop', 'remove']);
   });
 
@@ -470,7 +462,7 @@ describe('tasks of a node', () => {
     reports = [];
     assign(taskOf('running'));
     runtime.end(container, { exitCode: 1 });
-    await until('failed', () => last()?.state === 'failed');
+    await eventually('failed', () => last()?.state === 'failed');
     expect(states()).to.deep.equal(['failed']);
     expect(runtime.calls).to.deep.equal(['create', 'run']);
   });
@@ -482,7 +474,7 @@ describe('tasks of a node', () => {
     runtime.end(container, { exitCode: 3 });
     worker = startWorker();
     assign(taskOf('running'));
-    await until('failed', () => last()?.state === 'failed');
+    await eventually('failed', () => last()?.state === 'failed');
     expect(last()?.error).to.equal('task: non-zero exit (3)');
   });
 
@@ -490,7 +482,7 @@ describe('tasks of a node', () => {
     local = false;
     pull = () => Promise.reject(new EnxameError('not-found', 'manifest unknown'));
     assign(taskOf('running'));
-    await until('rejected', () => last()?.state === 'rejected');
+    await eventually('rejected', () => last()?.state === 'rejected');
     worker.close();
     local = true;
     worker = startWorker();
@@ -502,11 +494,11 @@ describe('tasks of a node', () => {
 
   it('removes containers of tasks that were taken away while the agent was away, and no others', async () => {
     assign(taskOf('running'), taskOf('running', 't2'));
-    await until('both', () => runtime.list().filter(({ phase }) => phase === 'running').length === 2);
+    await eventually('both', () => runtime.list().filter(({ phase }) => phase === 'running').length === 2);
     worker.close();
     worker = startWorker();
     assign(taskOf('running', 't2'));
-    await until('one left', () => runtime.list().length === 1);
+    await eventually('one left', () => runtime.list().length === 1);
     expect(runtime.list()[0]?.config.id).to.equal(containerIdOf('t2' as TaskId));
   });
 });

@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { LastResort } from '#libs/faults/testing';
 import { expect } from 'chai';
 import { countingIds, openTestApi, smallCluster, type TestApi } from './testing/test-api.js';
@@ -47,7 +48,7 @@ describe('a callback that throws in the manager', () => {
   it('ends the process where it belongs to the store, whichever request wrote there', async () => {
     faulty = 'store';
     await api.call('POST', '/secrets/create', { ...secret, Name: 'another' });
-    while (last.fatal.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    await eventually(() => last.fatal.length > 0);
     expect(last.fatal).to.deep.equal(['a bug']);
   });
 });

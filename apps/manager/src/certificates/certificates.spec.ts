@@ -1,11 +1,12 @@
 /** The certificate loop and its API, through the real controllers. Orders are in `acme-queue.spec.ts`. */
+import { eventually } from '#libs/concurrency/testing';
 import { supportedFeatures, type CertificateItem } from '#libs/model';
 import { createRootCa, issueSiteCertificate } from '#libs/pki';
 import { expect } from 'chai';
 import { X509Certificate } from 'node:crypto';
 import { stackLabel } from '../api/routing/index.js';
 import { managerId } from '../api/testing/test-api.js';
-import { TokenApi, until } from '../tokens/testing/token-api.js';
+import {TokenApi } from '../tokens/testing/token-api.js';
 import { certificateItemKinds } from './certificate-items.js';
 import { certificateStatus } from './certificate-status.js';
 import { acmeSettingsOf, acmeTable } from './certificate-tables.js';
@@ -45,8 +46,8 @@ describe('certificates in the manager', function () {
     const { pem } = await issueSiteCertificate({ ca: await createRootCa({ nowMs }), names, nowMs });
     await create('secrets', { Name, Data: btoa(pem), Labels: { [stackLabel]: Name.split('_')[0] } });
   }
-  const issuedBy = (name: string, issuer: string): Promise<void> =>
-    until(`${name} from ${issuer}`, () => certificateStatus(view(), name)?.issuer === issuer);
+  const issuedBy = (name: string, issuer: string): Promise<true> =>
+    eventually(`${name} from ${issuer}`, () => certificateStatus(view(), name)?.issuer === issuer);
 
   it('has no CA before the first route, and then sends gateways what that CA has signed', async () => {
     expect((await api.local.call('GET', '/enxame/v1/gateway/ca')).status).to.equal(404);
@@ -128,7 +129,7 @@ describe('certificates in the manager', function () {
       dnsProvider: 'exec',
     });
     expect(acmeSettingsOf(view())!.keyPem).to.equal(keyPem);
-    await until(
+    await eventually(
       'the audit log',
       async () => (await api.call(token, 'GET /enxame/v1/audit')).text.split('ACME account').length === 3,
     );

@@ -1,4 +1,5 @@
 /** Login links, sessions and the live connection, over the real HTTPS port. */
+import { eventually } from '#libs/concurrency/testing';
 import {
   liveFrame,
   livePath,
@@ -13,7 +14,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
 import type { Role } from '../api/routing/index.js';
-import { TokenApi, until } from '../tokens/testing/token-api.js';
+import {TokenApi } from '../tokens/testing/token-api.js';
 import { tokenTable } from '../tokens/token-table.js';
 import { linkLifeMs, sessionLifeMs } from './sessions.js';
 import { SessionSweeper } from './session-sweeper.js';
@@ -96,7 +97,7 @@ describe('the dashboard on the HTTPS port', () => {
     );
     const tokens = () => [...tokenTable.rows(api.local.store.view()).all()];
     sweeper.start();
-    await until('no sessions', () => !tokens().some(({ isSession }) => isSession)).finally(() =>
+    await eventually('no sessions', () => !tokens().some(({ isSession }) => isSession)).finally(() =>
       sweeper.stop(),
     );
     expect(tokens().map(({ name }) => name)).to.include('short');
@@ -175,12 +176,12 @@ describe('the dashboard on the HTTPS port', () => {
       send({ type: 'watch', id: 2, path: '/enxame/v1/whoami' });
       send({ type: 'stream', id: 3, method: 'GET', path: '/enxame/v1/changes' });
       // The list may come twice: a write of the audit log moves its position.
-      await until('first responses', () => new Set(responses.map(({ id }) => id)).size === 3);
+      await eventually('first responses', () => new Set(responses.map(({ id }) => id)).size === 3);
       await api.local.call('POST', '/services/create', {
         Name: 'live',
         TaskTemplate: { ContainerSpec: { Image: 'demo' } },
       });
-      await until(
+      await eventually(
         'the change',
         () => responses.some(({ body }) => body?.includes('"live"')) && state.streamed.includes('"live"'),
       );
@@ -193,10 +194,10 @@ describe('the dashboard on the HTTPS port', () => {
       const { socket, responses, state, send } = open(await sessionOf('admin'));
       await once(socket, 'open');
       send({ type: 'stream', id: 1, method: 'POST', path: '/exec/x/start', body: '{}', upgrade: true });
-      await until('the upgrade', () => responses[0]?.status === 101);
+      await eventually('the upgrade', () => responses[0]?.status === 101);
       const input = ['ls\n', 'x'.repeat(200_000), 'exit\n'];
       for (const part of input) socket.send(liveFrame(1, Buffer.from(part)));
-      await until('the echo', () => state.streamed.endsWith(input.join('')));
+      await eventually('the echo', () => state.streamed.endsWith(input.join('')));
       socket.close();
     });
 
@@ -207,7 +208,7 @@ describe('the dashboard on the HTTPS port', () => {
       send({ type: 'watch', id: 1, path: '/enxame/v1/tokens' });
       send({ type: 'stream', id: 2, method: 'POST', path: '/exec/x/start', body: '{}', upgrade: true });
       send({ type: 'watch', id: 3, path: '/enxame/v1/changes' });
-      await until('responses', () => responses.length === 3);
+      await eventually('responses', () => responses.length === 3);
       expect(responses.sort((a, b) => a.id - b.id).map(({ status }) => status)).to.deep.equal([
         403, 403, 400,
       ]);

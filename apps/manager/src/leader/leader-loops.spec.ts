@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import {
   EnxameError,
   type Change,
@@ -51,14 +52,6 @@ class WorldStore implements ClusterStore {
 
 const clock = { nowMs: () => Date.now() };
 
-async function until(holds: () => boolean): Promise<void> {
-  const deadline = Date.now() + 5000;
-  while (!holds()) {
-    if (Date.now() > deadline) throw new Error(`never: ${holds.toString()}`);
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-}
-
 async function start(store: WorldStore, loops?: readonly Planner[]) {
   const errors: string[] = [];
   const runner = new LeaderLoops({
@@ -89,7 +82,7 @@ describe('the runner of the leader loops', () => {
     store.world.addNode('n1');
     declare(store);
     const { runner, errors } = await start(store);
-    await until(() => [...store.view().tasks.all()].length === 3);
+    await eventually(() => [...store.view().tasks.all()].length === 3);
     const tasks = [...store.view().tasks.all()];
     expect(tasks.map(({ nodeId, status }) => [nodeId, status.state])).to.deep.equal([
       ['n1', 'assigned'],
@@ -108,7 +101,7 @@ describe('the runner of the leader loops', () => {
       declare(store);
       store.failNext = new EnxameError(code, code);
       const { runner, errors } = await start(store);
-      await until(() => [...store.view().tasks.all()].length === 3);
+      await eventually(() => [...store.view().tasks.all()].length === 3);
       await runner.stop();
       expect(errors.length).to.equal(code === 'unavailable' ? 1 : 0);
     }
@@ -146,7 +139,7 @@ describe('the runner of the leader loops', () => {
         },
       },
     ]);
-    await until(() => tries >= 3);
+    await eventually(() => tries >= 3);
     await runner.stop();
     expect(planned).to.be.at.least(3);
     expect(errors).to.deep.equal(['the broken loop failed to plan its changes']);
@@ -165,7 +158,7 @@ describe('the runner of the leader loops', () => {
       },
     ]);
     // A timer that fires a millisecond early by the clock is followed by a third pass.
-    await until(() => passes >= 2);
+    await eventually(() => passes >= 2);
     await runner.stop();
   });
 

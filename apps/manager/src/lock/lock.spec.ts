@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import {
   EnxameError,
   managerLockedFile,
@@ -59,9 +60,7 @@ describe('manager: lock', () => {
     });
   }
 
-  async function untilThere(file: string): Promise<void> {
-    while (!existsSync(file)) await new Promise((resolve) => setImmediate(resolve));
-  }
+  const untilThere = (file: string): Promise<true> => eventually(file, () => existsSync(file));
 
   it('makes a key once', async () => {
     const first = await openStorageKeys(config, log);

@@ -1,5 +1,5 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { eventually } from '#libs/raft/testing';
 import { LineMerge, type TimedLine } from './line-merge.js';
 
 interface Line extends TimedLine {

@@ -1,7 +1,8 @@
+import { eventually } from '#libs/concurrency/testing';
 import { emptyTraffic, supportedFeatures, type Service, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { managerId } from '../api/testing/test-api.js';
-import { TokenApi, until } from '../tokens/testing/token-api.js';
+import {TokenApi } from '../tokens/testing/token-api.js';
 import type { HistoryDto, RolloutDto } from './rollouts.dto.js';
 
 describe('/enxame/v1/services/:service/rollout and history', function () {
@@ -165,7 +166,7 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     const step = async () => ((await api.local.call('GET', path('rollout'))).body as RolloutDto).currentStep;
     for (const total of [2, 4]) {
       api.local.traffic.receive(managerId, { periodMs: 1_000, services: { [id]: { revisions } } });
-      await until('the report is stored', async () => (await step())?.new.requests === total);
+      await eventually('the report is stored', async () => (await step())?.new.requests === total);
     }
     expect(await step()).to.deep.include({
       new: { requests: 4, errors: 2 },

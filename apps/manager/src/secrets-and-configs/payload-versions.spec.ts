@@ -1,8 +1,8 @@
+import { eventually } from '#libs/concurrency/testing';
 import { supportedFeatures, type ServiceId } from '#libs/model';
 import { pastSpecs } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { openTestApi, smallCluster, type TestApi } from '../api/testing/test-api.js';
-import { until } from '../tokens/testing/token-api.js';
 
 const Labels = { 'com.docker.stack.namespace': 'shop' };
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
@@ -85,11 +85,11 @@ describe("versions of a stack's secrets and configs", () => {
     const [oldRevision] = api.store.view().revisionsOfService(ID as ServiceId);
     await api.store.propose([{ op: 'delete', table: 'revisions', id: oldRevision!.id }]);
     const has = (id: string): boolean => api.store.view().secrets.get(id) !== undefined;
-    await until('the unused version is removed', () => !has(unused));
+    await eventually('the unused version is removed', () => !has(unused));
     expect(await send('secrets', 'shop_db', 'one'), 'the same content is the same version').to.equal(first);
     expect(await send('secrets', 'shop_db', 'two')).to.equal(second);
     await api.store.propose([pastSpecs.delete(`${ID}.1`)]);
-    await until('the first version is removed', () => !has(first));
+    await eventually('the first version is removed', () => !has(first));
     expect(has(second)).to.equal(true);
   });
 });

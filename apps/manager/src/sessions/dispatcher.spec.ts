@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import {
   type AssignmentItem,
   type Change,
@@ -259,11 +260,6 @@ describe('the dispatcher', () => {
     const leader = await lead();
     const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
     const [host, far] = [followers[0]!, followers[4]!];
-    const until = async (isTrue: () => boolean): Promise<void> => {
-      const deadline = performance.now() + settleMsMax;
-      while (!isTrue() && performance.now() < deadline) await delay(1);
-      expect(isTrue(), String(isTrue)).to.equal(true);
-    };
     const has = (key: string): boolean => far.items.some((item) => keyOf(item) === key);
     const told = () => host.items.find((item) => item.kind === 'task');
     try {
@@ -272,14 +268,14 @@ describe('the dispatcher', () => {
       const networks = [{ networkId: 'back' as never, address: '10.0.0.1' }];
       const task = { ...plainTask('t0', 'n0', 'running', 'running'), serviceId: 'web' as never, networks };
       await store.propose([{ op: 'put', table: 'tasks', object: task }]);
-      await until(() => has('network:back') && has('peer:n0'));
+      await eventually(() => has('network:back') && has('peer:n0'));
       far.reportBusy(['t0']);
       await store.propose(stopped(store, 't0'));
-      await until(() => far.items.some((item) => item.kind === 'balance' && item.endpoints.length === 0));
+      await eventually(() => far.items.some((item) => item.kind === 'balance' && item.endpoints.length === 0));
       await delay(20 * roundMs);
       expect(told()).to.include({ desiredState: 'running' });
       far.reportBusy([]);
-      await until(() => told()?.desiredState === 'shutdown');
+      await eventually(() => told()?.desiredState === 'shutdown');
       expect(told()?.leftGateway).to.deep.equal({ drainedMs: 0, isOnlyProxy: true });
     } finally {
       leader.stop();

@@ -1,4 +1,5 @@
 /** The life of a token on the real HTTPS port, and the audit log. */
+import { eventually } from '#libs/concurrency/testing';
 import { createRootCa, createTokenCertificate, issueApiCertificate } from '#libs/pki';
 import { expect } from 'chai';
 import { once } from 'node:events';
@@ -10,7 +11,7 @@ import { auditTable } from './audit/audit-table.js';
 import { auditEntriesMax } from './audit/audit-trimmer.js';
 import type { AuditPageDto } from './audit/audit.dto.js';
 import { SlowDown } from './https/slow-down.js';
-import { TokenApi, until } from './testing/token-api.js';
+import {TokenApi } from './testing/token-api.js';
 import { tokenTable } from './token-table.js';
 import type { CreatedTokenDto } from './token.dto.js';
 
@@ -100,7 +101,7 @@ describe('API tokens', function () {
   it('close the port when the last one is removed', async () => {
     const token = await api.token('admin', { name: 'only' });
     expect((await api.call(token, 'DELETE /enxame/v1/tokens/only')).status).to.equal(204);
-    await until('the port is closed', () =>
+    await eventually('the port is closed', () =>
       api.call(undefined, whoami).then(
         () => false,
         (error) => String(error).includes('ECONNREFUSED'),
@@ -118,7 +119,7 @@ describe('API tokens', function () {
     const { warnings, token } = body as CreatedTokenDto;
     expect(warnings.join()).to.include(`cannot open port ${port} on node-1`);
     api.url = `https://127.0.0.1:${port}`;
-    await until('the port is open', () =>
+    await eventually('the port is open', () =>
       api.call(token, whoami).then(
         ({ status }) => status === 200,
         () => false,
@@ -166,7 +167,7 @@ describe('API tokens', function () {
       await api.call(token, 'POST /secrets/create?x=hunter2', secret('shop_key'));
       await api.call(token, 'GET /secrets/before');
       await api.local.call('DELETE', '/secrets/shop_key');
-      await until('all entries are stored', () => stored() === 4);
+      await eventually('all entries are stored', () => stored() === 4);
       const { items } = (await api.local.call('GET', '/enxame/v1/audit')).body as AuditPageDto;
       expect(
         items.map((each) => [each.token, each.address, each.method, each.object, each.status]),
@@ -199,7 +200,7 @@ describe('API tokens', function () {
           entry(number, number < changes + 10 ? 200 : 403),
         ),
       );
-      await until('the log is trimmed', () => stored() === changes + failures);
+      await eventually('the log is trimmed', () => stored() === changes + failures);
       const [oldest] = auditTable.rows(api.local.store.view()).all();
       expect(oldest?.id).to.equal('10010');
     });

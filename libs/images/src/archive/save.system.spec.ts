@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import type { ImageId } from '#libs/model';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
@@ -132,9 +133,6 @@ describe('docker save', () => {
     await from.store.remove('demo:1', { force: true, inUse: () => undefined });
     await load(to, await buffer(archive));
     expect(to.store.list().length).to.equal(1);
-    const deadlineMs = Date.now() + 5000;
-    while (from.store.readBlob(plain.configDigest) !== undefined && Date.now() < deadlineMs)
-      await new Promise((fulfil) => setTimeout(fulfil, 5));
-    expect(from.store.readBlob(plain.configDigest)).to.equal(undefined);
+    await eventually(() => from.store.readBlob(plain.configDigest) === undefined);
   });
 });

@@ -1,11 +1,10 @@
 /** Images of tasks against a registry on loopback that moves its tags, fails and falls silent. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { eventually } from '#libs/raft/testing';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { mediaTypes } from '../content/manifest.js';
 import type { ClusterImages, ImageStore, TagClaim } from '../contract.js';
 import { createImageStore } from '../image-store.js';
@@ -109,7 +108,7 @@ describe('images for tasks', function () {
     expect(waiting).to.have.length(1);
     mood = 'well';
     waiting[0]?.destroy();
-    while ((await forTask()) !== two.configDigest) await sleep(20);
+    await eventually(async () => (await forTask()) === two.configDigest);
   });
 
   it("take the registry's word over a worker's, also for a pull and for pinning a digest", async () => {

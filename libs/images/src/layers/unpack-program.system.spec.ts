@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -338,16 +339,12 @@ describe('enxame-unpack', () => {
     const growth = new Growth();
     const descriptor = openSync(file, 'r');
     const unpacked = writeLayer(program, target, { descriptor, growth }, { what: 'it', bytesMax: 2 ** 40 });
-    const deadlineMs = Date.now() + 10_000;
     const noiseBytes = (): number => statSync(join(root, 'noise'), { throwIfNoEntry: false })?.size ?? 0;
     for (let at = 0; at < bytes.length; at += 200_000) {
       const before = noiseBytes();
       appendFileSync(file, bytes.subarray(at, at + 200_000));
       growth.grown();
-      while (noiseBytes() === before) {
-        expect(Date.now(), `nothing was unpacked of what came at ${at}`).to.be.below(deadlineMs);
-        await new Promise((fulfil) => setTimeout(fulfil, 2));
-      }
+      await eventually(`unpacking from byte ${at}`, () => noiseBytes() !== before);
     }
     growth.whole();
     const { diffId } = await unpacked;

@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import type { ImageId } from '#libs/model';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
@@ -317,11 +318,7 @@ describe('pull from a registry that misbehaves', () => {
     const dir = join(folder.path, 'images');
     const isUnpacking = (): boolean =>
       readdirSync(join(dir, 'tmp')).some((name) => existsSync(join(dir, 'tmp', name, 'fs', 'noise')));
-    const deadlineMs = Date.now() + 10_000;
-    while (!isUnpacking()) {
-      expect(Date.now(), 'nothing was unpacked meanwhile').to.be.below(deadlineMs);
-      await new Promise((fulfil) => setTimeout(fulfil, 2));
-    }
+    await eventually('unpacking', isUnpacking);
     const { rootfs } = JSON.parse(image.config.toString()) as { rootfs: { diff_ids: string[] } };
     const noise = rootfs.diff_ids[1]?.slice(7);
     expect(readdirSync(join(dir, 'layers'))).not.to.include(noise);
@@ -574,8 +571,7 @@ describe('pull from a registry that misbehaves', () => {
     const parts = ['images', 'blobs/sha256', 'layers', 'tmp'].map((part) =>
       join(folder.path, 'images', part),
     );
-    const deadlineMs = Date.now() + 15_000;
-    while (parts.some((part) => readdirSync(part).length > 0) && Date.now() < deadlineMs) await pause(5);
+    await eventually(() => parts.every((part) => readdirSync(part).length === 0));
     expectNothingStored();
   });
 });

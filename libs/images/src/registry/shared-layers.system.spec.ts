@@ -1,4 +1,5 @@
 /** Several pulls at a time whose images have a layer in common. */
+import { eventually } from '#libs/concurrency/testing';
 import type { ImageId } from '#libs/model';
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
@@ -43,11 +44,7 @@ describe('pulls that share a layer', () => {
     lines.filter(({ id }) => id === digestOf(common).slice(7, 19)).map(({ status }) => status);
   /** The first download stands at its half; the others are told so. */
   const joined = async (pulling: Pulling): Promise<void> => {
-    const deadlineMs = Date.now() + 10_000;
-    while (!statusesOf(pulling).includes('Downloading')) {
-      expect(Date.now(), 'it was not told of the download').to.be.below(deadlineMs);
-      await new Promise((fulfil) => setTimeout(fulfil, 2));
-    }
+    await eventually(() => statusesOf(pulling).includes('Downloading'));
   };
 
   /** The first request for the layer is answered by half; what becomes of it is each test's to say. */

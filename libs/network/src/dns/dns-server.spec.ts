@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { createSocket } from 'node:dgram';
 import type { Socket } from 'node:dgram';
 import { connect, createServer } from 'node:net';
@@ -371,7 +372,7 @@ describe('DNS server', () => {
     try {
       const lost = createSocket('udp4');
       lost.send(encodeQuery('web', 'A'), shaken.port, '127.0.0.1');
-      while (last.ended.length === 0) await new Promise((resolve) => setImmediate(resolve));
+      await eventually(() => last.ended.length > 0);
       lost.close();
       const cut = connect(shaken.port, '127.0.0.1', () => cut.write(Buffer.from([0, 1, 0])));
       await new Promise((resolve) => cut.once('close', resolve));

@@ -1,11 +1,12 @@
 /** Connections in the kernel's flow table: that of the virtual machine has one. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { ChildProcess } from 'node:child_process';
 import type { ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
 import { flowDevices, watchesPackets } from './flow-table.js';
-import { eventually, TestWorld, type TestNode } from './testing/test-world.js';
+import {TestWorld, type TestNode } from './testing/test-world.js';
 
 const tag = 'flow';
 const front = 'front' as NetworkId;

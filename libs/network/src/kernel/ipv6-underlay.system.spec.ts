@@ -1,9 +1,10 @@
 /** Two nodes that reach each other by IPv6 alone, on a real kernel: what containers and clients have of it. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
-import { eventually, portsProgram, TestWorld, type TestNode } from './testing/test-world.js';
+import {portsProgram, TestWorld, type TestNode } from './testing/test-world.js';
 
 const network = 'net1' as NetworkId;
 const addresses = ['2001:db8::1', '2001:db8::2'];

@@ -2,12 +2,13 @@
  * What agents and managers of different nodes say to each other, with one UDP port open: a manager with a public address, and two
  * nodes behind routers of their own. Needs WireGuard: the virtual machine's kernel has it.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import type { NodeId, PeerItem } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
-import { eventually, TestWorld, type TestNode } from './testing/test-world.js';
+import {TestWorld, type TestNode } from './testing/test-world.js';
 
 const busybox = '/bin/busybox';
 const [managerPort, linkPort] = [2377, 2378];

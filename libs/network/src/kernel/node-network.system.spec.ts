@@ -1,4 +1,5 @@
 /** Three nodes, a client and containers on a real kernel, each in its own network namespace. */
+import { eventually } from '#libs/concurrency/testing';
 import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
@@ -14,7 +15,7 @@ import type {
 } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { runCommand } from './command.js';
-import { eventually, TestWorld } from './testing/test-world.js';
+import {TestWorld } from './testing/test-world.js';
 import type { TestNode } from './testing/test-world.js';
 
 const gateway = '169.254.77.1';

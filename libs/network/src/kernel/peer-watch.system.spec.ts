@@ -1,7 +1,7 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { NetworkProgram } from '../contract.js';
 import { checksPerRoundMax, PeerWatch, type ProbeResult } from './peer-watch.js';
-import { eventually } from './testing/test-world.js';
 
 /** Node `n0` is this one. A task's address is `NODE/NUMBER`. */
 function programOf(nodes: number, tasksPerNode = 1): NetworkProgram {

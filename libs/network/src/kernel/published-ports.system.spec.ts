@@ -1,9 +1,9 @@
 /** Published ports on a real kernel: steady UDP senders, the containers' gateway, and ports that programs use. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { PortConflict, ServiceEndpoint } from '#libs/model';
 import type { LocalPort } from '../contract.js';
 import { parseConnections } from './connections.js';
-import { eventually } from './testing/test-world.js';
 import { gateway, taskAddress, vip, WebCluster } from './testing/web-cluster.js';
 
 const sender = `

@@ -1,6 +1,6 @@
 /** A node that fails in an encrypted cluster. The kernel of the virtual machine has WireGuard, and a flow table too. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { eventually } from './testing/test-world.js';
 import { WebCluster } from './testing/web-cluster.js';
 
 describe('an unreachable node in an encrypted cluster', function () {

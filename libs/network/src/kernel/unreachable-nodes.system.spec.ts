@@ -1,6 +1,6 @@
 /** Nodes that fail, on a real kernel. No new program comes unless a test sends one, as when there is no leader. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { eventually } from './testing/test-world.js';
 import { gateway, taskAddress, vip, WebCluster } from './testing/web-cluster.js';
 
 describe('an unreachable node in a cluster over IPv6', function () {

@@ -1,5 +1,5 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { eventually } from './testing/test-world.js';
 import { taskAddress, vip, WebCluster } from './testing/web-cluster.js';
 
 const sleepsAfterMs = 1_000;

@@ -1,4 +1,5 @@
 /** Members as they run in the product: gRPC with certificates, real files, real time, and processes that are killed. */
+import { eventually } from '#libs/concurrency/testing';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -9,7 +10,6 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import type { Origin, RaftLimits, RaftNode } from '../contract.js';
 import { TestCluster } from '../transport/testing/certificates.js';
-import { eventually } from '../transport/testing/eventually.js';
 import { TestPeer } from '../transport/testing/test-peer.js';
 import { createRaftNode } from './raft-node.js';
 import { systemClock } from './system-clock.js';
@@ -126,7 +126,7 @@ describe('raft: a group over gRPC', function () {
     const programs = new Map(ids.map((id) => [id, start(id, 0)]));
     const more = async (count: number): Promise<void> => {
       const wanted = acknowledged.length + count;
-      await eventually(() => acknowledged.length >= wanted, undefined, 60_000);
+      await eventually('the condition', 60_000, () => acknowledged.length >= wanted);
     };
     try {
       await more(300);
@@ -172,12 +172,12 @@ class Program {
 
   async idle(): Promise<void> {
     this.#child.stdin?.write('\n');
-    await eventually(() => this.#isIdle, undefined, 60_000);
+    await eventually('the condition', 60_000, () => this.#isIdle);
   }
 
   async ledger(): Promise<string[]> {
     this.#child.stdin?.write('\n');
-    await eventually(() => this.#lines !== undefined, undefined, 60_000);
+    await eventually('the condition', 60_000, () => this.#lines !== undefined);
     return this.#lines ?? [];
   }
 

@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,7 +9,6 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { EnxameError } from '#libs/model';
 import type { RaftLimits, RaftNode } from '../contract.js';
-import { eventually } from '../transport/testing/eventually.js';
 import { createRaftNode } from './raft-node.js';
 import { systemClock } from './system-clock.js';
 import { Ledger } from './testing/ledger.js';
@@ -110,16 +110,12 @@ describe('raft: node of one member', function () {
     await node.propose(Buffer.alloc(10_000, 'x'));
     await write(20);
     // Snapshots are written in the background: no proposal waits for one.
-    await eventually(
-      () => node.status().snapshotIndex > 0,
-      () => 'no first snapshot',
+    await eventually(() => 'no first snapshot', () => node.status().snapshotIndex > 0
     );
     const first = node.status().snapshotIndex;
     expect(await write(50), 'half as many bytes').to.equal(first);
     await write(100);
-    await eventually(
-      () => node.status().snapshotIndex > first,
-      () => 'no snapshot after more bytes than it had',
+    await eventually(() => 'no snapshot after more bytes than it had', () => node.status().snapshotIndex > first
     );
   });
 

@@ -1,9 +1,9 @@
+import { eventually } from '#libs/concurrency/testing';
 import { createServer, type AddressInfo, type Server, type Socket, connect } from 'node:net';
 import { expect } from 'chai';
 import { createRpcClient, raft } from '#libs/rpc';
 import type { PeerMessage, SnapshotIntake } from '../contract.js';
 import { TestCluster } from './testing/certificates.js';
-import { eventually } from './testing/eventually.js';
 import { memorySnapshot, TestPeer, type TestPeerOptions } from './testing/test-peer.js';
 
 const heartbeat = (readSequence: number): PeerMessage => ({
@@ -36,10 +36,8 @@ describe('raft transport over gRPC', function () {
     return started;
   }
 
-  const meet = (a: TestPeer, b: TestPeer): Promise<void> =>
-    eventually(
-      () => a.transport.isReachable(b.id) && b.transport.isReachable(a.id),
-      () => `${a.id}: ${a.logged.join('; ')}, ${b.id}: ${b.logged.join('; ')}`,
+  const meet = (a: TestPeer, b: TestPeer): Promise<true> =>
+    eventually(() => `${a.id}: ${a.logged.join('; ')}, ${b.id}: ${b.logged.join('; ')}`, () => a.transport.isReachable(b.id) && b.transport.isReachable(a.id)
     );
 
   /** Only `a` dials. If both did, one of the two streams would be closed, and its queued messages lost. */

@@ -1,9 +1,10 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogLine, LogQuery } from '../contract.js';
-import { eventually, systemClock } from '../testing/runtime-fixture.js';
+import {systemClock } from '../testing/runtime-fixture.js';
 import { readLog } from './log-reader.js';
 
 const record = (text: string, second: number, stream = 'stdout'): string =>

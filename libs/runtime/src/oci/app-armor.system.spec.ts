@@ -1,8 +1,8 @@
 /** Needs a kernel with AppArmor, as ../sandbox/app-armor.system.spec.ts does. */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { hasAppArmor } from '../sandbox/app-armor.js';
 import { execFileSync } from 'node:child_process';
-import { eventually } from '../testing/fixture-parts.js';
 import { Bench, runtimes } from './testing/conformance-fixture.js';
 
 describe('AppArmor for enxame-runtime', function () {

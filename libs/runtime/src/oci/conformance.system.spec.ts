@@ -2,11 +2,11 @@
  * The lifecycle of the OCI runtime specification, rule by rule, as programs that drive runtimes meet it. Every case
  * runs on enxame-runtime and, where it is there, on crun: what both do is what the specification says.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { eventually } from '../testing/fixture-parts.js';
 import { Bench, runtimes, type State } from './testing/conformance-fixture.js';
 
 const namespaceNames = { pid: 'pid', ipc: 'ipc', uts: 'uts', network: 'net', mount: 'mnt' } as const;

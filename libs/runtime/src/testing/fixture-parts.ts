@@ -3,10 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 
 const busybox = '/bin/busybox';
-const waitMsMax = 10_000;
 
 /** From its `dist` as well. */
 export function repositoryRoot(): string {
@@ -22,16 +20,5 @@ export async function makeBusyboxRoot(folder: string, names: readonly string[]):
   const applets = execFileSync(busybox, ['--list'], { encoding: 'utf8' }).trim().split('\n');
   for (const applet of applets) {
     if (applet !== 'busybox') await symlink('busybox', join(folder, 'bin', applet));
-  }
-}
-
-/** Waits until `probe` gives something. */
-export async function eventually<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> {
-  const deadline = Date.now() + waitMsMax;
-  for (;;) {
-    const value = await probe();
-    if (value !== undefined && value !== false) return value;
-    if (Date.now() > deadline) throw new Error(`never: ${what}`);
-    await delay(10);
   }
 }

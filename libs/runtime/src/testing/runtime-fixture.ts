@@ -2,6 +2,7 @@
  * For this library's tests: a runtime on a real launcher in a network namespace of its own, with a root that is the
  * static busybox. Everything lives in one temporary folder and one cgroup, and is gone afterwards.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -13,12 +14,11 @@ import { cgroupDirectories } from '../cgroup/cgroup-plan.js';
 import { detectCgroups } from '../cgroup/detect.js';
 import { createContainerRuntime } from '../container-runtime.js';
 import { errorCode } from '../files/errno.js';
-import { eventually, makeBusyboxRoot, repositoryRoot } from './fixture-parts.js';
+import {makeBusyboxRoot, repositoryRoot } from './fixture-parts.js';
 import { createLauncherClient } from '../launcher/client.js';
 import type { RuntimeClock } from '../options.js';
 import type { ContainerConfig, ContainerRuntime, ExecConfig, LogQuery, RuntimeEvent } from '../contract.js';
 
-export { eventually } from './fixture-parts.js';
 
 const run = promisify(execFile);
 export const systemClock: RuntimeClock = {

@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { connectTo, createApiServer, jsonBodyBytesMax, streamEvents, type Route } from '#libs/docker-api';
 import {
   clusterHealth,
@@ -27,7 +28,6 @@ import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { eventually } from '../../../../../libs/runtime/src/testing/fixture-parts.js';
 import type { NodeStatus } from '../../node/node-status.js';
 import type { ContainerNetworks } from '../networks/container-networks.js';
 import { LocalNetworks } from '../networks/local-networks.js';

@@ -1,4 +1,5 @@
 /** A small world for kernel tests: nodes, containers and a client, each in a network namespace, on one bridge. */
+import { eventually } from '#libs/concurrency/testing';
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -15,7 +16,6 @@ import type { NetworkCommand, NetworkReply } from '../network-process.js';
 const busybox = '/bin/busybox';
 const root = import.meta.dirname.replace(/\/dist\/.*/, '');
 export const portsProgram = `${root}/libs/network/native/build/enxame-ports`;
-const waitMs = 30_000;
 
 const lineServer = `
   const [port, name, host] = process.argv.slice(1);
@@ -24,17 +24,6 @@ const lineServer = `
     socket.on('data', (line) => socket.write(name + ' ' + socket.remoteAddress + ' ' + line));
   }).listen(Number(port), host);
 `;
-
-/** Waits until `probe` gives something, with a deadline that names what was awaited. */
-export async function eventually<T>(what: string, probe: () => Promise<T | undefined>): Promise<T> {
-  const deadline = Date.now() + waitMs;
-  for (;;) {
-    const value = await probe();
-    if (value !== undefined) return value;
-    if (Date.now() > deadline) throw new Error(`waited ${waitMs} ms for ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}
 
 export class TestNode {
   readonly #process: ChildProcess;

@@ -1,4 +1,5 @@
 /** For kernel tests of the balancer: nodes 1 to N, each with one task of the service `web`, and a client outside. */
+import { eventually } from '#libs/concurrency/testing';
 import { createInterface } from 'node:readline';
 import type {
   ContainerInterface,
@@ -11,7 +12,7 @@ import type {
 } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions } from '../../contract.js';
 import { mustRun } from '../command.js';
-import { eventually, portsProgram, TestWorld, type TestNode } from './test-world.js';
+import {portsProgram, TestWorld, type TestNode } from './test-world.js';
 
 const networkId = 'front' as NetworkId;
 export const gateway = '169.254.76.1';

@@ -2,12 +2,13 @@
  * For the tests of this folder: a real launcher in a network namespace of its own, and plans of a small container whose
  * root is Debian's static busybox. Everything lives in one temporary folder and one cgroup, and is gone afterwards.
  */
+import { eventually } from '#libs/concurrency/testing';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { eventually, makeBusyboxRoot, repositoryRoot } from '../../testing/fixture-parts.js';
+import {makeBusyboxRoot, repositoryRoot } from '../../testing/fixture-parts.js';
 import { createLauncherClient, type LauncherClient } from '../client.js';
 import type { ExecPlan, LaunchOperation, LaunchPlan } from '../launch-plan.js';
 import { createShimClient, type ShimClient } from '../shim-client.js';

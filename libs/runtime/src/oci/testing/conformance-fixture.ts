@@ -1,10 +1,10 @@
 /** For the conformance tests: runtimes as commands, a root file system of busybox, and bundles made of changes. */
+import { eventually } from '#libs/concurrency/testing';
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, openSync, closeSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { makeBusyboxRoot, repositoryRoot } from '../../testing/fixture-parts.js';
 
 export type Json = Record<string, unknown>;
@@ -204,11 +204,7 @@ export class Bench {
   }
 
   async until(id: string, status: string): Promise<void> {
-    const deadline = Date.now() + 10_000;
-    while ((await this.stateOf(id)).status !== status) {
-      if (Date.now() > deadline) throw new Error(`never ${status}`);
-      await delay(20);
-    }
+    await eventually(status, async () => (await this.stateOf(id)).status === status);
   }
 
   output(bundle: string): Promise<string> {

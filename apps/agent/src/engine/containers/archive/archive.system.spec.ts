@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { EnxameError, type ContainerId } from '#libs/model';
 import { expect } from 'chai';
 import { existsSync, lstatSync, readdirSync, statSync, type Stats } from 'node:fs';
@@ -6,7 +7,7 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { extract, pack, type Header } from 'tar-stream';
-import { eventually, runtimeOfSuite } from '../../../../../../libs/runtime/src/testing/runtime-fixture.js';
+import {runtimeOfSuite } from '../../../../../../libs/runtime/src/testing/runtime-fixture.js';
 import { changesOf, type Change } from './changes.js';
 import { packTree } from './pack-tree.js';
 import { goFileMode } from './path-stat.js';
