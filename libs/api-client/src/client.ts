@@ -1,15 +1,20 @@
 /** The typed client of a cluster's API: `/enxame/v1/` by operation name, Docker's routes by path. */
+import type { ErrorCode } from '#libs/model';
 import { routes, type Operations } from './generated/operations.js';
 import type { Transport, TransportResponse } from './transport.js';
 
 /** The server answered with an error status. The message is the server's. */
 export class ApiError extends Error {
   readonly status: number;
+  /** Absent if a proxy or an older node answered. */
+  readonly code: ErrorCode | undefined;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, code?: string) {
     super(message);
     this.name = 'ApiError';
     this.status = status;
+    // Managers before 0.5.0 send no code, and report this error only in Docker's fixed words.
+    this.code = (code as ErrorCode | undefined) ?? (message.includes('update out of sequence') ? 'version-mismatch' : undefined);
   }
 }
 
@@ -76,6 +81,7 @@ export class ApiClient {
     throw new ApiError(
       response.status,
       messageOf(await textOf(response)) || `HTTP status ${response.status}`,
+      response.errorCode,
     );
   }
 

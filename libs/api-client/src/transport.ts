@@ -10,6 +10,8 @@ export interface TransportRequest {
 
 export interface TransportResponse {
   status: number;
+  /** The value of the header `Enxame-Error-Code`. */
+  errorCode?: string;
   body: AsyncIterable<Uint8Array>;
 }
 

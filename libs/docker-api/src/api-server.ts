@@ -1,5 +1,5 @@
 /** Routes, errors and connection take-over on top of Node's HTTP server, for any number of listeners. */
-import { EnxameError, isEnxameError, undivided, type FaultDomains } from '#libs/model';
+import { EnxameError, errorCodeHeader, errorCodeOf, isEnxameError, undivided, type FaultDomains } from '#libs/model';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Server as TlsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
@@ -128,6 +128,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       const message = error instanceof Error ? error.message : String(error);
       // A body that nobody reads must not be taken for the next request.
       if (!request.complete) response.setHeader('Connection', 'close');
+      response.setHeader(errorCodeHeader, errorCodeOf(error));
       sendJson(response, status, { message });
     }
     domain.answered(error);

@@ -25,6 +25,11 @@ export const errorCatalogue = {
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
+/** Carries the code over HTTP. It is a header because the body is Docker's, and several codes share a status. */
+export const errorCodeHeader = 'enxame-error-code';
+
+export const errorCodeOf = (error: unknown): ErrorCode => (isEnxameError(error) ? error.code : 'internal');
+
 /** An operating error: something outside the program's control, worth telling the caller in words. */
 export class EnxameError extends Error {
   readonly code: ErrorCode;

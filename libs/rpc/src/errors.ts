@@ -52,25 +52,34 @@ export function fromServiceError(error: unknown): EnxameError {
       : (codeOfStatus.get(service.code) ?? 'internal');
   const words = service.details || service.message || `gRPC status ${service.code}`;
   // No `cause`: grpc-js's error has nothing beyond code and message.
-  return new EnxameError(code, withoutLibraryWords(words));
+  return translated(code, words);
 }
+
+/** Part of the protocol: managers of every version give this reason, and agents of every version look for it. */
+export const earlyCertificateReason = "it is not valid yet by the manager's clock";
+
+class ClockError extends EnxameError {}
+
+/** The peer did not answer in time, or does not speak our TLS. */
+export class NoAnswerError extends EnxameError {}
 
 /** True when one end of a call refused the other's certificate for a reason that a wrong clock explains. */
 export function isClockError(error: unknown): boolean {
-  return isEnxameError(error) && /by (this machine's|the manager's) clock/.test(error.message);
+  return error instanceof ClockError;
 }
 
-/** `connect ECONNREFUSED 10.0.0.1:2377`, without what the gRPC library puts around it. */
-function withoutLibraryWords(text: string): string {
+/** grpc-js reports why a connection failed only as text. This gives the reason a type, and drops the words around it. */
+function translated(code: ErrorCode, text: string): EnxameError {
   // With the time in it, every try would fail for another reason.
   const words = text.replaceAll(/ \(\d{4}-\d\d-\d\dT[\d:.]+Z\)/g, '');
+  if (words.includes(earlyCertificateReason)) return new ClockError(code, words);
   const [, seconds] = /^Deadline exceeded after (\d+)/.exec(words) ?? [];
-  if (seconds !== undefined) return `no answer within ${seconds} s`;
+  if (seconds !== undefined) return new NoAnswerError(code, `no answer within ${seconds} s`);
   const [, reason] =
     /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/s.exec(words) ?? [];
-  if (reason === undefined || reason === 'null') return words;
+  if (reason === undefined || reason === 'null') return new EnxameError(code, words);
   if (/^certificate (is not yet valid|has expired)/.test(reason))
-    return `the manager's ${reason.trim()} by this machine's clock: check the clocks of both machines`;
+    return new ClockError(code, `the manager's ${reason.trim()} by this machine's clock: check the clocks of both machines`);
   const [, alert] = /SSL routines:[^:]*:([^:]+):/.exec(reason) ?? [];
-  return alert === undefined ? reason.trim() : `TLS: ${alert}`;
+  return alert === undefined ? new EnxameError(code, reason.trim()) : new NoAnswerError(code, `TLS: ${alert}`);
 }

@@ -6,14 +6,14 @@ import { EnxameError } from '#libs/model';
 import { status } from '@grpc/grpc-js';
 import { createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
-import { codeTrailer } from './errors.js';
+import { codeTrailer, earlyCertificateReason } from './errors.js';
 
 /** Time for the client to send a call and to read the answer. */
 const lifeMsMax = 5_000;
 
 const reasons: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'it has expired',
-  CERT_NOT_YET_VALID: "it is not valid yet by the manager's clock",
+  CERT_NOT_YET_VALID: earlyCertificateReason,
 };
 
 /** `rule`: node:tls's word for what is wrong with the certificate. */

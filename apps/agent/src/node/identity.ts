@@ -11,6 +11,7 @@ import {
   writePendingKey,
   type NodeIdentity,
 } from '#libs/pki';
+import { NoAnswerError } from '#libs/rpc';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PeerCertificate } from 'node:tls';
 import { Backoff } from '#libs/concurrency';
@@ -153,7 +154,7 @@ async function join(
 
 /** A target that answers without TLS, or not at all, is no manager's cluster port. Certificates are not checked yet. */
 function explained(error: unknown, target: string): unknown {
-  if (!isEnxameError(error) || !/^(TLS: |no answer)/.test(error.message)) return error;
+  if (!(error instanceof NoAnswerError)) return error;
   const words = `${target} is not the cluster port of a manager (${error.message})`;
   return new EnxameError(error.code, words, { cause: error });
 }

@@ -4,7 +4,6 @@
  */
 import {
   EnxameError,
-  isEnxameError,
   swarmLocked,
   type FaultDomain,
   type FaultDomains,
@@ -77,6 +76,9 @@ const locked =
   'Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore this message.';
 const joinGoesOn =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "docker info" command to see the current swarm status of your node.';
+
+/** The request has timed out, but the node keeps trying. */
+class StillJoining extends EnxameError {}
 
 export class Swarm {
   readonly #options: SwarmOptions;
@@ -330,13 +332,13 @@ export class Swarm {
     this.#keep(state);
     try {
       const ready = this.#begin(options);
-      await withDeadline(ready, readyWaitMs, joinGoesOn).catch((error: unknown) => {
+      await withDeadline(ready, readyWaitMs).catch((error: unknown) => {
         if (state.membership.kind !== 'init' || readManagerFailure(this.#options.config) !== undefined)
           throw error;
-        return withDeadline(ready, slowInitWaitMs, joinGoesOn);
+        return withDeadline(ready, slowInitWaitMs);
       });
     } catch (error) {
-      const isLate = isEnxameError(error) && error.message === joinGoesOn;
+      const isLate = error instanceof StillJoining;
       const failure = isLate ? readManagerFailure(this.#options.config) : undefined;
       if (isLate && failure === undefined) throw error;
       await this.#leave();
@@ -432,16 +434,16 @@ export class Swarm {
       ...(restoredAtMs === undefined ? {} : { restoredAtMs }),
       forceNewCluster: true,
     });
-    await withDeadline(this.#begin({}), readyWaitMs, joinGoesOn);
+    await withDeadline(this.#begin({}), readyWaitMs);
     await this.#options.managerApi.adjust(request);
     return this.status().nodeId ?? '';
   }
 }
 
-async function withDeadline(work: Promise<void>, waitMs: number, words: string): Promise<void> {
+async function withDeadline(work: Promise<void>, waitMs: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new EnxameError('unavailable', words)), waitMs);
+    timer = setTimeout(() => reject(new StillJoining('unavailable', joinGoesOn)), waitMs);
   });
   // A failure after the deadline shows in the node's status.
   work.catch(() => undefined);

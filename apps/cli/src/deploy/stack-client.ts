@@ -87,7 +87,7 @@ export class StackClient {
       } catch (error) {
         if (
           attempt === updateAttemptsMax ||
-          !(error instanceof ApiError && /out of sequence/.test(error.message))
+          !(error instanceof ApiError && error.code === 'version-mismatch')
         )
           throw error;
       }

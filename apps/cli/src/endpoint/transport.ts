@@ -1,4 +1,5 @@
 /** The CLI's only HTTP code: carries the API client's requests to an endpoint, each on its own connection. */
+import { errorCodeHeader } from '#libs/model';
 import { send } from '#libs/http';
 import type { Transport } from '#libs/api-client';
 import type { Socket } from 'node:net';
@@ -17,6 +18,6 @@ export function transportTo(endpoint: Endpoint, timeoutMs: number): Transport {
     const response = await send({ connection, method, path, headers, body, signal });
     if (timer !== undefined) connection.on('data', () => timer.refresh());
     response.once('close', () => connection.destroy());
-    return { status: response.statusCode ?? 0, body: response };
+    return { status: response.statusCode ?? 0, errorCode: response.headers[errorCodeHeader]?.toString(), body: response };
   };
 }

@@ -126,22 +126,18 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
 
 /** Docker's API returns after 20 seconds while the node keeps trying. A busy machine needs longer. */
 async function enterSwarm(machine: Machine, how: 'init' | 'join', body: object): Promise<void> {
+  const state = async (): Promise<string> =>
+    (await callNode<{ Swarm: { LocalNodeState: string } }>(machine, 'GET', '/info')).Swarm.LocalNodeState;
+  const wasAlone = (await state()) === 'inactive';
   try {
     await callNode(machine, 'POST', `/swarm/${how}`, body);
   } catch (error) {
-    if (!(error instanceof UserError) || !error.message.includes('will continue in the background'))
-      throw error;
-    await waitFor('the node to join', roleWaitMs, async () => {
-      const { Swarm } = await callNode<{ Swarm: { LocalNodeState: string; Error: string } }>(
-        machine,
-        'GET',
-        '/info',
-      );
-      if (Swarm.LocalNodeState === 'active') return true;
-      throw new Error(Swarm.Error || Swarm.LocalNodeState);
-    }).catch(() => {
-      throw error;
-    });
+    if (!wasAlone) throw error;
+    const settled = await waitFor('the node to join', roleWaitMs, async () => {
+      const current = await state();
+      return current === 'pending' ? undefined : current;
+    }).catch(() => undefined);
+    if (settled !== 'active') throw error;
   }
 }
 

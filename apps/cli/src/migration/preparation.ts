@@ -78,8 +78,9 @@ async function beginCluster(engine: Engine, ports: NonNullable<MigrationPlan['cl
       SubnetSize: 24,
     });
   } catch (error) {
-    // `swarm init` answers so when it takes long; it goes on, and is waited for below.
-    if (!(error instanceof UserError) || !error.message.includes('continue in the background')) throw error;
+    // A slow `swarm init` fails the request, but continues in the background.
+    const { Swarm } = await engine.get<{ Swarm: { LocalNodeState: string } }>('/info');
+    if (!['pending', 'active'].includes(Swarm.LocalNodeState)) throw error;
   }
   await waitFor('the cluster', clusterWaitMs, async () => {
     const nodes = await engine.tryGet<{ Status: { State: string } }[]>('/nodes');

@@ -22,7 +22,7 @@ async function update<Spec>(path: string, change: (spec: Spec) => void): Promise
       return await api.json('POST', `${path}/update`, { query: { version: Version.Index }, body: Spec });
     } catch (error) {
       // The object changed between the two requests.
-      const isOutdated = error instanceof ApiError && error.message.includes('update out of sequence');
+      const isOutdated = error instanceof ApiError && error.code === 'version-mismatch';
       if (!isOutdated || attempt === attemptsMax) throw error;
     }
   }

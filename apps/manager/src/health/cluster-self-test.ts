@@ -84,6 +84,7 @@ async function post<T>(
   );
   if (answer.status === 200) return answer.body as T;
   const { message = `status ${answer.status}` } = (answer.body ?? {}) as { message?: string };
-  if (answer.status === 403 && message.includes('a manager node may not call')) return undefined;
+  // A node that is too old for this route does not let managers call it.
+  if (answer.status === 403) return undefined;
   throw new Error(message);
 }
