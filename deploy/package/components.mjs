@@ -23,7 +23,9 @@ export function npmComponent(directory) {
     .filter((file) => /^(licen[cs]e|copying|notice|copyrightnotice)\b/i.test(file))
     .sort()
     .map((file) => read(directory, file));
-  const notice = texts.join('\n') || `The package has no licence file. ${author ? `Author: ${author.name ?? author}` : ''}`;
+  const notice =
+    texts.join('\n') ||
+    `The package has no licence file. ${author ? `Author: ${author.name ?? author}` : ''}`;
   return { name, version, license, purl: `pkg:npm/${name.replace('@', '%40')}@${version}`, notice };
 }
 
@@ -39,7 +41,8 @@ export function bundledPackages(root, { clientOnly = false } = {}) {
 /** @returns {Component} */
 function debianComponent(name, version, license, noticeFile) {
   // Minimal systems leave out /usr/share/doc.
-  if (!existsSync(noticeFile)) throw new Error(`cannot ship ${name} without its licence: ${noticeFile} is missing`);
+  if (!existsSync(noticeFile))
+    throw new Error(`cannot ship ${name} without its licence: ${noticeFile} is missing`);
   const purl = `pkg:deb/debian/${name}@${encodeURIComponent(version)}`;
   return { name, version, license, purl, notice: read(noticeFile) };
 }
@@ -74,5 +77,10 @@ export function haproxyComponents(directory) {
 export function dockerCliComponent(directory) {
   const docs = join(directory, 'usr/share/doc/docker-cli');
   const changelog = gunzipSync(readFileSync(join(docs, 'changelog.Debian.gz'))).toString();
-  return debianComponent('docker-cli', versionIn(changelog, /\((.+?)\)/), 'Apache-2.0', join(docs, 'copyright'));
+  return debianComponent(
+    'docker-cli',
+    versionIn(changelog, /\((.+?)\)/),
+    'Apache-2.0',
+    join(docs, 'copyright'),
+  );
 }

@@ -25,7 +25,8 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, dem
     writeFileSync(join(files, to), content, { mode: 0o644 });
   };
   for (const path of readdirSync(node.files, { recursive: true, encoding: 'utf8' }))
-    if (path.includes('/')) put(join(node.files, path), `${home}/${path}`, path === 'bin/node' ? 0o755 : 0o644);
+    if (path.includes('/'))
+      put(join(node.files, path), `${home}/${path}`, path === 'bin/node' ? 0o755 : 0o644);
   put(join(dockerCli, 'usr/bin/docker'), `${home}/bin/docker`, 0o755);
   put(join(haproxy, 'haproxy'), `${home}/bin/haproxy`, 0o755);
   put(join(here, 'docker-setup'), `${home}/bin/docker-setup`, 0o755);

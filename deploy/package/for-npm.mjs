@@ -2,7 +2,15 @@
  * `prepare` in package.json: npm runs it for `npm pack`, and for `npm install git+...`, whose clone has no build. Its environment
  * tells these from a plain `npm install` in the project and from `npx enxame` there, for which nothing is built.
  */
-import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bundledPackages, haproxyComponents, nativeLibraries } from './components.mjs';

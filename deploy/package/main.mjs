@@ -47,7 +47,10 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   const files = join(folder, 'files');
   rmSync(files, { recursive: true, force: true });
   layOutFiles({ root, files, native: join(folder, 'native'), node, dockerCli, haproxy, demo, version });
-  copyFileSync(join(files, 'usr/lib/enxame/sbom.cdx.json'), join(output, `enxame_${version}_${name}.cdx.json`));
+  copyFileSync(
+    join(files, 'usr/lib/enxame/sbom.cdx.json'),
+    join(output, `enxame_${version}_${name}.cdx.json`),
+  );
   const parts = { files, output, version, architecture: name, builtAtSeconds };
   for (const make of makers) {
     const file = make(parts);

@@ -3,7 +3,15 @@
  * libraries. For arm64 it is the official build as a third party has repackaged it on npm.
  */
 import { createHash } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { cachedDirectory } from '../setup/cache.mjs';
 import { run } from './run.mjs';
@@ -28,7 +36,8 @@ export function provideNode({ debian, triplet }) {
 
 function requireChecksum(file, expected) {
   const actual = createHash('sha256').update(readFileSync(file)).digest('hex');
-  if (actual !== expected) throw new Error(`${file} has the SHA-256 checksum ${actual} instead of ${expected}`);
+  if (actual !== expected)
+    throw new Error(`${file} has the SHA-256 checksum ${actual} instead of ${expected}`);
 }
 
 function fromNpm(work, files) {
@@ -75,7 +84,10 @@ function unpackCondaPackage({ name, version, build, license, sha256 }, cwd) {
     .filter((entry) => entry.isFile())
     .map((entry) => readFileSync(join(entry.parentPath, entry.name), 'utf8'));
   if (license.includes('GCC-exception'))
-    texts.push(`Source: https://ftp.gnu.org/gnu/gcc/gcc-${version}/`, 'Licence: /usr/share/common-licenses/GPL-3');
+    texts.push(
+      `Source: https://ftp.gnu.org/gnu/gcc/gcc-${version}/`,
+      'Licence: /usr/share/common-licenses/GPL-3',
+    );
   const purl = `pkg:conda/${name}@${version}?build=${build}&channel=conda-forge&subdir=linux-64`;
   return { name, version, license, purl, notice: texts.join('\n') };
 }

@@ -6,7 +6,9 @@ import { join } from 'node:path';
 const commonLicense = /\/usr\/share\/common-licenses\/(?:Apache-2\.0|L?GPL-[23](?:\.1)?)/g;
 
 export function noticesOf(components) {
-  const notices = components.map(({ name, version, license, notice }) => `${name} ${version} (${license})\n\n${notice.trim()}`);
+  const notices = components.map(
+    ({ name, version, license, notice }) => `${name} ${version} (${license})\n\n${notice.trim()}`,
+  );
   const referenced = [...new Set(notices.join('\n').match(commonLicense))];
   const texts = referenced.map((file) => `${file}\n\n${readFileSync(file, 'utf8')}`);
   return `${[...notices, ...texts].join(`\n\n${'='.repeat(80)}\n`)}\n`;

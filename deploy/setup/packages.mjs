@@ -50,7 +50,12 @@ export const bundledProgramPackages = [
   { name: 'patch', commands: ['patch'], why: "applies Debian's patches to HAProxy" },
   { name: 'xz-utils', commands: ['xz'], why: "unpacks Debian's patches" },
   { name: 'curl', commands: ['curl'], why: 'downloads Node.js from conda-forge' },
-  { name: 'ca-certificates', commands: [], files: ['/etc/ssl/certs/ca-certificates.crt'], why: "verifies conda-forge's server" },
+  {
+    name: 'ca-certificates',
+    commands: [],
+    files: ['/etc/ssl/certs/ca-certificates.crt'],
+    why: "verifies conda-forge's server",
+  },
   { name: 'unzip', commands: ['unzip'], why: "unpacks conda-forge's packages" },
   { name: 'zstd', commands: ['zstd'], why: "unpacks conda-forge's packages" },
 ];

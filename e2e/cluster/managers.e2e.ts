@@ -338,7 +338,9 @@ describe('docker swarm and docker node', function () {
       return now.includes('node-1') && now.some((line) => line.endsWith('Leader'));
     });
     await eventually('node-1 is told that it is a worker', 20_000, async () =>
-      (await cluster.tryDocker(['node', 'ls'], { node: first })).stderr.includes("Worker nodes can't be used"),
+      (await cluster.tryDocker(['node', 'ls'], { node: first })).stderr.includes(
+        "Worker nodes can't be used",
+      ),
     );
     await cluster.docker(['node', 'promote', 'node-1'], { node: second });
     await cluster.allReachable([first, second, third], 4);

@@ -104,7 +104,10 @@ describe('certificates of the gateway', function () {
 
   it("come from the cluster's gateway CA at first", async () => {
     await create('shop', 'shop.test,shop.internal');
-    writeFileSync(file('cluster.pem'), await eventually('the CA', 30_000, async () => (await tryEnxame('gateway', 'ca')).stdout || undefined));
+    writeFileSync(
+      file('cluster.pem'),
+      await eventually('the CA', 30_000, async () => (await tryEnxame('gateway', 'ca')).stdout || undefined),
+    );
     await served('shop.test', file('cluster.pem'));
     const { body } = await cluster.ask<{ TLSInfo: { TrustRoot: string } }>(1, 'GET', '/swarm');
     expect(readFileSync(file('cluster.pem'), 'utf8')).to.not.equal(body.TLSInfo.TrustRoot);

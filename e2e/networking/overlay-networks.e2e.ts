@@ -15,7 +15,9 @@ describe('docker run on overlay networks', function () {
   const ping = (name: string): string[] => ['ping', '-c', '1', '-W', '10', name];
   /** Other nodes learn of a container shortly after its start, and a single ping is never sent again. */
   const reaches = (node: number, from: string, ...target: string[]): Promise<string> =>
-    eventually(`an answer from ${target.at(-1)}`, 10_000, () => on(node, 'exec', from, 'ping', '-c', '1', '-W', '2', ...target));
+    eventually(`an answer from ${target.at(-1)}`, 10_000, () =>
+      on(node, 'exec', from, 'ping', '-c', '1', '-W', '2', ...target),
+    );
   const read = (name: string): string[] => [
     'timeout',
     '10',

@@ -134,8 +134,9 @@ describe('certificates of nodes', function () {
     await eventually('the reason in docker info', 20_000, async () => {
       const format = '{{.Swarm.LocalNodeState}}: {{.Swarm.Error}}';
       const state = await cluster.docker(['info', '--format', format], { node: removed });
-const expected = /^pending: .*not signed by this cluster's root.*"docker swarm leave --force" here and join again/;
-if (!expected.test(state)) throw new Error(state);
+      const expected =
+        /^pending: .*not signed by this cluster's root.*"docker swarm leave --force" here and join again/;
+      if (!expected.test(state)) throw new Error(state);
       return true;
     });
   });

@@ -46,10 +46,14 @@ describe('package on a machine', function () {
     const versions = await machine.sh('enxame --version --verbose');
     const node = await machine.sh('/usr/lib/enxame/bin/node -p process.versions.node');
     expect(node).to.match(/^24\./);
-    for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'libisal2 ']) expect(versions).to.contain(`\n${line}`);
+    for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'libisal2 '])
+      expect(versions).to.contain(`\n${line}`);
     const notices = await machine.sh('cat /usr/lib/enxame/NOTICES');
     for (const name of ['nodejs', 'openssl', 'libisal2', '@grpc/grpc-js', '@nestjs/core', 'preact'])
-      expect(new RegExp(`^${name} \\S+ \\(.+\\)\n\n[^=]{200}`, 'm').test(notices), `the notice of ${name}`).to.equal(true);
+      expect(
+        new RegExp(`^${name} \\S+ \\(.+\\)\n\n[^=]{200}`, 'm').test(notices),
+        `the notice of ${name}`,
+      ).to.equal(true);
     expect((await machine.trySh('grep -r _placehold /usr/lib/enxame/lib/libcrypto.so.3')).code).to.equal(1);
     await machine.sh('docker load -i /root/demo.tar && docker run -d --name shop -p 80:8080 enxame/demo:1');
     const startedAt = await machine.sh('docker inspect -f {{.State.StartedAt}} shop');

@@ -4,7 +4,7 @@ import type { ClusterEvent, NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
 import type { SessionClientOptions } from '../../apps/agent/src/session/session-options.js';
-import {LiveCluster } from './live-cluster.js';
+import { LiveCluster } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
 describe('claims in a session', function () {
@@ -25,7 +25,10 @@ describe('claims in a session', function () {
   async function ready(...args: Parameters<typeof join>) {
     const joined = await join(...args);
     joined.agent.client.start();
-    await eventually('ready', () => joined.agent.set.generation > 0 && statusOf(joined.id)?.state === 'ready');
+    await eventually(
+      'ready',
+      () => joined.agent.set.generation > 0 && statusOf(joined.id)?.state === 'ready',
+    );
     return joined;
   }
 

@@ -10,7 +10,7 @@ import {
 } from '#libs/pki';
 import { expect } from 'chai';
 import { clockMessage } from '../../apps/agent/src/node/refusal-messages.js';
-import {LiveAgent, LiveCluster } from './live-cluster.js';
+import { LiveAgent, LiveCluster } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
 const dayMs = 24 * 3_600_000;

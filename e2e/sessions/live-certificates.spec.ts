@@ -24,7 +24,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
 import { CertificateRenewer } from '../../apps/agent/src/node/certificate-renewer.js';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
-import {LiveCluster, type LiveAgent } from './live-cluster.js';
+import { LiveCluster, type LiveAgent } from './live-cluster.js';
 import {
   requestedRoot,
   storedSpec,
@@ -240,7 +240,9 @@ describe('certificates of a running cluster', function () {
     const renewed = async (times: number, was: string[]): Promise<string[]> => {
       await eventually(`agents renew, ${times}`, () => agents().every(({ renewals }) => renewals === times));
       const pems = (): string[] => [live.tlsOf(0), live.tlsOf(1)].map(({ certificatePem }) => certificatePem);
-      await eventually(`managers renew, ${times}`, () => pems().every((pem, manager) => pem !== was[manager]));
+      await eventually(`managers renew, ${times}`, () =>
+        pems().every((pem, manager) => pem !== was[manager]),
+      );
       return pems();
     };
     live.aheadMs = -1.5 * hourMs;

@@ -28,7 +28,7 @@ import { Membership } from '../../apps/manager/src/membership/membership.js';
 import { MemoryStore } from '../../apps/manager/src/sessions/testing/memory-store.js';
 import { heartbeatsPerSecondMax, SessionServer } from '../../apps/manager/src/sessions/session-server.js';
 import { steadyClock } from '../../apps/manager/src/sessions/steady-clock.js';
-import {freePort } from './live-cluster.js';
+import { freePort } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 
 let looks = 0;

@@ -20,7 +20,11 @@ import { addVolumeCommands } from './commands/volume.js';
 
 export const program = new CliCommand('enxame')
   .description('Run containers and clusters with the docker CLI, without dockerd.')
-  .version(productVersion, '-v, --version', 'Print the version. With --verbose, also list the bundled programs')
+  .version(
+    productVersion,
+    '-v, --version',
+    'Print the version. With --verbose, also list the bundled programs',
+  )
   .helpOption('-h, --help', 'Print help')
   .helpCommand('help [command]', 'Print help for a command')
   .showHelpAfterError('Run "enxame --help" for usage.');

@@ -19,7 +19,9 @@ export function verboseVersion(): string {
   const bundled = sbom === undefined ? haproxyOfClone() : programsIn(sbom);
   return [
     `enxame ${productVersion}`,
-    ...(bundled.some(({ name }) => name === 'nodejs') ? [] : [`nodejs ${process.versions.node} (not bundled)`]),
+    ...(bundled.some(({ name }) => name === 'nodejs')
+      ? []
+      : [`nodejs ${process.versions.node} (not bundled)`]),
     ...bundled.map(({ name, version }) => `${name} ${version}`),
     ...(sbom === undefined ? [] : [`The npm packages are listed in ${sbom}`]),
   ].join('\n');
@@ -33,6 +35,7 @@ function programsIn(sbom: string): Component[] {
 function haproxyOfClone(): Pick<Component, 'name' | 'version'>[] {
   const program = findHaproxy();
   if (program === undefined) return [];
-  const [, version = 'of unknown version'] = /version (\S+)/.exec(String(spawnSync(program, ['-v']).stdout)) ?? [];
+  const [, version = 'of unknown version'] =
+    /version (\S+)/.exec(String(spawnSync(program, ['-v']).stdout)) ?? [];
   return [{ name: 'haproxy', version }];
 }

@@ -14,7 +14,9 @@ export class ApiError extends Error {
     this.name = 'ApiError';
     this.status = status;
     // Managers before 0.5.0 send no code, and report this error only in Docker's fixed words.
-    this.code = (code as ErrorCode | undefined) ?? (message.includes('update out of sequence') ? 'version-mismatch' : undefined);
+    this.code =
+      (code as ErrorCode | undefined) ??
+      (message.includes('update out of sequence') ? 'version-mismatch' : undefined);
   }
 }
 

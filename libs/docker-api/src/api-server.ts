@@ -1,5 +1,12 @@
 /** Routes, errors and connection take-over on top of Node's HTTP server, for any number of listeners. */
-import { EnxameError, errorCodeHeader, errorCodeOf, isEnxameError, undivided, type FaultDomains } from '#libs/model';
+import {
+  EnxameError,
+  errorCodeHeader,
+  errorCodeOf,
+  isEnxameError,
+  undivided,
+  type FaultDomains,
+} from '#libs/model';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Server as TlsServer } from 'node:https';
 import type { Duplex } from 'node:stream';

@@ -79,7 +79,12 @@ function translated(code: ErrorCode, text: string): EnxameError {
     /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/s.exec(words) ?? [];
   if (reason === undefined || reason === 'null') return new EnxameError(code, words);
   if (/^certificate (is not yet valid|has expired)/.test(reason))
-    return new ClockError(code, `the manager's ${reason.trim()} by this machine's clock: check the clocks of both machines`);
+    return new ClockError(
+      code,
+      `the manager's ${reason.trim()} by this machine's clock: check the clocks of both machines`,
+    );
   const [, alert] = /SSL routines:[^:]*:([^:]+):/.exec(reason) ?? [];
-  return alert === undefined ? new EnxameError(code, reason.trim()) : new NoAnswerError(code, `TLS: ${alert}`);
+  return alert === undefined
+    ? new EnxameError(code, reason.trim())
+    : new NoAnswerError(code, `TLS: ${alert}`);
 }

@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import { chmod, chown, copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { externalRuntimes } from './external-runtimes.js';
-import {runtimeOfSuite } from './testing/runtime-fixture.js';
+import { runtimeOfSuite } from './testing/runtime-fixture.js';
 import { createVolumeStore } from './volumes/volume-store.js';
 
 const someUser = 1_000;

@@ -12,7 +12,7 @@ import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isEnxameError } from '#libs/model';
 import type { ContainerConfig } from './contract.js';
-import {launcherPath, runtimeOfSuite } from './testing/runtime-fixture.js';
+import { launcherPath, runtimeOfSuite } from './testing/runtime-fixture.js';
 
 describe('attacks on the runtime', function () {
   this.timeout(60_000);

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { isEnxameError } from '#libs/model';
 import { createShimClient } from './launcher/shim-client.js';
-import {runtimeOfSuite, systemClock } from './testing/runtime-fixture.js';
+import { runtimeOfSuite, systemClock } from './testing/runtime-fixture.js';
 import { createVolumeStore } from './volumes/volume-store.js';
 
 const run = promisify(execFile);

@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ContainerId } from '#libs/model';
 import type { ContainerMount } from './contract.js';
 import { externalRuntimes, nameRuntimes } from './external-runtimes.js';
-import {RuntimeFixture } from './testing/runtime-fixture.js';
+import { RuntimeFixture } from './testing/runtime-fixture.js';
 
 const trap = 'trap "exit 3" TERM; echo up; while :; do sleep 0.05; done';
 

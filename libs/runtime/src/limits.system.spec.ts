@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import type { ContainerId } from '#libs/model';
 import { cgroupDirectories } from './cgroup/cgroup-plan.js';
 import { detectCgroups, type CgroupLayout } from './cgroup/detect.js';
-import {runtimeOfSuite } from './testing/runtime-fixture.js';
+import { runtimeOfSuite } from './testing/runtime-fixture.js';
 
 const mebibyte = 1 << 20;
 

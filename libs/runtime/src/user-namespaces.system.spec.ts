@@ -9,7 +9,7 @@ import { chown, copyFile, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerMount } from './contract.js';
-import {runtimeOfSuite } from './testing/runtime-fixture.js';
+import { runtimeOfSuite } from './testing/runtime-fixture.js';
 
 const firstUid = 300_000;
 const firstGid = 400_000;

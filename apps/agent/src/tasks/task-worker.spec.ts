@@ -204,7 +204,10 @@ describe('tasks of a node', () => {
     await new Promise((resolve) => setImmediate(resolve));
     expect(runtime.get(containerIdOf('t2' as TaskId))?.phase).to.equal('created');
     letStop();
-    await eventually('the successor runs', () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running');
+    await eventually(
+      'the successor runs',
+      () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running',
+    );
   });
 
   it('ends its tasks as shut down when the machine stops, and starts no other', async () => {

@@ -18,6 +18,10 @@ export function transportTo(endpoint: Endpoint, timeoutMs: number): Transport {
     const response = await send({ connection, method, path, headers, body, signal });
     if (timer !== undefined) connection.on('data', () => timer.refresh());
     response.once('close', () => connection.destroy());
-    return { status: response.statusCode ?? 0, errorCode: response.headers[errorCodeHeader]?.toString(), body: response };
+    return {
+      status: response.statusCode ?? 0,
+      errorCode: response.headers[errorCodeHeader]?.toString(),
+      body: response,
+    };
   };
 }

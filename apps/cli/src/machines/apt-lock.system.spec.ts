@@ -14,8 +14,13 @@ describe("waiting for apt's lock", () => {
   let holder: ChildProcess | undefined;
   let said: string[];
 
-  const configure = (): Promise<string> => machine.run('dpkg --admindir="$1" --log=/dev/null --configure -a', [directory]);
-  const options = () => ({ locks: [join(directory, 'lock-frontend')], pauseMs: 10, say: (line: string) => void said.push(line) });
+  const configure = (): Promise<string> =>
+    machine.run('dpkg --admindir="$1" --log=/dev/null --configure -a', [directory]);
+  const options = () => ({
+    locks: [join(directory, 'lock-frontend')],
+    pauseMs: 10,
+    say: (line: string) => void said.push(line),
+  });
 
   /** dpkg holds the locks of its database until its input ends. */
   async function lock(): Promise<void> {
@@ -45,7 +50,9 @@ describe("waiting for apt's lock", () => {
     await eventually('the message', 10_000, () => said.length > 0);
     holder?.stdin?.end();
     await done;
-    expect(said).to.deep.equal([`localhost: waiting for dpkg (process ${holder?.pid}), which holds apt's lock`]);
+    expect(said).to.deep.equal([
+      `localhost: waiting for dpkg (process ${holder?.pid}), which holds apt's lock`,
+    ]);
     expect(attempts).to.equal(2);
   });
 
@@ -56,7 +63,11 @@ describe("waiting for apt's lock", () => {
   });
 
   it('reports other failures at once', async () => {
-    const failure = await whenAptIsFree(machine, () => Promise.reject(new Error('disk full')), options()).catch(String);
+    const failure = await whenAptIsFree(
+      machine,
+      () => Promise.reject(new Error('disk full')),
+      options(),
+    ).catch(String);
     expect(failure).to.equal('Error: disk full');
   });
 });

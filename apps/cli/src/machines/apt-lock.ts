@@ -39,7 +39,9 @@ export async function whenAptIsFree(
         if (attempt++ === attemptsMax || (await machine.run(findHolder, locks)) === '') throw error;
       }
     } else if (performance.now() > deadline) {
-      throw new UserError(`${machine.host}: ${holder} still holds apt's lock. Wait for it to finish, or stop it.`);
+      throw new UserError(
+        `${machine.host}: ${holder} still holds apt's lock. Wait for it to finish, or stop it.`,
+      );
     } else if (holder !== announced) {
       announced = holder;
       say(`${machine.host}: waiting for ${holder}, which holds apt's lock`);

@@ -1,119 +1,19 @@
-/** The tab's one WebSocket. It reconnects by itself and finds out why it was lost. */
-import {
-  ApiError,
-  liveFrame,
-  liveHeartbeatMs,
-  livePath,
-  liveProtocol,
-  type LiveMessage,
-  type StreamRequest,
-  type WatchRequest,
-} from '#libs/api-client';
-import { signal } from '@preact/signals';
+/** The tab's one connection to the manager. */
+import { livePath, liveProtocol } from '#libs/api-client';
+import { createConnection } from './live-connection.js';
 import { api, endSession, identity, sessionKey } from './session.js';
 
-export type ConnectionState = 'connecting' | 'live' | 'unreachable' | 'no-quorum';
+export type { Channel, ConnectionState } from './live-connection.js';
 
-export const connectionState = signal<ConnectionState>('connecting');
-/** When the data on screen was last known to be current. Absent while it is. */
-export const staleSinceMs = signal<number | undefined>(undefined);
-
-let clockOffsetMs = 0;
-/** By the manager's clock, which dates everything that the screens show. */
-export const nowMs = (): number => Date.now() + clockOffsetMs;
-
-export interface ChannelListener {
-  response(status: number, body?: string): void;
-  data?(chunk: Uint8Array): void;
-  /** Also when the connection is lost, but not after `close()`. */
-  end?(): void;
-}
-
-export interface Channel {
-  write(data: Uint8Array): void;
-  close(): void;
-}
-
-const retryMs = { first: 250, max: 3_000 };
-const silenceMsMax = 2.5 * liveHeartbeatMs;
-const listeners = new Map<number, ChannelListener>();
-let socket: WebSocket | undefined;
-let lastId = 0;
-
-/** Only while `connectionState` is `live`. */
-export function openChannel(
-  request: Omit<WatchRequest, 'id'> | Omit<StreamRequest, 'id'>,
-  listener: ChannelListener,
-): Channel {
-  const id = ++lastId;
-  listeners.set(id, listener);
-  socket?.send(JSON.stringify({ ...request, id }));
-  return {
-    write: (data) => void (listeners.has(id) && socket?.send(liveFrame(id, data))),
-    close: () => void (listeners.delete(id) && socket?.send(JSON.stringify({ type: 'close', id }))),
-  };
-}
-
-/** Resolves when the session has ended. */
-export async function stayConnected(): Promise<void> {
-  for (let waitMs = retryMs.first; ; waitMs = Math.min(2 * waitMs, retryMs.max)) {
-    try {
-      // A browser does not tell why a WebSocket was refused, so a plain request goes first.
-      identity.value = await api.call('whoami', { signal: AbortSignal.timeout(30_000) });
-      if (await connect()) waitMs = retryMs.first;
-      else connectionState.value = 'unreachable';
-    } catch (error) {
-      const status = error instanceof ApiError ? error.status : 0;
-      if (status === 401) return endSession();
-      connectionState.value = status === 503 ? 'no-quorum' : 'unreachable';
-    }
-    await new Promise((resolve) => setTimeout(resolve, waitMs));
-  }
-}
-
-/** Resolves when the connection is lost: with true if it had worked. */
-function connect(): Promise<boolean> {
-  const url = `${location.origin.replace(/^http/, 'ws')}${livePath}`;
-  const own = new WebSocket(url, [liveProtocol, sessionKey() ?? 'none']);
-  own.binaryType = 'arraybuffer';
-  return new Promise((resolve) => {
-    let heardAtMs: number | undefined;
-    const lose = (): void => {
-      clearTimeout(watchdog);
-      own.onmessage = own.onclose = null;
-      own.close();
-      socket = undefined;
-      if (heardAtMs !== undefined) {
-        staleSinceMs.value = heardAtMs;
-        connectionState.value = 'connecting';
-      }
-      const open = [...listeners.values()];
-      listeners.clear();
-      for (const listener of open) listener.end?.();
-      resolve(heardAtMs !== undefined);
-    };
-    let watchdog = setTimeout(lose, silenceMsMax);
-    own.onclose = lose;
-    own.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => {
-      clearTimeout(watchdog);
-      watchdog = setTimeout(lose, silenceMsMax);
-      socket = own;
-      if (typeof data === 'string') receive(JSON.parse(data) as LiveMessage);
-      else listeners.get(new DataView(data).getUint32(0))?.data?.(new Uint8Array(data, 4));
-      heardAtMs = nowMs();
-    };
-  });
-}
-
-function receive(message: LiveMessage): void {
-  if (message.type === 'heartbeat') {
-    clockOffsetMs = message.nowMs - Date.now();
-    staleSinceMs.value = undefined;
-    connectionState.value = 'live';
-    return;
-  }
-  const listener = listeners.get(message.id);
-  if (message.type === 'response') return listener?.response(message.status, message.body);
-  listeners.delete(message.id);
-  listener?.end?.();
-}
+export const { connectionState, staleSinceMs, nowMs, openChannel, stayConnected } = createConnection({
+  async identify() {
+    identity.value = await api.call('whoami', { signal: AbortSignal.timeout(30_000) });
+  },
+  openSocket() {
+    const url = `${location.origin.replace(/^http/, 'ws')}${livePath}`;
+    const socket = new WebSocket(url, [liveProtocol, sessionKey() ?? 'none']);
+    socket.binaryType = 'arraybuffer';
+    return socket;
+  },
+  endSession,
+});

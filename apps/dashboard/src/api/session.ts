@@ -29,7 +29,11 @@ export const api = new ApiClient(async ({ method, path, headers, body, signal })
   async function* whole(): AsyncGenerator<Uint8Array> {
     yield new Uint8Array(await response.arrayBuffer());
   }
-  return { status: response.status, errorCode: response.headers.get('enxame-error-code') ?? undefined, body: whole() };
+  return {
+    status: response.status,
+    errorCode: response.headers.get('enxame-error-code') ?? undefined,
+    body: whole(),
+  };
 });
 
 export async function logIn(body: { code: string } | { token: string }): Promise<void> {

@@ -6,7 +6,7 @@ import { expect } from 'chai';
 import { X509Certificate } from 'node:crypto';
 import { stackLabel } from '../api/routing/index.js';
 import { managerId } from '../api/testing/test-api.js';
-import {TokenApi } from '../tokens/testing/token-api.js';
+import { TokenApi } from '../tokens/testing/token-api.js';
 import { certificateItemKinds } from './certificate-items.js';
 import { certificateStatus } from './certificate-status.js';
 import { acmeSettingsOf, acmeTable } from './certificate-tables.js';

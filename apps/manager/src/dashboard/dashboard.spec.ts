@@ -14,7 +14,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
 import type { Role } from '../api/routing/index.js';
-import {TokenApi } from '../tokens/testing/token-api.js';
+import { TokenApi } from '../tokens/testing/token-api.js';
 import { tokenTable } from '../tokens/token-table.js';
 import { linkLifeMs, sessionLifeMs } from './sessions.js';
 import { SessionSweeper } from './session-sweeper.js';

@@ -2,7 +2,7 @@ import { eventually } from '#libs/concurrency/testing';
 import { emptyTraffic, supportedFeatures, type Service, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { managerId } from '../api/testing/test-api.js';
-import {TokenApi } from '../tokens/testing/token-api.js';
+import { TokenApi } from '../tokens/testing/token-api.js';
 import type { HistoryDto, RolloutDto } from './rollouts.dto.js';
 
 describe('/enxame/v1/services/:service/rollout and history', function () {

@@ -271,7 +271,9 @@ describe('the dispatcher', () => {
       await eventually(() => has('network:back') && has('peer:n0'));
       far.reportBusy(['t0']);
       await store.propose(stopped(store, 't0'));
-      await eventually(() => far.items.some((item) => item.kind === 'balance' && item.endpoints.length === 0));
+      await eventually(() =>
+        far.items.some((item) => item.kind === 'balance' && item.endpoints.length === 0),
+      );
       await delay(20 * roundMs);
       expect(told()).to.include({ desiredState: 'running' });
       far.reportBusy([]);

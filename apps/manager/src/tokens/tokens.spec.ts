@@ -11,7 +11,7 @@ import { auditTable } from './audit/audit-table.js';
 import { auditEntriesMax } from './audit/audit-trimmer.js';
 import type { AuditPageDto } from './audit/audit.dto.js';
 import { SlowDown } from './https/slow-down.js';
-import {TokenApi } from './testing/token-api.js';
+import { TokenApi } from './testing/token-api.js';
 import { tokenTable } from './token-table.js';
 import type { CreatedTokenDto } from './token.dto.js';
 

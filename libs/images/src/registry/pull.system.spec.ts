@@ -24,7 +24,6 @@ import { openStore as openedStore } from '../testing/opened-store.js';
 import { testFolder } from '../testing/test-folder.js';
 import { createImageStore } from '../image-store.js';
 import type { ImageStore, Progress } from '../contract.js';
-import { pause } from './pause.js';
 
 const skopeo = '/usr/bin/skopeo';
 const image = buildImage({

@@ -6,7 +6,7 @@ import type { ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#
 import type { NetworkProgram } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
 import { flowDevices, watchesPackets } from './flow-table.js';
-import {TestWorld, type TestNode } from './testing/test-world.js';
+import { TestWorld, type TestNode } from './testing/test-world.js';
 
 const tag = 'flow';
 const front = 'front' as NetworkId;

@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
-import {portsProgram, TestWorld, type TestNode } from './testing/test-world.js';
+import { portsProgram, TestWorld, type TestNode } from './testing/test-world.js';
 
 const network = 'net1' as NetworkId;
 const addresses = ['2001:db8::1', '2001:db8::2'];

@@ -8,7 +8,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import type { NodeId, PeerItem } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions } from '../contract.js';
 import { mustRun, runCommand } from './command.js';
-import {TestWorld, type TestNode } from './testing/test-world.js';
+import { TestWorld, type TestNode } from './testing/test-world.js';
 
 const busybox = '/bin/busybox';
 const [managerPort, linkPort] = [2377, 2378];

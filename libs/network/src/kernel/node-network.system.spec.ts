@@ -15,7 +15,7 @@ import type {
 } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { runCommand } from './command.js';
-import {TestWorld } from './testing/test-world.js';
+import { TestWorld } from './testing/test-world.js';
 import type { TestNode } from './testing/test-world.js';
 
 const gateway = '169.254.77.1';

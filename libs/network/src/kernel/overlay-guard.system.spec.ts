@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NodeId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { mustRun } from './command.js';
-import {TestWorld, type TestNode } from './testing/test-world.js';
+import { TestWorld, type TestNode } from './testing/test-world.js';
 
 const networkId = 'net1' as NetworkId;
 const addresses = ['192.0.2.1', '192.0.2.2'] as const;

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NetworkItem, NodeId } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { mustRun } from './command.js';
-import {TestWorld, type TestNode } from './testing/test-world.js';
+import { TestWorld, type TestNode } from './testing/test-world.js';
 
 const self = 'node-a' as NodeId;
 const address = '192.0.2.1';

@@ -76,7 +76,8 @@ describe('raft: nodes of a group', function () {
       it('are not repeated in the probes of a new leader', async () => {
         group.network.passes = (_from, _to, { kind }) => kind !== 'append-response';
         await group.bootstrap('a', 'b', 'c');
-        const findLeader = () => [...group.members.values()].find(({ node }) => node.status().role === 'leader');
+        const findLeader = () =>
+          [...group.members.values()].find(({ node }) => node.status().role === 'leader');
         await group.until(() => findLeader() !== undefined, 'an election');
         const leader = findLeader()!;
         expect(await copiesSent(() => propose(leader, large), leader.id === 'a' ? 'b' : 'a')).to.equal(0);

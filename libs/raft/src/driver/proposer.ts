@@ -138,7 +138,10 @@ export class Proposer {
       const pending = this.#pending.get(sequence);
       if (pending === undefined) continue;
       pending.attempts++;
-      pending.retryAtTick = leader === 'self' ? Number.POSITIVE_INFINITY : this.#retryTick(pending.attempts) + transferTicks(pending);
+      pending.retryAtTick =
+        leader === 'self'
+          ? Number.POSITIVE_INFINITY
+          : this.#retryTick(pending.attempts) + transferTicks(pending);
       proposals.push({ ref: sequence, data: pending.entry });
     }
     if (proposals.length === 0) return;
@@ -273,7 +276,11 @@ export class Proposer {
     if (origin === undefined) return;
     this.#foreign.delete(ref);
     const reason = refusal === 'uncommitted-full' ? 'overloaded' : 'not-leader';
-    this.#dependencies.send(origin.from, { kind: 'forward-refused', sequences: [origin.header.sequence], reason });
+    this.#dependencies.send(origin.from, {
+      kind: 'forward-refused',
+      sequences: [origin.header.sequence],
+      reason,
+    });
   }
 
   forwardRefused(sequences: readonly number[]): void {

@@ -110,12 +110,16 @@ describe('raft: node of one member', function () {
     await node.propose(Buffer.alloc(10_000, 'x'));
     await write(20);
     // Snapshots are written in the background: no proposal waits for one.
-    await eventually(() => 'no first snapshot', () => node.status().snapshotIndex > 0
+    await eventually(
+      () => 'no first snapshot',
+      () => node.status().snapshotIndex > 0,
     );
     const first = node.status().snapshotIndex;
     expect(await write(50), 'half as many bytes').to.equal(first);
     await write(100);
-    await eventually(() => 'no snapshot after more bytes than it had', () => node.status().snapshotIndex > first
+    await eventually(
+      () => 'no snapshot after more bytes than it had',
+      () => node.status().snapshotIndex > first,
     );
   });
 

@@ -37,7 +37,9 @@ describe('raft transport over gRPC', function () {
   }
 
   const meet = (a: TestPeer, b: TestPeer): Promise<true> =>
-    eventually(() => `${a.id}: ${a.logged.join('; ')}, ${b.id}: ${b.logged.join('; ')}`, () => a.transport.isReachable(b.id) && b.transport.isReachable(a.id)
+    eventually(
+      () => `${a.id}: ${a.logged.join('; ')}, ${b.id}: ${b.logged.join('; ')}`,
+      () => a.transport.isReachable(b.id) && b.transport.isReachable(a.id),
     );
 
   /** Only `a` dials. If both did, one of the two streams would be closed, and its queued messages lost. */

@@ -7,7 +7,7 @@ import { LastResort } from '#libs/faults/testing';
 import { isEnxameError } from '#libs/model';
 import type { ContainerHealth } from '../contract.js';
 import { createShimClient } from '../launcher/shim-client.js';
-import {runtimeOfSuite, systemClock } from '../testing/runtime-fixture.js';
+import { runtimeOfSuite, systemClock } from '../testing/runtime-fixture.js';
 
 async function wordsOf(work: Promise<unknown>): Promise<string> {
   try {

@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSy
 import { readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogLine, LogQuery } from '../contract.js';
-import {systemClock } from '../testing/runtime-fixture.js';
+import { systemClock } from '../testing/runtime-fixture.js';
 import { readLog } from './log-reader.js';
 
 const record = (text: string, second: number, stream = 'stdout'): string =>

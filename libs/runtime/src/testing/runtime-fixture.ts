@@ -14,11 +14,10 @@ import { cgroupDirectories } from '../cgroup/cgroup-plan.js';
 import { detectCgroups } from '../cgroup/detect.js';
 import { createContainerRuntime } from '../container-runtime.js';
 import { errorCode } from '../files/errno.js';
-import {makeBusyboxRoot, repositoryRoot } from './fixture-parts.js';
+import { makeBusyboxRoot, repositoryRoot } from './fixture-parts.js';
 import { createLauncherClient } from '../launcher/client.js';
 import type { RuntimeClock } from '../options.js';
 import type { ContainerConfig, ContainerRuntime, ExecConfig, LogQuery, RuntimeEvent } from '../contract.js';
-
 
 const run = promisify(execFile);
 export const systemClock: RuntimeClock = {

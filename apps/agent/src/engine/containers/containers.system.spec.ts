@@ -7,7 +7,7 @@ import { readlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { Agent, request } from 'undici';
-import {RuntimeFixture } from '../../../../../libs/runtime/src/testing/runtime-fixture.js';
+import { RuntimeFixture } from '../../../../../libs/runtime/src/testing/runtime-fixture.js';
 import { createContainerEngine, type ContainerEngine } from './index.js';
 import { frames, hijack } from './testing/hijack.js';
 

@@ -12,7 +12,7 @@ import type {
 } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions } from '../../contract.js';
 import { mustRun } from '../command.js';
-import {portsProgram, TestWorld, type TestNode } from './test-world.js';
+import { portsProgram, TestWorld, type TestNode } from './test-world.js';
 
 const networkId = 'front' as NetworkId;
 export const gateway = '169.254.76.1';

@@ -8,7 +8,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import {makeBusyboxRoot, repositoryRoot } from '../../testing/fixture-parts.js';
+import { makeBusyboxRoot, repositoryRoot } from '../../testing/fixture-parts.js';
 import { createLauncherClient, type LauncherClient } from '../client.js';
 import type { ExecPlan, LaunchOperation, LaunchPlan } from '../launch-plan.js';
 import { createShimClient, type ShimClient } from '../shim-client.js';

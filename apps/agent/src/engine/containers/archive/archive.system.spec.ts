@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { extract, pack, type Header } from 'tar-stream';
-import {runtimeOfSuite } from '../../../../../../libs/runtime/src/testing/runtime-fixture.js';
+import { runtimeOfSuite } from '../../../../../../libs/runtime/src/testing/runtime-fixture.js';
 import { changesOf, type Change } from './changes.js';
 import { packTree } from './pack-tree.js';
 import { goFileMode } from './path-stat.js';
