@@ -15,17 +15,32 @@ export function packagesOf(inputs) {
   return [...new Set(directories)].sort();
 }
 
+/** A new dependency without a licence file stops the build until its notice has been found. */
+function noticeWithoutFile(directory, name) {
+  if (name === '@bufbuild/protobuf') {
+    const headers = ['index.js', 'wire/varint.js'].map((file) =>
+      /^(?:\/\/.*\n)+/.exec(read(directory, 'dist/esm', file)),
+    );
+    return headers.join('\n').replace(/^\/\/ ?/gm, '');
+  }
+  // Its README only links to the MIT licence, whose terms are those of pino's file.
+  if (name === 'abstract-logging')
+    return read(directory, '../pino/LICENSE').replace(
+      /^[^]*?(?=Permission is)/,
+      'Copyright James Sumners\n\n',
+    );
+  throw new Error(`cannot ship ${name}: it has no licence file`);
+}
+
 /** @returns {Component} */
 export function npmComponent(directory) {
-  const { name, version, license, author } = JSON.parse(read(directory, 'package.json'));
+  const { name, version, license } = JSON.parse(read(directory, 'package.json'));
   if (typeof license !== 'string') throw new Error(`cannot ship ${name}: its package.json names no licence`);
   const texts = readdirSync(directory)
     .filter((file) => /^(licen[cs]e|copying|notice|copyrightnotice)\b/i.test(file))
     .sort()
     .map((file) => read(directory, file));
-  const notice =
-    texts.join('\n') ||
-    `The package has no licence file. ${author ? `Author: ${author.name ?? author}` : ''}`;
+  const notice = texts.join('\n') || noticeWithoutFile(directory, name);
   return { name, version, license, purl: `pkg:npm/${name.replace('@', '%40')}@${version}`, notice };
 }
 
