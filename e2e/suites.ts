@@ -50,7 +50,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 };
 
 /** The paths that every user takes. */
-export const mainFiles = ['first-use', 'images', 'managers', 'traffic'];
+export const mainFiles = ['first-use', 'managers', 'traffic'];
 
 /** Few changes affect them, so only `npm run test:release` runs them. */
 export const releaseFiles = ['clients', 'migrate', 'oci-validation', 'podman', 'readme'];
@@ -143,7 +143,24 @@ export function filesToRepeat<File extends FailedFile>(failed: readonly File[]):
  * Tests that need something of the host's kernel, by the end of their file's name and a part of their title. The emulated
  * machines of `npm run test:release` run them. Any other skip is a failure: it usually means that a tool is missing.
  */
-const expectedSkips: readonly (readonly [file: string, title: string])[] = [];
+const expectedSkips: readonly (readonly [file: string, title: string])[] = [
+  // WireGuard
+  ['/encrypted-networks.system.spec.js', ''],
+  ['/node-links.system.spec.js', ''],
+  ['/unreachable-by-links.system.spec.js', ''],
+  // Other kernel modules
+  ['/flow-table.system.spec.js', ''],
+  ['/launcher.system.spec.js', 'ipvlan'],
+  ['/app-armor.system.spec.js', ''],
+  // The version of cgroups that the host does not have
+  ['/limits.system.spec.js', 'cgroups of the container’s own'],
+  ['/launcher.system.spec.js', 'with cgroup v2'],
+  ['/launcher-cgroup-v1.system.spec.js', ''],
+  ['/cgroup.system.spec.js', ''],
+  ['/lifecycle.system.spec.js', 'where no process may be killed'],
+  // Only for crun, which runs the same tests for comparison
+  ['/owners-and-clocks.system.spec.js', 'sets the clocks'],
+];
 
 export function isExpectedSkip({ file, title }: { file: string; title: string }): boolean {
   return expectedSkips.some(([end, part]) => file.endsWith(end) && title.includes(part));

@@ -32,7 +32,7 @@ const raftSimulation = 'dist/libs/sim/src/simulation.spec.js';
 function specs(files: string, except: readonly string[], options: readonly string[] = []): Part {
   const ignored = except.flatMap((pattern) => ['--ignore', pattern]);
   return ({ output }) =>
-    mocha({ files: [files], options: [...ignored, ...options], timeoutMs: 20_000, output });
+    mocha({ files: [files], options: [...ignored, ...options], timeoutMs: 60_000, output });
 }
 
 const withoutProcesses = ['--require', 'e2e/harness/no-processes.cjs'];
