@@ -7,6 +7,7 @@ import { benchBuild } from './build.js';
 import { benchCanary } from './canary.js';
 import { benchContainers } from './containers.js';
 import { benchCron } from './cron.js';
+import { benchData } from './data.js';
 import { benchDeploy } from './deploy.js';
 import { benchDashboard } from './dashboard.js';
 import { benchFailover } from './failover.js';
@@ -45,6 +46,7 @@ const benches: Record<string, () => Promise<void>> = {
   scale: benchScale,
   restart: benchRestart,
   deploy: () => benchDeploy(isQuick),
+  data: () => benchData(isQuick),
   soak: benchSoak,
   gateway: () => benchGatewayChanges(isQuick).then(() => benchGatewaySpeed(isQuick)),
   'gateway-changes': () => benchGatewayChanges(isQuick),
