@@ -1,8 +1,8 @@
 /** `enxame autoscale`. */
 import type { Operations } from '#libs/api-client';
+import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 import { UserError } from '../user-error.js';
 
 type Scaled = Operations['listAutoscaling']['response']['items'][number];

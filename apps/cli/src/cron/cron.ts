@@ -3,9 +3,9 @@ import type { ApiClient, Operations } from '#libs/api-client';
 import { readZoneFile } from '#libs/files';
 import { listTimes, TimeZone } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 

@@ -1,6 +1,6 @@
 /** The plan's section "Data". */
 import type { DataPlan } from '#libs/compose';
-import { columns } from './terminal.js';
+import { columns } from '../output.js';
 
 export function dataLines(data: readonly DataPlan[]): string[] {
   return data.length === 0 ? [] : ['Data:', ...columns(data.map((each) => [each.name, describe(each)]))];

@@ -2,8 +2,8 @@
 import type { Operations } from '#libs/api-client';
 import type { Difference, Plan, ServicePlan, Stack, Warning } from '#libs/compose';
 import { isJob } from '#libs/model';
+import { columns } from '../output.js';
 import { dataLines } from './data-report.js';
-import { columns } from './terminal.js';
 
 export interface Report {
   stack: Stack;

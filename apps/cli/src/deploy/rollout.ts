@@ -3,10 +3,11 @@ import { ComposeError, ProgressJudge, unexpectedWarnings } from '#libs/compose';
 import type { ClusterState, LiveService, Plan, Progress, ServicePlan } from '#libs/compose';
 import { settingsOf } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { columns } from '../output.js';
 import { throughOutage } from '../through-outage.js';
 import { inComposeTerms } from './compose-advice.js';
 import type { StackClient } from './stack-client.js';
-import { columns, type Terminal } from './terminal.js';
+import { type Terminal } from './terminal.js';
 
 export interface Outcome {
   plan: ServicePlan;

@@ -1,5 +1,5 @@
 /** Output of a deployment: lines that stay and, on a terminal, a block below them that is redrawn. */
-import { stripVTControlCharacters } from 'node:util';
+import { printable, warningLine } from '../output.js';
 
 export class Terminal {
   readonly #output: NodeJS.WriteStream;
@@ -23,7 +23,7 @@ export class Terminal {
   warn(message: string): void {
     if (this.#warned.has(message)) return;
     this.#warned.add(message);
-    this.#above(() => process.stderr.write(textOf([`warning: ${message}`])));
+    this.#above(() => process.stderr.write(textOf([warningLine(message)])));
   }
 
   showLive(lines: readonly string[]): void {
@@ -39,20 +39,6 @@ export class Terminal {
   }
 }
 
-/** Text from files, builds and containers must not move the cursor or change the terminal's settings. */
 function textOf(lines: readonly string[], width = Infinity): string {
-  return lines
-    .map(
-      (line) =>
-        `${stripVTControlCharacters(line)
-          .replace(/\p{Cc}/gu, ' ')
-          .slice(0, width)}\n`,
-    )
-    .join('');
-}
-
-/** Lines of two columns, indented. */
-export function columns(rows: readonly (readonly [string, string])[]): string[] {
-  const width = rows.reduce((widest, [name]) => Math.max(widest, name.length), 0);
-  return rows.map(([name, text]) => `  ${name.padEnd(width)}   ${text}`);
+ return lines.map((line) => `${printable(line).slice(0, width)}\n`).join('');
 }

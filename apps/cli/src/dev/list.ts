@@ -1,6 +1,6 @@
 /** `enxame dev ls`: the local clusters this machine knows. */
+import { aligned } from '../output.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 import { listClusterRecords } from './cluster-index.js';
 import { runRoot } from './layout.js';
 import { lockCluster } from './supervisor.js';

@@ -2,6 +2,7 @@
 import { ApiError, type Acme } from '#libs/api-client';
 import { buffer } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
+import { warn } from '../output.js';
 import { apiClient } from '../api.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { readFileOf, UserError } from '../user-error.js';
@@ -47,7 +48,7 @@ export async function configureAcme({ off, yes, ...options }: AcmeOptions): Prom
     apiClient().call('setAcme', { body: { ...body, replaceCertificates } });
   const updated = await save().catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.status !== 409) throw error;
-    if (!yes) console.error(`Warning: ${error.message}`);
+    if (!yes) warn(error.message);
     await askWhetherToGoOn({ yes: yes === true }, 'Replace them?');
     return save(true);
   });
@@ -55,7 +56,7 @@ export async function configureAcme({ off, yes, ...options }: AcmeOptions): Prom
   if (updated.termsOfService !== undefined)
     console.log(`Accepted terms of service: ${updated.termsOfService}`);
   console.log('Run "enxame routes" to see the certificates.');
-  for (const warning of updated.warnings) console.error(`Warning: ${warning}`);
+  for (const warning of updated.warnings) warn(warning);
 }
 
 function describe({ enabled, email, directory, resolver, dnsProvider }: Acme): string {
@@ -113,7 +114,7 @@ export async function importCertificates(file: string): Promise<void> {
       failures.push(`cannot import ${name}: ${error.message}`);
     }
   }
-  for (const warning of warnings) console.error(`Warning: ${warning}`);
+  for (const warning of warnings) warn(warning);
   if (failures.length > 0) throw new UserError(failures.join('\n'));
   if (!hasUsable) throw new UserError('none of the certificates can be used');
 }

@@ -1,9 +1,9 @@
 /** `enxame routes`, and `enxame gateway enable`, `disable` and `status`. */
 import type { Operations } from '#libs/api-client';
 import { invalidArgument } from '#libs/model';
+import { aligned, warningLine } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 import { importLines, importTraefik, shownRule, type ImportOptions } from './traefik.js';
 
 type RouteList = Operations['listRoutes']['response'];
@@ -33,7 +33,7 @@ export function routeLines({ items, problems, ignoredTraefikServices: ignored }:
       ),
     ),
     ...items.flatMap(({ service, warnings }) =>
-      warnings.map((warning) => `Warning: service ${service}: ${warning}`),
+      warnings.map((warning) => warningLine(`service ${service}: ${warning}`)),
     ),
   ]);
   if (ignored > 0)

@@ -3,9 +3,9 @@ import { ApiError, type Operations } from '#libs/api-client';
 import { describeError, invalidArgument } from '#libs/model';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { aligned, warn, warningLine } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 
 type Traefik = Operations['getTraefik']['response'];
 
@@ -29,8 +29,7 @@ export async function importTraefik({
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 404) || service || dryRun || files.length > 0)
       throw error;
-    console.error(
-      "Warning: Traefik's configuration was not read. Upgrade the managers and run this command again.",
+    warn("Traefik's configuration was not read. Upgrade the managers and run this command again.",
     );
     return undefined;
   }
@@ -99,7 +98,7 @@ function routerLines({ routers, warnings }: Traefik): string[] {
     ...routers.flatMap(({ name, service, error }) =>
       error ? `Not served: service ${service}, router ${name}: ${error}` : [],
     ),
-    ...warnings.map((warning) => `Warning: ${warning}`),
+    ...warnings.map(warningLine),
   ];
   return [
     ...(rows.length > 0 ? ['', ...aligned([['ROUTE', 'SERVICE', 'AFTER TRAEFIK IS REMOVED'], ...rows])] : []),

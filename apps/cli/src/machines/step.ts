@@ -1,4 +1,5 @@
 import type { TrafficEncryption } from '#libs/model';
+import { columns } from '../output.js';
 
 /** Steps are data, so that a plan can be shown before it runs. */
 export type Step =
@@ -69,9 +70,5 @@ export function describeStep(step: Step): string {
 
 /** Lists the steps, grouped by machine. */
 export function planLines(steps: readonly Step[]): string[] {
-  const width = Math.max(...steps.map(({ name }) => name.length));
-  return steps.map((step, place) => {
-    const name = steps[place - 1]?.name === step.name ? '' : step.name;
-    return `  ${name.padEnd(width)}   ${describeStep(step)}`;
-  });
+return columns(steps.map((step, place) => [steps[place - 1]?.name === step.name ? '' : step.name, describeStep(step)]));
 }

@@ -1,10 +1,11 @@
 /** `enxame up HOST...`: joins these machines into one cluster. Running it again does only what is missing. */
 import type { DockerNode } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
+import { aligned, warningLine } from '../output.js';
 import { waitFor } from '../dev/engine-client.js';
 import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
 import { managersIn } from '../endpoint/managers-of-context.js';
-import { aligned, counted } from '../status/screen.js';
+import { counted } from '../status/screen.js';
 import { UserError } from '../user-error.js';
 import type { Reach } from './carry-out.js';
 import { provideContext } from './docker-context.js';
@@ -52,7 +53,7 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
   const problemsFound = await testCluster(manager);
   console.log(`\nCluster "${options.name}" is up: ${summaryOf(nodes)}.`);
   for (const command of [...commands, 'docker stack deploy -c compose.yml shop']) console.log(`  ${command}`);
-  for (const warning of warnings) console.log(`\nWarning: ${warning}`);
+  for (const warning of warnings) console.log(`\n${warningLine(warning)}`);
   if (problemsFound)
     throw new UserError(
       'the cluster was set up, but failed the checks above. After fixing the problems, run: enxame check',

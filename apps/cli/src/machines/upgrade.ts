@@ -1,8 +1,8 @@
 /** `enxame upgrade`: installs another version on every node, one at a time. Running it again continues where it stopped. */
 import { productVersion } from '#libs/configuration';
 import { createHash } from 'node:crypto';
+import { aligned } from '../output.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
-import { aligned } from '../status/screen.js';
 import { readFileOf, UserError } from '../user-error.js';
 import { ClusterJudge } from './cluster-judge.js';
 import { isManager } from './growth-plan.js';

@@ -1,6 +1,6 @@
 /** The preview that `enxame migrate` prints before it changes anything. Pure. */
 import { size } from '#libs/status';
-import { aligned } from '../status/screen.js';
+import { aligned } from '../output.js';
 import type { OldEngine } from './facts.js';
 import { namesIn, type MigrationPlan } from './plan.js';
 

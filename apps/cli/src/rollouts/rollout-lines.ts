@@ -1,6 +1,6 @@
 /** A rollout and a history as text. Pure. */
 import type { Operations } from '#libs/api-client';
-import { aligned } from '../status/screen.js';
+import { aligned, printable } from '../output.js';
 import { shownTime } from '../tokens/tokens.js';
 
 export type Rollout = Operations['getRollout']['response'];
@@ -90,9 +90,4 @@ function changesOf({ differences, restores, image }: Entry): string[] {
 function shortened(value: string): string {
   const text = value.replace(/(@sha256:\w{12})\w{52}$/, '$1');
   return text.length > valueLengthMax ? `${text.slice(0, valueLengthMax)}...` : text;
-}
-
-/** Specs and task errors are other users' text: it must not control the terminal. */
-function printable(text: string): string {
-  return text.replace(/\p{C}/gu, '?');
 }

@@ -2,11 +2,11 @@
 import type { ReconcilerReport } from '#libs/concurrency';
 import { managerLoops } from '#libs/model';
 import { span } from '#libs/status';
+import { aligned } from '../output.js';
 import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
-import { aligned } from './screen.js';
 
 const answerWaitMs = 30_000;
 

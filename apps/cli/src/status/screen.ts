@@ -10,7 +10,7 @@ import {
   type Finding,
   type NodeAloneFacts,
 } from '#libs/status';
-import { stripVTControlCharacters } from 'node:util';
+import { aligned, printable } from '../output.js';
 
 export function screenOf(facts: Facts, findings: readonly Finding[], login = 'root'): string {
   const parts: string[][] = [];
@@ -61,11 +61,6 @@ export function findingLines({ what, details = [], commands }: Finding): string[
   ];
 }
 
-/** Details quote the output of containers, which must not control the user's terminal. */
-function printable(text: string): string {
-  return stripVTControlCharacters(text).replace(/\p{Cc}+/gu, ' ');
-}
-
 function head({ nodes, leaderFault }: ClusterFacts): string {
   const managers = nodes.filter(({ role }) => role !== 'worker');
   const reached = managers.filter(({ role, isReachable }) => role === 'leader' || isReachable !== false);
@@ -95,16 +90,6 @@ function table({ nodes, nowMs }: ClusterFacts): string[] {
 
 function left(ms: number): string {
   return ms > 0 ? `${span(ms)}, auto-renews` : 'expired';
-}
-
-export function aligned(rows: readonly (readonly string[])[]): string[] {
-  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  return rows.map((row) =>
-    row
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-      .join('   ')
-      .trimEnd(),
-  );
 }
 
 function backupLine({ backup, nowMs }: ClusterFacts): string {

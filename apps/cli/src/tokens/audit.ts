@@ -1,8 +1,8 @@
 /** `enxame audit`. */
 import type { AuditEntry } from '#libs/api-client';
+import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 import { shownTime } from './tokens.js';
 
 const pageSizeMax = 1_000;
@@ -42,7 +42,7 @@ function rowOf({
   refusal,
 }: AuditEntry): string[] {
   const result = status === 0 ? 'no response' : status < 400 ? 'ok' : `${status} ${refusal ?? 'failed'}`;
-  const cells = [
+  return [
     shownTime(time),
     token ?? '(root)',
     address ?? `socket on ${manager}`,
@@ -50,6 +50,4 @@ function rowOf({
     object ?? '',
     result,
   ];
-  // Clients choose these texts: they must not forge lines or control the terminal.
-  return cells.map((cell) => cell.replace(/\p{C}/gu, '?'));
 }

@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { warn } from '../output.js';
 import { apiClient } from '../api.js';
 import {
   checkContextName,
@@ -73,8 +74,7 @@ export async function login(address: string, options: LoginOptions): Promise<voi
     (variable) => (process.env[variable] || name) !== name,
   );
   if (overriding !== undefined)
-    console.error(
-      `Warning: ${overriding} is set and overrides the new Docker context. To use the context, unset the variable.`,
+    warn(`${overriding} is set and overrides the new Docker context. To use the context, unset the variable.`,
     );
 }
 

@@ -1,8 +1,8 @@
 /** `enxame token create`, `ls` and `rm`. */
 import type { Identity, Token } from '#libs/api-client';
+import { aligned, warn } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 
 interface CreateOptions {
   role: Token['role'];
@@ -18,7 +18,7 @@ export async function createToken(
 ): Promise<void> {
   const body = { name, role, stacks: stack, expiresInSeconds: expires };
   const created = await apiClient().call('createToken', { body });
-  for (const warning of created.warnings) console.error(`Warning: ${warning}`);
+  for (const warning of created.warnings) warn(warning);
   if (quiet) return console.log(created.token);
   const expiry =
     created.expiresAt === undefined ? 'does not expire' : `expires ${shownTime(created.expiresAt)} UTC`;

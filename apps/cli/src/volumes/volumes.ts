@@ -1,9 +1,9 @@
 /** `enxame volume`. The leader carries out a move; this command starts it and shows its progress. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { aligned } from '../status/screen.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 

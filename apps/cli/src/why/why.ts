@@ -1,6 +1,6 @@
 /** `enxame why`. The manager works out the answer, so that the dashboard and `enxame deploy` give the same one. */
 import type { Operations } from '#libs/api-client';
-import { stripVTControlCharacters } from 'node:util';
+import { printable } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 
@@ -26,5 +26,5 @@ export function whyLines({ summary, asDeclared, causes }: Explanation): string[]
     ),
   ]);
   // A container's output must not move the cursor or change the terminal's settings.
-  return [summary, ...lines].map((line) => stripVTControlCharacters(line).replace(/\p{Cc}/gu, ' '));
+  return [summary, ...lines].map(printable);
 }

@@ -1,0 +1,25 @@
+/** The one way to print tables, warnings and other people's text. */
+import { stripVTControlCharacters } from 'node:util';
+
+/** Text from files, containers and other users must not forge lines, reverse their direction or control the terminal. */
+export function printable(text: string): string {
+  return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Bidi_Control}]/gu, ' ');
+}
+
+/** The lines of a table. */
+export function aligned(rows: readonly (readonly string[])[]): string[] {
+  const cells = rows.map((row) => row.map(printable));
+  const widths: number[] = [];
+  for (const row of cells)
+    for (const [column, { length }] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, length);
+  return cells.map((row) => (row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('   ')).trimEnd());
+}
+
+/** A table below a heading. */
+export const columns = (rows: readonly (readonly string[])[]): string[] => aligned(rows).map((line) => `  ${line}`);
+
+export const warningLine = (message: string): string => `Warning: ${printable(message)}`;
+
+export function warn(message: string): void {
+  console.error(warningLine(message));
+}
