@@ -1,7 +1,6 @@
 #!/usr/bin/env node
 /** `enxame`: the commands that the docker CLI does not have. */
 import { ApiError } from '#libs/api-client';
-import { sourcePositions } from '#libs/log';
 import { isEnxameError } from '#libs/model';
 import { program } from './program.js';
 import { UserError } from './user-error.js';
@@ -16,9 +15,10 @@ try {
 } catch (error) {
   if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
     console.error(`enxame: ${error.message}`);
-  else
-    console.error(
-      `enxame: ${error instanceof Error ? sourcePositions(error.stack ?? error.message) : String(error)}`,
+  else {
+const { sourcePositions } = await import('#libs/log');
+console.error(      `enxame: ${error instanceof Error ? sourcePositions(error.stack ?? error.message) : String(error)}`,
     );
+}
   process.exit(1);
 }

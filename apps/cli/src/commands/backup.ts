@@ -1,9 +1,13 @@
 /** Commands that back up and restore the state of a cluster. */
 import { Option } from 'commander';
-import { backup, type BackupOptions } from '../cluster/backup.js';
-import { drill } from '../cluster/drill.js';
-import { restore, type RestoreOptions } from '../cluster/restore.js';
+import type { BackupOptions } from '../cluster/backup.js';
+import type { RestoreOptions } from '../cluster/restore.js';
 import { wholeNumber, type CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { backup } = lazy(() => import('../cluster/backup.js'));
+const { drill } = lazy(() => import('../cluster/drill.js'));
+const { restore } = lazy(() => import('../cluster/restore.js'));
 
 export function addBackupCommands(program: CliCommand): void {
   addTo(program);

@@ -1,16 +1,9 @@
 /** Commands for services that run on a schedule. */
 import { Argument } from 'commander';
-import {
-  cancelRuns,
-  listJobs,
-  listRuns,
-  pauseJob,
-  printTimes,
-  resumeJob,
-  runJob,
-  setSwarmCronjob,
-} from '../cron/cron.js';
 import { wholeNumber, type CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { cancelRuns, listJobs, listRuns, pauseJob, printTimes, resumeJob, runJob, setSwarmCronjob } = lazy(() => import('../cron/cron.js'));
 
 export function addCronCommands(program: CliCommand): void {
   const cron = program

@@ -1,7 +1,9 @@
 /** Commands that show the internals of a manager. */
-import { inspect } from '../raft/inspect.js';
 import { showLoops } from '../status/loops.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { inspect } = lazy(() => import('../raft/inspect.js'));
 
 export function addDebugCommands(program: CliCommand): void {
   program

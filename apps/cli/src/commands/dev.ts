@@ -1,11 +1,13 @@
 /** Commands for local clusters: several nodes on one machine. */
-import { deployDemo } from '../demo.js';
-import { down } from '../dev/down.js';
-import { list } from '../dev/list.js';
 import type { Supervisor } from '../dev/supervisor.js';
-import { up } from '../dev/up.js';
-import { printBareScreen, printScreen } from '../screen.js';
 import { wholeNumber, type CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { deployDemo } = lazy(() => import('../demo.js'));
+const { down } = lazy(() => import('../dev/down.js'));
+const { list } = lazy(() => import('../dev/list.js'));
+const { up } = lazy(() => import('../dev/up.js'));
+const { printBareScreen, printScreen } = lazy(() => import('../screen.js'));
 
 interface DevUpOptions {
   name: string;

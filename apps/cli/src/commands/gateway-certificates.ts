@@ -1,6 +1,8 @@
 /** The subcommands of `enxame gateway` for HTTPS. */
-import { configureAcme, importCertificates, printGatewayCa, retryOrders } from '../gateway/certificates.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { configureAcme, importCertificates, printGatewayCa, retryOrders } = lazy(() => import('../gateway/certificates.js'));
 
 export function addCertificateCommands(gateway: CliCommand): void {
   gateway

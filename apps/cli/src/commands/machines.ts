@@ -2,10 +2,15 @@
 import { trafficEncryptions } from '#libs/model';
 import { Option } from 'commander';
 import { engineCommand } from '../machines/engine-command.js';
-import { removeMachine, type RemovalOptions } from '../machines/remove.js';
-import { growCluster, type UpOptions } from '../machines/up.js';
-import { upgradeCluster, type UpgradeOptions } from '../machines/upgrade.js';
+import type { RemovalOptions } from '../machines/remove.js';
+import type { UpOptions } from '../machines/up.js';
+import type { UpgradeOptions } from '../machines/upgrade.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { removeMachine } = lazy(() => import('../machines/remove.js'));
+const { growCluster } = lazy(() => import('../machines/up.js'));
+const { upgradeCluster } = lazy(() => import('../machines/upgrade.js'));
 
 export function addMachineCommands(program: CliCommand): void {
   program

@@ -1,5 +1,8 @@
-import { migrate, type MigrateOptions } from '../migration/migrate.js';
+import type { MigrateOptions } from '../migration/migrate.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { migrate } = lazy(() => import('../migration/migrate.js'));
 
 export function addMigrateCommand(program: CliCommand): void {
   program

@@ -1,9 +1,11 @@
 /** Commands for the node on this machine. */
 import { refuseNodeCommand } from '../node/client-only.js';
 import { runDaemon } from '../node/daemon.js';
-import { finishInstallation } from '../node/installed.js';
-import { sweepNode } from '../node/sweep.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { finishInstallation } = lazy(() => import('../node/installed.js'));
+const { sweepNode } = lazy(() => import('../node/sweep.js'));
 
 export function addNodeCommands(program: CliCommand): void {
   program.hook('preSubcommand', refuseNodeCommand);

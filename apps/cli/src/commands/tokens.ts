@@ -1,11 +1,13 @@
 /** Commands for the dashboard, API tokens, logging in with one, and the audit log. */
 import { Option } from 'commander';
 import { showAudit } from '../tokens/audit.js';
-import { printDashboardLink } from '../tokens/dashboard.js';
 import { parseDuration } from '../tokens/duration.js';
-import { login } from '../tokens/login.js';
 import { createToken, listTokens, removeTokens } from '../tokens/tokens.js';
 import { wholeNumber, type CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { printDashboardLink } = lazy(() => import('../tokens/dashboard.js'));
+const { login } = lazy(() => import('../tokens/login.js'));
 
 const roles = ['viewer', 'operator', 'deployer', 'admin'];
 

@@ -1,0 +1,15 @@
+type Actions<Module> = {
+  [Name in keyof Module]: Module[Name] extends (...args: infer Arguments) => infer Result
+    ? (...args: Arguments) => Promise<Awaited<Result>>
+    : never;
+};
+
+/** The functions of a module that is loaded when one of them is called, so that a command does not load the code of all others. */
+export function lazy<Module>(load: () => Promise<Module>): Actions<Module> {
+  return new Proxy({} as Actions<Module>, {
+    get:
+      (_target, name) =>
+      async (...args: unknown[]) =>
+        ((await load())[name as keyof Module] as (...values: unknown[]) => unknown)(...args),
+  });
+}
