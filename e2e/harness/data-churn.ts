@@ -49,7 +49,12 @@ class DataChurn {
     scale: () => {
       const service = this.project.services[this.pick<Role>(['web', 'worker'])];
       service.replicas = this.pick([1, 2, 3]);
-      return this.cluster.tryDocker(['service', 'scale', '-d', `${stack}_${service.name}=${service.replicas}`]);
+      return this.cluster.tryDocker([
+        'service',
+        'scale',
+        '-d',
+        `${stack}_${service.name}=${service.replicas}`,
+      ]);
     },
     drain: () => this.#takeOut('drain'),
     pause: () => this.#takeOut('pause'),
@@ -58,11 +63,15 @@ class DataChurn {
       return this.enxame('volume', 'move', volume, '--to', `node-${this.pick(nodes)}`, '--replace');
     },
     'kill an agent': () => this.#kill(this.cluster.agentPid(this.pick(nodes))),
-    'kill the leader': async () => this.#kill(this.cluster.managerPid(await eventually(() => this.cluster.leader(nodes)))),
+    'kill the leader': async () =>
+      this.#kill(this.cluster.managerPid(await eventually(() => this.cluster.leader(nodes)))),
   };
 
   enxame(...args: string[]): Promise<CommandResult> {
-    return run(process.execPath, [enxameMain, ...args], { env: this.cluster.dockerEnvironment(), timeoutMs: recoveryMs });
+    return run(process.execPath, [enxameMain, ...args], {
+      env: this.cluster.dockerEnvironment(),
+      timeoutMs: recoveryMs,
+    });
   }
 
   #rename(role: Role): Promise<CommandResult> {
@@ -73,7 +82,14 @@ class DataChurn {
   /** While a node is out, tasks may rightly wait for it, so the deployment is left half done. */
   #deploy(): Promise<CommandResult> {
     this.project.save();
-    return this.project.directory.tryDeploy('--yes', '--prune', '--resolve-image', 'never', '--timeout', this.#inactive.size > 0 ? '3s' : '2m');
+    return this.project.directory.tryDeploy(
+      '--yes',
+      '--prune',
+      '--resolve-image',
+      'never',
+      '--timeout',
+      this.#inactive.size > 0 ? '3s' : '2m',
+    );
   }
 
   #takeOut(availability: string): Promise<CommandResult> {
@@ -86,14 +102,20 @@ class DataChurn {
     process.kill(pid, 'SIGKILL');
     await delay(200);
     for (const node of nodes)
-      await eventually(`node ${node}`, recoveryMs, async () => (await this.cluster.ask(node, 'GET', '/nodes')).status === 200);
+      await eventually(
+        `node ${node}`,
+        recoveryMs,
+        async () => (await this.cluster.ask(node, 'GET', '/nodes')).status === 200,
+      );
     await this.cluster.allReachable(nodes, nodes.length, recoveryMs);
   }
 
   /** Activates all nodes, finishes the deployment, and waits until both clients have written again. */
   async recover(): Promise<void> {
     for (const node of this.#inactive)
-      await eventually(() => this.cluster.docker(['node', 'update', '--availability', 'active', `node-${node}`]));
+      await eventually(() =>
+        this.cluster.docker(['node', 'update', '--availability', 'active', `node-${node}`]),
+      );
     this.#inactive.clear();
     const { code, stdout, stderr } = await this.#deploy();
     if (code !== 0) throw new Error(`cannot deploy on a healthy cluster:\n${stdout}${stderr}`);
@@ -105,7 +127,11 @@ class DataChurn {
 }
 
 /** Every ten steps contain each kind of step once. After every five, the project must recover. */
-export async function churnData(seed: number, steps: number, log: (line: string) => void): Promise<DataOutcome> {
+export async function churnData(
+  seed: number,
+  steps: number,
+  log: (line: string) => void,
+): Promise<DataOutcome> {
   const churn = new DataChurn(seed);
   const { cluster, project } = churn;
   let refused = 0;
@@ -121,7 +147,9 @@ export async function churnData(seed: number, steps: number, log: (line: string)
       left = left.filter((other) => other !== name);
       const result = await churn.steps[name]!();
       if (result?.code) refused++;
-      const failure = result?.code ? (result.stdout + result.stderr).trim().split('\n').slice(-2).join(' ') : 'done';
+      const failure = result?.code
+        ? (result.stdout + result.stderr).trim().split('\n').slice(-2).join(' ')
+        : 'done';
       log(`${step}. ${name}: ${failure}`);
       if (step % 5 === 0 || step === steps) await churn.recover();
     }
@@ -129,7 +157,13 @@ export async function churnData(seed: number, steps: number, log: (line: string)
     // The worker needs a moment for the last uploads. Those that it never copies are reported below.
     await eventually(async () => (await project.lostUploads()).length === 0).catch(() => undefined);
     const [lostRows, lostUploads] = [await project.rows.lost(), await project.lostUploads()];
-    return { rows: project.rows.acknowledged, uploads: project.uploads.length, lostRows, lostUploads, refused };
+    return {
+      rows: project.rows.acknowledged,
+      uploads: project.uploads.length,
+      lostRows,
+      lostUploads,
+      refused,
+    };
   } catch (error) {
     log((await churn.enxame('status')).stdout);
     log((await cluster.tryDocker(['stack', 'ps', '--no-trunc', stack])).stdout);

@@ -36,7 +36,9 @@ export class DataProject {
     web: { name: 'web', release: 0, replicas: 1 },
     worker: { name: 'worker', release: 0, replicas: 1 },
   };
-  readonly rows = new RecordingClient(`127.0.0.1 port=${ports.db}`, (program, ...args) => delay(pauseMs).then(() => run(program, args)));
+  readonly rows = new RecordingClient(`127.0.0.1 port=${ports.db}`, (program, ...args) =>
+    delay(pauseMs).then(() => run(program, args)),
+  );
   readonly uploads: number[] = [];
   #uploading: Promise<void> | undefined;
   #isStopped = false;
@@ -46,12 +48,20 @@ export class DataProject {
   }
 
   async importImages(): Promise<void> {
-    const app = new ImageRoot('app', 1000).write('/www/cgi-bin/upload', upload).write('/www/cgi-bin/list', list).write('/work', work);
-    const images = [['db', postgresRoot(), postgresChanges], ['app', app.pack(), `-c 'ENV PATH=/bin' -c 'STOPSIGNAL SIGKILL'`]] as const;
+    const app = new ImageRoot('app', 1000)
+      .write('/www/cgi-bin/upload', upload)
+      .write('/www/cgi-bin/list', list)
+      .write('/work', work);
+    const images = [
+      ['db', postgresRoot(), postgresChanges],
+      ['app', app.pack(), `-c 'ENV PATH=/bin' -c 'STOPSIGNAL SIGKILL'`],
+    ] as const;
     for (const [name, archive, changes] of images) {
       const file = join(this.directory.path, `${name}.tar`);
       writeFileSync(file, archive);
-      const { code, stderr } = await run('sh', ['-c', `docker import ${changes} ${file} notes/${name}:1`], { env: this.directory.environment });
+      const { code, stderr } = await run('sh', ['-c', `docker import ${changes} ${file} notes/${name}:1`], {
+        env: this.directory.environment,
+      });
       if (code !== 0) throw new Error(stderr);
     }
   }
@@ -68,13 +78,19 @@ export class DataProject {
       const deploy = { replicas, restart_policy: { delay: '1s' }, update_config: { monitor: '500ms' } };
       return [name, { ...fixed[role as Role], environment: [`RELEASE=${release}`], deploy }];
     });
-    const file = { version: '3.8', services: Object.fromEntries(services), volumes: { rows: {}, uploads: {} } };
+    const file = {
+      version: '3.8',
+      services: Object.fromEntries(services),
+      volumes: { rows: {}, uploads: {} },
+    };
     this.directory.write({ 'compose.yml': stringify(file) });
     return join(this.directory.path, 'compose.yml');
   }
 
   async #call(script: string): Promise<string> {
-    const response = await fetch(`http://127.0.0.1:${ports.web}/cgi-bin/${script}`, { signal: AbortSignal.timeout(5_000) });
+    const response = await fetch(`http://127.0.0.1:${ports.web}/cgi-bin/${script}`, {
+      signal: AbortSignal.timeout(5_000),
+    });
     return response.text();
   }
 

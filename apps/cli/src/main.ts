@@ -16,9 +16,10 @@ try {
   if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
     console.error(`enxame: ${error.message}`);
   else {
-const { sourcePositions } = await import('#libs/log');
-console.error(      `enxame: ${error instanceof Error ? sourcePositions(error.stack ?? error.message) : String(error)}`,
+    const { sourcePositions } = await import('#libs/log');
+    console.error(
+      `enxame: ${error instanceof Error ? sourcePositions(error.stack ?? error.message) : String(error)}`,
     );
-}
+  }
   process.exit(1);
 }

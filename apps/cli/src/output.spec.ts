@@ -3,7 +3,11 @@ import { columns, warningLine } from './output.js';
 
 describe('output', () => {
   it('aligns cells by the text that is shown', () => {
-    const rows = [['NAME', 'STATE'], ['\u001b[2Jweb\nx', 'up'], ['database', '']];
+    const rows = [
+      ['NAME', 'STATE'],
+      ['\u001b[2Jweb\nx', 'up'],
+      ['database', ''],
+    ];
     expect(columns(rows)).to.deep.equal(['  NAME       STATE', '  web x      up', '  database']);
   });
 

@@ -12,11 +12,17 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
   const widths: number[] = [];
   for (const row of cells)
     for (const [column, { length }] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, length);
-  return cells.map((row) => (row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('   ')).trimEnd());
+  return cells.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join('   ')
+      .trimEnd(),
+  );
 }
 
 /** A table below a heading. */
-export const columns = (rows: readonly (readonly string[])[]): string[] => aligned(rows).map((line) => `  ${line}`);
+export const columns = (rows: readonly (readonly string[])[]): string[] =>
+  aligned(rows).map((line) => `  ${line}`);
 
 export const warningLine = (message: string): string => `Warning: ${printable(message)}`;
 

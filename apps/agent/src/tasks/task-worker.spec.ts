@@ -387,7 +387,7 @@ describe('tasks of a node', () => {
         [revision.id, { ...revision, taskTemplate, registryAuth: { password: 'secret' } }],
       ]),
     });
-    await until('the pulls', () => pulled.length === 3);
+    await eventually('the pulls', () => pulled.length === 3);
     expect(pulled.map((each) => 'password' in each)).to.deep.equal([true, true, false]);
   });
 

@@ -3,7 +3,9 @@ import { Argument } from 'commander';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
-const { cancelRuns, listJobs, listRuns, pauseJob, printTimes, resumeJob, runJob, setSwarmCronjob } = lazy(() => import('../cron/cron.js'));
+const { cancelRuns, listJobs, listRuns, pauseJob, printTimes, resumeJob, runJob, setSwarmCronjob } = lazy(
+  () => import('../cron/cron.js'),
+);
 
 export function addCronCommands(program: CliCommand): void {
   const cron = program

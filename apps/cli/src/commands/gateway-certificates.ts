@@ -2,7 +2,9 @@
 import type { CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
-const { configureAcme, importCertificates, printGatewayCa, retryOrders } = lazy(() => import('../gateway/certificates.js'));
+const { configureAcme, importCertificates, printGatewayCa, retryOrders } = lazy(
+  () => import('../gateway/certificates.js'),
+);
 
 export function addCertificateCommands(gateway: CliCommand): void {
   gateway

@@ -40,5 +40,5 @@ export class Terminal {
 }
 
 function textOf(lines: readonly string[], width = Infinity): string {
- return lines.map((line) => `${printable(line).slice(0, width)}\n`).join('');
+  return lines.map((line) => `${printable(line).slice(0, width)}\n`).join('');
 }

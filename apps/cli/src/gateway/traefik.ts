@@ -29,8 +29,7 @@ export async function importTraefik({
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 404) || service || dryRun || files.length > 0)
       throw error;
-    warn("Traefik's configuration was not read. Upgrade the managers and run this command again.",
-    );
+    warn("Traefik's configuration was not read. Upgrade the managers and run this command again.");
     return undefined;
   }
 }

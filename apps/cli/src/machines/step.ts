@@ -70,5 +70,7 @@ export function describeStep(step: Step): string {
 
 /** Lists the steps, grouped by machine. */
 export function planLines(steps: readonly Step[]): string[] {
-return columns(steps.map((step, place) => [steps[place - 1]?.name === step.name ? '' : step.name, describeStep(step)]));
+  return columns(
+    steps.map((step, place) => [steps[place - 1]?.name === step.name ? '' : step.name, describeStep(step)]),
+  );
 }

@@ -74,7 +74,8 @@ export async function login(address: string, options: LoginOptions): Promise<voi
     (variable) => (process.env[variable] || name) !== name,
   );
   if (overriding !== undefined)
-    warn(`${overriding} is set and overrides the new Docker context. To use the context, unset the variable.`,
+    warn(
+      `${overriding} is set and overrides the new Docker context. To use the context, unset the variable.`,
     );
 }
 
