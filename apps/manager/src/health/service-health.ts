@@ -131,6 +131,7 @@ function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): 
   if (first.run !== undefined || placementRules(view, service.spec).packs) return undefined;
   if (!live.every((task) => isUp(task) && task.nodeId === first.nodeId)) return undefined;
   // Moving a replica would separate it from its data.
+  if (first.status.container?.hasAnonymousVolumes) return undefined;
   if (service.spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type }) => Type === 'volume'))
     return undefined;
   const others = firstNodes(view).filter(({ id }) => id !== first.nodeId);

@@ -41,12 +41,13 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Foun
   return volumeHomes.flatMap(({ volume, fault }): Found[] => {
     if (fault === undefined) return [];
     const { node, movedTo } = fault;
+    const there = (command: string) => nodes.filter(({ name }) => name === node).map((each) => onNode(each, command));
     const restore = `docker run --rm -i -v ${volume}:/data busybox tar -xC /data < BACKUP.tar   # put the data back`;
     const found =
       movedTo === undefined
         ? problem(
             `The data of volume ${volume} is missing on ${node}, so its tasks wait.`,
-            ...nodes.filter(({ name }) => name === node).map((each) => onNode(each, restore)),
+            ...there(restore),
             `enxame volume use ${volume} --on NODE   # if "enxame volume ls" shows a copy on another node`,
             `enxame volume forget ${volume}   # start with an empty volume`,
           )
@@ -54,6 +55,7 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Foun
             `Volume ${volume} was moved to ${movedTo}, but its tasks wait on ${node}, which has only the old copy.`,
             `enxame volume use ${volume} --on ${movedTo}   # use the moved data`,
             `enxame volume use ${volume} --on ${node}   # go back to the data from before the move`,
+...there(`docker volume rm ${volume}   # if you want neither copy`),
           );
     return [{ ...found, nodes: [node] }];
   });
