@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { busyboxArchive, busyboxImage } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, type TestCluster } from '../harness/cluster.js';
 
@@ -21,10 +22,8 @@ export function volumeHomeTests(cluster: TestCluster): void {
       timeoutMs: 150_000,
     });
   const statusShows = (pattern: RegExp) =>
-    eventually(
-      'the finding',
-      waitMs,
-      async () => !!expect((await tryEnxame('status')).stdout).to.match(pattern),
+    eventually(`the finding ${pattern}`, waitMs, async () =>
+      pattern.test((await tryEnxame('status')).stdout),
     );
 
   async function enxame(line: string): Promise<void> {
@@ -122,7 +121,7 @@ export function volumeHomeTests(cluster: TestCluster): void {
         services: ['gallery'],
         copies: [],
       };
-      return !!expect(body.homes).to.deep.include(photos);
+      return body.homes.some((home) => isDeepStrictEqual(home, photos));
     });
     await docker('service rm gallery');
   });

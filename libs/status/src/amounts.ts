@@ -16,3 +16,9 @@ export function span(ms: number): string {
 export function size(bytes: number): string {
   return bytes < 1e9 ? `${Math.floor(bytes / 1e6)} MB` : `${Math.floor(bytes / 1e9)} GB`;
 }
+
+/** With three significant digits: `8.19 kB`. */
+export function formatBytes(bytes: number): string {
+  const exponent = Math.min(Math.floor(Math.log10(Math.max(bytes, 1)) / 3), 4);
+  return `${Number((bytes / 1000 ** exponent).toPrecision(3))} ${['B', 'kB', 'MB', 'GB', 'TB'][exponent]}`;
+}

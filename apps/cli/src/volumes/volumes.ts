@@ -1,5 +1,6 @@
 /** `enxame volume`. The leader carries out a move; this command starts it and shows its progress. */
 import type { ApiClient, Operations } from '#libs/api-client';
+import { formatBytes } from '#libs/status';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
@@ -111,9 +112,4 @@ async function untilStarted(client: ApiClient, name: string): Promise<void> {
 
 function readMove(client: ApiClient, name: string): Promise<Move> {
   return throughOutage(() => client.call('getVolumeMove', { params: { name } }));
-}
-
-function formatBytes(bytes: number): string {
-  const exponent = Math.min(Math.floor(Math.log10(Math.max(bytes, 1)) / 3), 4);
-  return `${Number((bytes / 1000 ** exponent).toPrecision(3))} ${['B', 'kB', 'MB', 'GB', 'TB'][exponent]}`;
 }

@@ -1,6 +1,6 @@
 /** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
 import { serviceLabels } from '#libs/model';
-import { size } from '../amounts.js';
+import { formatBytes } from '../amounts.js';
 import type { ClusterFacts } from '../facts.js';
 import { advice, listed, onNode, problem, type Found } from './finding.js';
 
@@ -41,7 +41,8 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Foun
   return volumeHomes.flatMap(({ volume, fault }): Found[] => {
     if (fault === undefined) return [];
     const { node, movedTo } = fault;
-    const there = (command: string) => nodes.filter(({ name }) => name === node).map((each) => onNode(each, command));
+    const there = (command: string) =>
+      nodes.filter(({ name }) => name === node).map((each) => onNode(each, command));
     const restore = `docker run --rm -i -v ${volume}:/data busybox tar -xC /data < BACKUP.tar   # put the data back`;
     const found =
       movedTo === undefined
@@ -55,7 +56,7 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Foun
             `Volume ${volume} was moved to ${movedTo}, but its tasks wait on ${node}, which has only the old copy.`,
             `enxame volume use ${volume} --on ${movedTo}   # use the moved data`,
             `enxame volume use ${volume} --on ${node}   # go back to the data from before the move`,
-...there(`docker volume rm ${volume}   # if you want neither copy`),
+            ...there(`docker volume rm ${volume}   # if you want neither copy`),
           );
     return [{ ...found, nodes: [node] }];
   });
@@ -65,7 +66,8 @@ export function splitVolumes({ volumeHomes = [] }: ClusterFacts): Found[] {
   return volumeHomes.flatMap(({ volume, copies, isPinned, services }): Found[] => {
     if (copies.length === 0) return [];
     const places = copies.map(
-      ({ node, sizeBytes }) => `${node} (${sizeBytes === undefined ? 'size unknown' : size(sizeBytes)})`,
+      ({ node, sizeBytes }) =>
+        `${node} (${sizeBytes === undefined ? 'size unknown' : formatBytes(sizeBytes)})`,
     );
     const service = services.length === 1 ? services[0] : 'SERVICE';
     const found = (isPinned ? problem : advice)(
