@@ -11,20 +11,12 @@ export interface Admission {
   fit: DryRun['fit'];
   refusals: string[];
   warnings: Warning[];
-  /** The leftovers to remove before any service is written. */
-  removedFirst: Leftover[];
 }
 
 export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolean): Promise<Admission> {
   const departed = prunes ? plan.leftovers.filter(({ kind }) => kind === 'service') : [];
-  let removedFirst = departed.filter(({ isInTheWay }) => isInTheWay);
-  if (changingIn(plan).length === 0) return { fit: undefined, refusals: [], warnings: [], removedFirst };
-  let answer = await dryRun(api, plan, departed, removedFirst);
-  if (!answer.admitted && removedFirst.length < departed.length) {
-    // A renamed service may need something else that its predecessor has, such as a host name.
-    const second = await dryRun(api, plan, departed, departed);
-    if (second.admitted) [answer, removedFirst] = [second, departed];
-  }
+  if (changingIn(plan).length === 0) return { fit: undefined, refusals: [], warnings: [] };
+  const answer = await dryRun(api, plan, departed);
   const places = new Map<string, { at: Position; title: string }>([
     ...plan.services.map(
       ({ service: { at, key, spec } }) => [`service ${spec.Name}`, { at, title: key }] as const,
@@ -32,7 +24,7 @@ export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolea
     ...plan.networks.map(({ at, spec }) => [`network ${spec.Name}`, { at, title: spec.Name }] as const),
     ...plan.payloads.map(({ payload }) => [`${payload.kind} ${payload.spec.Name}`, payload] as const),
   ]);
-  const admission: Admission = { fit: answer.fit, refusals: [], warnings: [], removedFirst };
+  const admission: Admission = { fit: answer.fit, refusals: [], warnings: [] };
   for (const { kind, name, refusals, warnings } of answer.objects) {
     const { at, title = name } = places.get(`${kind} ${name}`) ?? {};
     const about = (text: string): string => `${kind} ${title}: ${inComposeTerms(text)}`;
@@ -55,9 +47,9 @@ async function dryRun(
   api: ApiClient,
   plan: Plan,
   departed: readonly Leftover[],
-  first: readonly Leftover[],
 ): Promise<Omit<DryRun, 'scheduled'>> {
   const services = changingIn(plan).map(({ spec }) => ({ ...spec }));
+  const first = departed.filter(({ isInTheWay }) => isInTheWay);
   const recreated = plan.services.flatMap(({ action, spec }) => (action === 'recreate' ? spec.Name : []));
   const payloads = (wanted: string) =>
     plan.payloads.flatMap(({ payload: { kind, spec } }) =>

@@ -57,7 +57,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   await images.lookUp(client.api, cluster, options.resolveImage);
   await images.findLost(client.api, cluster);
   const plan = planStack(stack, cluster, images);
-  const { fit, refusals, warnings, removedFirst } = await askForAdmission(client.api, plan, options.prune);
+  const { fit, refusals, warnings } = await askForAdmission(client.api, plan, options.prune);
   const report: Report = {
     stack,
     plan,
@@ -94,7 +94,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
     });
   }
   const prepared = hasChanges ? await prepare(deployment, plan, cluster) : cluster;
-  await rollOut(deployment, prepared, removedFirst);
+  await rollOut(deployment, prepared);
 }
 
 function refuseSecondWriters({ leftovers }: Plan): void {
@@ -131,18 +131,11 @@ async function prepare(
   return { ...(await client.read()), services: current.services, tasks: current.tasks };
 }
 
-async function rollOut(
-  deployment: Deployment,
-  cluster: ClusterState,
-  removedFirst: readonly Leftover[],
-): Promise<void> {
+async function rollOut(deployment: Deployment, cluster: ClusterState): Promise<void> {
   const { stack, options, client, images, terminal } = deployment;
   // The same plan again, now with the digests of the builds and the ids of new secrets and configs.
   const plan = planStack(stack, cluster, images);
-  const leftovers = (options.prune ? plan.leftovers : []).map((each) => ({
-    ...each,
-    isInTheWay: each.isInTheWay || removedFirst.some(({ id }) => id === each.id),
-  }));
+  const leftovers = options.prune ? plan.leftovers : [];
   await prune(
     deployment,
     leftovers.filter(({ isInTheWay }) => isInTheWay),

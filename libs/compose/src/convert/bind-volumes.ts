@@ -25,11 +25,18 @@ export class BindVolumes {
   readonly places = new Map<ProjectBind, VolumePlace>();
   readonly #resources: Resources;
   readonly #services: ReadonlyMap<string, ServiceSpec>;
+  readonly #departed: readonly ServiceSpec[];
   readonly #existing: ReadonlySet<string>;
   readonly #declared: ReadonlySet<string>;
   readonly #members: readonly ProjectBind[];
 
-  constructor(binds: readonly ProjectBind[], existing: ExistingData, resources: Resources) {
+  constructor(
+    binds: readonly ProjectBind[],
+    existing: ExistingData,
+    resources: Resources,
+    serviceNames: readonly string[],
+  ) {
+    this.#departed = existing.services.filter(({ Name }) => !serviceNames.includes(Name));
     this.#resources = resources;
     this.#services = new Map(existing.services.map((spec) => [spec.Name, spec]));
     this.#existing = new Set([
@@ -47,9 +54,10 @@ export class BindVolumes {
     for (const bind of this.#members) this.places.set(bind, this.#placeOf(bind));
   }
 
-  /** The volumes that a deployed service has now. */
+  /** The volumes that a deployed service has now. A new service may be a departed one under another name. */
   mountedBy(service: string, target?: string): string[] {
-    const mounts = this.#services.get(service)?.TaskTemplate.ContainerSpec?.Mounts ?? [];
+    const specs = [this.#services.get(service) ?? this.#departed].flat();
+    const mounts = specs.flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? []);
     return mounts.flatMap(({ Type, Source, Target }) =>
       Type === 'volume' && Source && (target ?? Target) === Target ? Source : [],
     );

@@ -91,6 +91,8 @@ describe('--binds-as-volumes', () => {
     const after = Object.entries(mounts).map(([name, list]) => convert({ [name]: list }));
     const stack = convert(mounts, { after });
     expect(mountsOf(stack)).to.deep.equal(['shop_data:/a', 'shop_data:/d', 'shop_data-uploads:/w']);
+    const renamed = { web: mounts.app, postgres: mounts.db, worker: mounts.worker };
+    expect(mountsOf(convert(renamed, { after }))).to.deep.equal(mountsOf(stack));
     expect(warningsOf(stack).join()).to.include('does not show ./data/uploads').and.include('They stay one');
   });
 

@@ -34,7 +34,8 @@ export class ProjectBinds {
     this.#resources = resources;
     this.#services = services;
     this.#binds = new Map(binds.map((bind) => [bind.field, bind]));
-    this.#volumes = existing && new BindVolumes(binds, existing, resources);
+    const names = services.children().map(({ key }) => resources.serviceName(key));
+    this.#volumes = existing && new BindVolumes(binds, existing, resources, names);
     this.#places = this.#volumes?.places ?? new Map();
   }
 

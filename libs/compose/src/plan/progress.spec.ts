@@ -9,13 +9,18 @@ type Step = [seconds: number, tasks: string, update?: UpdateState];
 function watch(
   spec: Partial<ServiceSpec>,
   steps: Step[],
-  { earlier = '', untouched }: { earlier?: string; untouched?: UpdateState } = {},
+  {
+    earlier = '',
+    untouched,
+    desired = 1,
+  }: { desired?: number; earlier?: string; untouched?: UpdateState } = {},
 ): string[] {
   const TaskTemplate: TaskSpec = spec.TaskTemplate ?? {};
   const serviceOf = (State?: UpdateState): LiveService => ({
     ID: 's',
     Version: { Index: 1 },
     Spec: { Name: 'web', Mode: { Replicated: { Replicas: 1 } }, ...spec, TaskTemplate },
+    ServiceStatus: { DesiredTasks: desired },
     isScheduled: spec.Labels?.['enxame.cron'] !== undefined,
     UpdateStatus: State && { State, Message: State },
   });
@@ -64,6 +69,7 @@ describe("judging a service's progress", () => {
       }),
     ).to.deep.equal(['done']);
     expect(watch({ Labels: { 'enxame.cron': '@daily' } }, [[0, '']])).to.deep.equal(['done']);
+    expect(watch({}, [[0, '', 'completed']], { desired: 0 })).to.deep.equal(['done']);
     expect(watch({ Mode: { Replicated: { Replicas: 0 } } }, [[0, '']])).to.deep.equal(['done']);
   });
 

@@ -76,6 +76,10 @@ export class ProgressJudge {
     if (!isDeepStrictEqual(service.Spec.TaskTemplate, this.#template))
       return { phase: 'failed', text: 'changed by somebody else' };
     if (service.isScheduled) return { phase: 'done', text: 'scheduled' };
+    // A service whose schedule was removed stays stopped, and the message says so.
+    const asksForTasks = isJob(service.Spec) || Boolean(service.Spec.Mode?.Replicated?.Replicas);
+    if (state === 'completed' && asksForTasks && service.ServiceStatus?.DesiredTasks === 0)
+      return { phase: 'done', text: message };
     if (awaitsPromotion)
       return { phase: 'done', text: `waiting for "enxame rollout promote ${service.Spec.Name}"` };
     return isJob(service.Spec) ? this.#jobVerdict(service, tasks) : this.#serviceVerdict(service, tasks);
