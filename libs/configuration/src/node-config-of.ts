@@ -1,5 +1,11 @@
 /** The node of this machine: what its settings say, and what follows from the machine where they are silent. */
-import type { ApiListener, BuildCacheLimit, NodeConfig, TransferLimits } from '#libs/model';
+import {
+  parseBytes,
+  type ApiListener,
+  type BuildCacheLimit,
+  type NodeConfig,
+  type TransferLimits,
+} from '#libs/model';
 import type { Machine } from './machine.js';
 import { parseApiAddress, type SettingName } from './settings.js';
 
@@ -210,11 +216,9 @@ function ulimitsOf(given: unknown): { Name: string; Soft: number; Hard: number }
   );
 }
 
-/** `64M` as docker has it: units are powers of 1024, with or without `i` and `b`. */
+/** The setting was validated. Unlike other sizes, it may have any spaces before its unit, and an `i` without one. */
 function bytesOf(size: unknown): number {
-  if (typeof size === 'number') return size;
-  const [, figure, unit = ''] = /^([\d.]+)\s*([kmgt]?)/i.exec(String(size)) ?? [];
-  return Math.floor(Number(figure) * 1024 ** ' kmgt'.indexOf(unit.toLowerCase() || ' '));
+  return typeof size === 'number' ? size : (parseBytes(String(size).replace(/[\si]/gi, '')) ?? 0);
 }
 
 function listenersOf(settings: Settings, usual: string): ApiListener[] {

@@ -1,5 +1,5 @@
 /** The filters that every `docker ... prune` has: labels, and an age. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, parseDurationMs } from '#libs/model';
 import { parseTimestamp } from './events.js';
 import { labelsMatch } from './filters.js';
 import type { Filters } from './contract.js';
@@ -22,8 +22,6 @@ export function prunableBy(filters: Filters, nowMs: number): (candidate: PruneCa
     !excluded.some((one) => labelsMatch(one, 'label', labels));
 }
 
-const unitsMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
-
 /** A time, or how long ago it was as Go writes durations: `24h`, `1h30m`, `1.5h`. */
 export function untilMsOf(filters: Filters, nowMs: number): number | undefined {
   const values = filters.get('until') ?? [];
@@ -31,14 +29,9 @@ export function untilMsOf(filters: Filters, nowMs: number): number | undefined {
   const [text] = values;
   if (text === undefined) return undefined;
   if (text === '') throw new EnxameError('invalid-argument', "filter 'until' is empty");
-  const agoMs = durationMsOf(text);
+  // A plain number is a Unix time.
+  const agoMs = text.trim() === '0' ? undefined : parseDurationMs(text);
   if (agoMs !== undefined) return nowMs - agoMs;
   const nanoseconds = parseTimestamp(text, `filter 'until=${text}'`);
   return nanoseconds === undefined ? 0 : Number(nanoseconds / 1_000_000n);
-}
-
-function durationMsOf(text: string): number | undefined {
-  if (!/^(?:\d{1,12}(?:\.\d{1,9})?(?:h|ms|m|s))+$/.test(text)) return undefined;
-  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|s)/g)];
-  return parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (unitsMs[unit] ?? 0), 0);
 }

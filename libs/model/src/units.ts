@@ -22,3 +22,18 @@ export function formatDuration(ms: number): string {
       .join('') || '0s'
   );
 }
+
+/** `512m`, `1.5 GiB` or `100` in bytes. As in Docker, all units are powers of 1024. Undefined for anything else. */
+export function parseBytes(text: string): number | undefined {
+  const [, amount, unit = ''] =
+    /^(\d{1,15}(?:\.\d{1,15})?(?:e\+\d\d)?|\.\d{1,15}) ?(?:([kmgtp])i?)?b?$/i.exec(text.trim()) ?? [];
+  const power = unit === '' ? 0 : 'kmgtp'.indexOf(unit.toLowerCase()) + 1;
+  return amount === undefined ? undefined : Math.floor(Number(amount) * 1024 ** power);
+}
+
+/** `1.23 GB`: disk space in powers of 1000, as the docker CLI prints it. */
+export function formatBytes(bytes: number): string {
+  const rounded = Number(bytes.toPrecision(3));
+  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, rounded)) / 3));
+  return `${rounded / 1000 ** power} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
+}

@@ -1,7 +1,7 @@
 /** The command that deploys a Compose project. */
 import { Option } from 'commander';
 import type { DeployOptions } from '../deploy/options.js';
-import { parseDuration } from '../tokens/duration.js';
+import { parseDuration } from './duration.js';
 import type { CliCommand } from './command.js';
 
 const repeated = (value: string, earlier: string[] = []): string[] => [...earlier, value];

@@ -1,7 +1,7 @@
 /** Commands for the dashboard, API tokens, logging in with one, and the audit log. */
 import { Option } from 'commander';
 import { showAudit } from '../tokens/audit.js';
-import { parseDuration } from '../tokens/duration.js';
+import { parseDuration } from './duration.js';
 import { createToken, listTokens, removeTokens } from '../tokens/tokens.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';

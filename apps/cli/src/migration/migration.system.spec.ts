@@ -178,7 +178,7 @@ describe('migration', () => {
       { new: { ...fresh, taken: { ...none, volumes: ['data'] } } },
       /^Enxame already has a different volume named data/,
     ],
-    ['a disk that is too small', { new: { ...fresh, freeBytes: 6e9 } }, /need 7\.0 GB, .* 6\.0 GB free/],
+    ['a disk that is too small', { new: { ...fresh, freeBytes: 6e9 } }, /need 7 GB, .* 6 GB free/],
     [
       'a volume of a plugin',
       {

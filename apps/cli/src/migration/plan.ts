@@ -1,4 +1,5 @@
 /** `enxame migrate`: what comes along to Enxame, what stays and why nothing is done. Pure. */
+import { formatBytes } from '#libs/model';
 import { containerBody } from './container-body.js';
 import type {
   Container,
@@ -214,13 +215,9 @@ function problemsOf(plan: MigrationPlan, request: MigrationRequest): string[] {
         );
   if (plan.bytes > target.freeBytes)
     problems.push(
-      `images and volumes need ${gigabytes(plan.bytes)}, but Enxame's disk has only ${gigabytes(target.freeBytes)} free`,
+      `images and volumes need ${formatBytes(plan.bytes)}, but Enxame's disk has only ${formatBytes(target.freeBytes)} free`,
     );
   return problems;
-}
-
-function gigabytes(bytes: number): string {
-  return `${(bytes / 1e9).toFixed(1)} GB`;
 }
 
 export function namesIn(plan: MigrationPlan): Record<Kind, string[]> {

@@ -1,5 +1,5 @@
 /** The preview that `enxame migrate` prints before it changes anything. Pure. */
-import { size } from '#libs/status';
+import { formatBytes } from '#libs/model';
 import { aligned } from '../output.js';
 import type { OldEngine } from './facts.js';
 import { namesIn, type MigrationPlan } from './plan.js';
@@ -84,5 +84,5 @@ export function downtimeNotice({ graceSeconds, volumes, services, containers }: 
 }
 
 export function diskUseNotice({ bytes }: MigrationPlan): string {
-  return `Copying images and volumes needs up to ${size(bytes)}. Nothing is deleted from dockerd.`;
+  return `Copying images and volumes needs up to ${formatBytes(bytes)}. Nothing is deleted from dockerd.`;
 }

@@ -1,7 +1,7 @@
 /** The output of `enxame status` and `enxame check`. Pure. */
+import { formatBytes } from '#libs/model';
 import {
   connectivityFindings,
-  size,
   span,
   sshCommand,
   statusOnManager,
@@ -82,7 +82,7 @@ function table({ nodes, nowMs }: ClusterFacts): string[] {
     role,
     availability === 'active' ? state : `${state}, ${availability}`,
     version,
-    health === undefined ? '-' : `${size(health.disk.freeBytes)} of ${size(health.disk.bytes)}`,
+    health === undefined ? '-' : `${formatBytes(health.disk.freeBytes)} of ${formatBytes(health.disk.bytes)}`,
     health?.certificateEndsAtMs === undefined ? '-' : left(health.certificateEndsAtMs - nowMs),
   ]);
   return aligned([['NODE', 'ADDRESS', 'ROLE', 'STATE', 'VERSION', 'DISK FREE', 'CERTIFICATE'], ...rows]);
@@ -113,7 +113,9 @@ function trafficLines({ nodes, encryption }: ClusterFacts): string[] {
 
 function nodeLines({ name, version, state, managers, health }: NodeAloneFacts, login: string): string[] {
   const disk =
-    health === undefined ? '' : ` Disk: ${size(health.disk.freeBytes)} of ${size(health.disk.bytes)} free.`;
+    health === undefined
+      ? ''
+      : ` Disk: ${formatBytes(health.disk.freeBytes)} of ${formatBytes(health.disk.bytes)} free.`;
   const lines = [`${name} runs Enxame ${version}.${disk}`];
   if (state === 'inactive') {
     lines.push(

@@ -422,10 +422,10 @@ describe('enxame status', () => {
       screenOf(facts, findingsOf(facts)),
     ).to.equal(`3 nodes, 3 managers: the cluster tolerates the loss of 1 manager.
 
-NODE   ADDRESS     ROLE      STATE   VERSION   DISK FREE         CERTIFICATE
-m1     10.0.1.11   leader    ready   0.2.0     41 GB of 100 GB   80 days, auto-renews
-m2     10.0.1.12   manager   ready   0.2.0     41 GB of 100 GB   80 days, auto-renews
-m3     10.0.1.13   manager   ready   0.2.0     41 GB of 100 GB   80 days, auto-renews
+NODE   ADDRESS     ROLE      STATE   VERSION   DISK FREE           CERTIFICATE
+m1     10.0.1.11   leader    ready   0.2.0     41.5 GB of 100 GB   80 days, auto-renews
+m2     10.0.1.12   manager   ready   0.2.0     41.5 GB of 100 GB   80 days, auto-renews
+m3     10.0.1.13   manager   ready   0.2.0     41.5 GB of 100 GB   80 days, auto-renews
 
 Last backup: 5 hours ago, to /mnt/backups, repeated daily.
 Traffic between nodes: not encrypted, except on encrypted overlay networks.
@@ -437,7 +437,7 @@ Problems
   });
 
   it('tells a worker`s user who sees the cluster', () => {
-    expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.2.0. Disk: 41 GB of 100 GB free.
+    expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.2.0. Disk: 41.5 GB of 100 GB free.
 It is a worker. To see the whole cluster, ask a manager:
       ssh root@10.0.1.11 enxame status
 

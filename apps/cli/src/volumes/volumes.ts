@@ -1,6 +1,6 @@
 /** `enxame volume`. The leader carries out a move; this command starts it and shows its progress. */
+import { formatBytes } from '#libs/model';
 import type { ApiClient, Operations } from '#libs/api-client';
-import { formatBytes } from '#libs/status';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aligned } from '../output.js';
 import { apiClient } from '../api.js';

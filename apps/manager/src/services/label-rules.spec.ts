@@ -1,12 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import {
-  labelGroups,
-  parseDurationMs,
-  type ClusterView,
-  type LabelGroup,
-  type Service,
-  type ServiceSpec,
-} from '#libs/model';
+import { labelGroups, type ClusterView, type LabelGroup, type Service, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { ignoredLabelRule, labelFeatureRule } from './admission/label-rules.js';
 
@@ -59,12 +52,6 @@ describe('service labels', () => {
       /: label enxame.scale needs Enxame 0.4.0 or newer on every manager, and manager m2/,
     );
     expect([...labelFeatureRule({ view, spec, before: { spec } as Service })]).to.deep.equal([]);
-  });
-
-  it('reads durations', () => {
-    const valid = ['0', '250ms', '1.5s', ' 1h30m ', '2d'];
-    expect(valid.map(parseDurationMs)).to.deep.equal([0, 250, 1_500, 5_400_000, 172_800_000]);
-    for (const text of ['', '5', '5 m', '-1s', '1x']) expect(parseDurationMs(text), text).to.equal(undefined);
   });
 
   it('are all in the manual', () => {

@@ -1,6 +1,7 @@
 /** Decides whether a volume can move, before any task is stopped for it, and what is stored when it has moved. Pure. */
 import {
   EnxameError,
+  formatBytes,
   isWanted,
   satisfiesConstraints,
   type Change,
@@ -26,7 +27,6 @@ import {
 export type MoveRequest = Pick<VolumeMove, 'id' | 'moveId' | 'from' | 'to' | 'replace'>;
 
 const refuse = (message: string): EnxameError => new EnxameError('conflict', message);
-const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1e6)} MB`;
 
 /** Why a node cannot list or copy volumes now; undefined if it can. */
 export function whyUnreachable({ status, description }: Readonly<Node>): string | undefined {
@@ -117,7 +117,7 @@ export function checkVolumes(
   }
   if (source.volume.diskBytes > target.freeBytes) {
     throw refuse(
-      `not enough space on node ${to.hostname}: volume ${name} needs ${megabytes(source.volume.diskBytes)}, and ${megabytes(target.freeBytes)} are free`,
+      `not enough space on node ${to.hostname}: volume ${name} needs ${formatBytes(source.volume.diskBytes)}, and ${formatBytes(target.freeBytes)} are free`,
     );
   }
   return source.volume;

@@ -2,7 +2,7 @@
  * A typed view of one place in a project. It remembers which keys were read, so that `warnOfUnread` can name every key that
  * the conversion did not handle: nothing is dropped silently, also when the schema grows.
  */
-import { nanosecondsPerMillisecond, parseDurationMs } from '#libs/model';
+import { nanosecondsPerMillisecond, parseBytes, parseDurationMs } from '#libs/model';
 import { ComposeError, type Position } from '../contract.js';
 import { pathOf } from '../load/model-reader.js';
 import type { SourceFiles } from '../load/source-files.js';
@@ -165,14 +165,6 @@ export class Field {
     if (!text) return undefined;
     return parse(text) ?? this.fail(`expected ${expected}, but found ${quoted(text)}`);
   }
-}
-
-/** Docker's sizes: all units are powers of 1024. */
-export function parseBytes(text: string): number | undefined {
-  const [, amount, unit = ''] =
-    /^(\d{1,15}(?:\.\d{1,15})?(?:e\+\d\d)?|\.\d{1,15}) ?(?:([kmgtp])i?)?b?$/i.exec(text) ?? [];
-  const power = unit === '' ? 0 : 'kmgtp'.indexOf(unit.toLowerCase()) + 1;
-  return amount === undefined ? undefined : Math.floor(Number(amount) * 1024 ** power);
 }
 
 /**

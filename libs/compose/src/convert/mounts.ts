@@ -1,7 +1,7 @@
 /** A service's `volumes`, `secrets` and `configs`. */
-import type { ContainerSpec, FileTarget, Mount } from '#libs/model';
+import { parseBytes, type ContainerSpec, type FileTarget, type Mount } from '#libs/model';
 import { posix } from 'node:path';
-import { byText, compact, parseBytes, unlessEmpty, type Field } from './field.js';
+import { byText, compact, unlessEmpty, type Field } from './field.js';
 import type { ConvertedMount, ProjectBinds } from './project-binds.js';
 import { isWithin, type SentFile } from './project-files.js';
 import type { Resources } from './resources.js';

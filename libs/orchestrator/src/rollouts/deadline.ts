@@ -1,5 +1,5 @@
 /** `enxame.rollout.deadline`: a rollout that waits too long for a task fails. */
-import { taskNameOf, type Task } from '#libs/model';
+import { formatDuration, taskNameOf, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { rolloutSettings } from './settings.js';
 
@@ -19,7 +19,7 @@ export function missedDeadline(
     board.wakeAt(endMs);
     return undefined;
   }
-  const reason = `no progress for ${deadlineMs % 60_000 === 0 ? `${deadlineMs / 60_000}m` : `${deadlineMs / 1000}s`}`;
+  const reason = `no progress for ${formatDuration(deadlineMs)}`;
   if (awaited === undefined) return reason;
   const { state, error = awaited.waitsFor } = awaited.status;
   return `${reason}: task ${taskNameOf(spec.Name, awaited)} is ${state}${error ? `: ${error}` : ''}`;

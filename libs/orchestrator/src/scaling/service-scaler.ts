@@ -2,7 +2,7 @@
  * Decides the replica count of one service. It remembers only recent measurements, so a new leader starts with an empty one, which
  * keeps the count for a whole window. Pure.
  */
-import { withinRange } from '#libs/model';
+import { formatDuration, withinRange } from '#libs/model';
 import { RequestMetric } from './request-metric.js';
 import { scaleMetrics, type ScaleSettings } from './settings.js';
 import { readTaskMetric, type Reading, type Tasks } from './task-metrics.js';
@@ -63,7 +63,7 @@ export class ServiceScaler {
     const readings = this.#read(now);
     if (isActive(now, readings)) this.noteActivity(nowMs);
     if (settings.range.min === 0 && nowMs - this.#activeAtMs >= settings.idleMs)
-      return { replicas: 0, reason: `no requests for ${durationText(settings.idleMs)}`, readings };
+      return { replicas: 0, reason: `no requests for ${formatDuration(settings.idleMs)}`, readings };
     return { ...this.#follow(now, readings), readings };
   }
 
@@ -112,11 +112,11 @@ export class ServiceScaler {
     if (enough >= replicas || sinceChangeMs < Math.min(pauseMs, downAfterMs))
       return {
         replicas,
-        reason: `will scale down if the load stays low for ${durationText(downAfterMs)}`,
+        reason: `will scale down if the load stays low for ${formatDuration(downAfterMs)}`,
       };
     return {
       replicas: enough,
-      reason: `${highest.text}; ${enough} ${enough === 1 ? 'replica' : 'replicas'} would have been enough for the last ${durationText(downAfterMs)}`,
+      reason: `${highest.text}; ${enough} ${enough === 1 ? 'replica' : 'replicas'} would have been enough for the last ${formatDuration(downAfterMs)}`,
     };
   }
 
@@ -135,9 +135,4 @@ function isActive(now: Observation, readings: readonly Reading[]): boolean {
   return readings.some(
     ({ metric, current, missing }) => metric === 'url' && (current !== 0 || missing !== undefined),
   );
-}
-
-function durationText(ms: number): string {
-  if (ms > 0 && ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
-  return ms > 0 && ms % 60_000 === 0 ? `${ms / 60_000}m` : `${ms / 1000}s`;
 }

@@ -1,6 +1,6 @@
 /** Checks of each node. */
-import type { NodeHealth } from '#libs/model';
-import { size, span } from '../amounts.js';
+import { formatBytes, type NodeHealth } from '#libs/model';
+import { span } from '../amounts.js';
 import type { ClusterFacts, NodeFacts } from '../facts.js';
 import {
   aboutNode,
@@ -101,7 +101,7 @@ export function diskAndCertificate(node: {
   const { bytes, freeBytes, path } = health.disk;
   const found: Found[] = [];
   if (freeBytes < Math.min(freeBytesMin, bytes / 2) || freeBytes < bytes * freeShareMin) {
-    const free = `${size(freeBytes)} of ${size(bytes)} free in ${path}`;
+    const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
     found.push(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace)));
   }
   const leftMs = (health.certificateEndsAtMs ?? Number.POSITIVE_INFINITY) - nowMs;

@@ -1,6 +1,5 @@
 /** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
-import { serviceLabels } from '#libs/model';
-import { formatBytes } from '../amounts.js';
+import { formatBytes, serviceLabels } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
 import { advice, listed, onNode, problem, type Found } from './finding.js';
 
