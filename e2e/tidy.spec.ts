@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { declaredLabels } from '#libs/model';
 import { expect } from 'chai';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -94,6 +95,28 @@ describe('tidiness', () => {
       });
     });
     expect(found).to.deep.equal([]);
+  });
+
+  it('spells service labels only in the label library and in sentences, and only declared ones', () => {
+    const names = declaredLabels.map(({ name }) => name);
+    const groups = [...new Set(names.map((name) => name.split('.')[1]))].join('|');
+    const mention = new RegExp(`(.?)\\b(enxame\\.(?:${groups})(?:[.-][a-z]+)*)\\b(.?)`, 'g');
+    const misuses = (source: string): string[] =>
+      [...source.replace(/^\s*(\/?\*|\/\/).*/gm, '').matchAll(mention)]
+        .filter(
+          ([, before = '', name = '', after]) =>
+            !names.includes(name) || (/['`]/.test(before) && after !== ' '),
+        )
+        .map(([, , name = '']) => name);
+    const found = sources
+      .filter((file) => /^(apps|libs)\/.*\.tsx?$/.test(file))
+      .filter((file) => !/\.spec\.ts$|\/testing[/.]|^libs\/model\/src\/labels\//.test(file))
+      .flatMap((file) => misuses(read(file)).map((name) => `${file}: ${name}`));
+    expect(found, 'use settingsOf or serviceLabels').to.deep.equal([]);
+    expect(misuses("labels['enxame.cron'] ?? 'add enxame.scale or enxame.scale.cpus'")).to.deep.equal([
+      'enxame.cron',
+      'enxame.scale.cpus',
+    ]);
   });
 
   it('lists every page in the index of the manual', () => {

@@ -1,5 +1,5 @@
 /** The demo of `npm start`: loads the demo image through the Docker API and declares a service of three replicas. */
-import { describeError } from '#libs/model';
+import { describeError, serviceLabels } from '#libs/model';
 import { once } from 'node:events';
 import { createReadStream, existsSync, readdirSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -20,7 +20,7 @@ const gatewayTimeoutMs = 10_000;
 
 const demoService = {
   Name: 'demo',
-  Labels: { 'enxame.http': demoHost },
+  Labels: { [serviceLabels.http.sites.name]: demoHost },
   TaskTemplate: {
     ContainerSpec: {
       Image: 'enxame/demo:1',

@@ -1,5 +1,6 @@
 /** The data that a task mounts and that outlives it: named volumes, host directories and remote file systems. */
 import {
+  hostConfigLabel,
   remembered,
   taskNameOf,
   type ClusterView,
@@ -34,7 +35,7 @@ const namesTask = /\.Task\.(ID|Name)/;
 const none: readonly DataMount[] = [];
 
 function mountsOf({ ContainerSpec: spec }: Readonly<TaskSpec>): Mount[] {
-  return [...(spec?.Mounts ?? []), ...mountsOfLabel(spec?.Labels?.['com.enxame.host-config'])];
+  return [...(spec?.Mounts ?? []), ...mountsOfLabel(spec?.Labels?.[hostConfigLabel])];
 }
 
 export function hasWritableData(template: Readonly<TaskSpec>): boolean {

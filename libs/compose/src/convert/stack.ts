@@ -1,8 +1,8 @@
 /** A project in the cluster's terms. Specs refer to networks, secrets and configs by name, and images are not pinned yet. */
-import type { NetworkSpec, PayloadSpec, ServiceSpec } from '#libs/model';
+import { stackLabel, type NetworkSpec, type PayloadSpec, type ServiceSpec } from '#libs/model';
 import type { Position, Warning } from '../contract.js';
 
-export const stackLabel = 'com.docker.stack.namespace';
+export { stackLabel };
 export const imageLabel = 'com.docker.stack.image';
 
 export type PayloadKind = 'secret' | 'config';

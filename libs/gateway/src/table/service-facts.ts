@@ -4,6 +4,7 @@ import {
   extended,
   serviceLabels,
   settingsOf,
+  stackLabel,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -46,7 +47,7 @@ export function declarationOf(
 export function originOf(spec: ServiceSpec): Origin {
   return {
     name: spec.Name,
-    stack: spec.Labels?.['com.docker.stack.namespace'],
+    stack: spec.Labels?.[stackLabel],
     networks: (spec.TaskTemplate.Networks ?? []).map(({ Target = '', Aliases }) => ({
       id: Target,
       aliases: Aliases ?? [],

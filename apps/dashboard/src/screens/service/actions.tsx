@@ -12,14 +12,14 @@ interface Props {
 }
 
 export function ScaleAction({
-  service: { id, name, mode, desiredTasks, runningTasks, labels },
+  service: { id, name, mode, desiredTasks, runningTasks, isAutoscaled },
   isScheduled,
   rowName,
 }: Props) {
   const run = (): void =>
     ask({
       title: `Scale ${name}`,
-      text: `${counted(runningTasks, 'task')} running now. ${'enxame.scale' in labels ? 'The autoscaler may change the number again.' : 'Zero stops the service.'}`,
+      text: `${counted(runningTasks, 'task')} running now. ${isAutoscaled ? 'The autoscaler may change the number again.' : 'Zero stops the service.'}`,
       field: (
         <label class="field">
           Replicas

@@ -104,10 +104,10 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
 }
 
 function Status({ service, job }: { service: ServiceSummary; job: CronJob | undefined }) {
-  const { id, labels } = service;
+  const { id, isAutoscaled } = service;
   const stats = useHistory('services', id);
   const history = useLive('listServiceHistory', { params: { service: id } }).data?.entries ?? [];
-  const scaling = useLive('listAutoscaling', 'enxame.scale' in labels && { query: { service: id } }, {
+  const scaling = useLive('listAutoscaling', isAutoscaled && { query: { service: id } }, {
     ...measured,
     onChange: true,
   }).data?.items[0];

@@ -14,7 +14,7 @@ export function serviceState(service: ServiceSummary, hasProblem: boolean, isSch
       : { tone: 'idle', text: isScheduled ? 'Scheduled' : 'Job' };
   }
   if (desiredTasks === 0 && !hasProblem)
-    return { tone: 'idle', text: 'enxame.scale' in service.labels ? 'Asleep' : 'Stopped' };
+    return { tone: 'idle', text: service.isAutoscaled ? 'Asleep' : 'Stopped' };
   if (runningTasks === 0) return { tone: 'bad', text: 'Down' };
   if (runningTasks < desiredTasks || hasProblem) return { tone: 'warn', text: 'Degraded' };
   return rollout === 'rollback_completed'

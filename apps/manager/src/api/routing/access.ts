@@ -1,5 +1,12 @@
 /** What the caller of a request may see and do. Controllers get it with `@Caller()`. */
-import { EnxameError, type ClusterView, type NetworkSpec, type ServiceSpec, type Task } from '#libs/model';
+import {
+  EnxameError,
+  stackLabel,
+  type ClusterView,
+  type NetworkSpec,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import type { IncomingMessage } from 'node:http';
@@ -8,7 +15,7 @@ import type { IncomingMessage } from 'node:http';
 export const roles = ['viewer', 'operator', 'deployer', 'admin'] as const;
 export type Role = (typeof roles)[number];
 
-export const stackLabel = 'com.docker.stack.namespace';
+export { stackLabel };
 
 /** The spec of a service, network, secret or config. */
 export interface Named {

@@ -1,5 +1,12 @@
 /** Takes a deployment's steps on a copy of the store, with the functions that plan the real writes. Pure. */
-import { isEnxameError, type Change, type ClusterView, type NetworkId, type ServiceSpec } from '#libs/model';
+import {
+  isEnxameError,
+  settingsOf,
+  type Change,
+  type ClusterView,
+  type NetworkId,
+  type ServiceSpec,
+} from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import { previewChanges } from '#libs/store';
 import { isDeepStrictEqual } from 'node:util';
@@ -42,7 +49,9 @@ export function dryRun(context: WriteContext, request: ServicePlanRequestDto): S
     const spec = view.serviceByName(name)?.spec;
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
-    warnings.push(...routeWarnings(spec, view));
+    // The copy of a new secret is empty, so the routes that take their passwords from it would look broken.
+    const { auth } = settingsOf(spec).http;
+    if (!secrets.some(({ Name }) => Name === auth)) warnings.push(...routeWarnings(spec, view));
   }
   const admitted = objects.every(({ refusals }) => refusals.length === 0);
   return {
