@@ -8,6 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -27,7 +28,8 @@ export function makeClientPackage(output) {
   mkdirSync(output, { recursive: true });
   const files = mkdtempSync(join(output, 'client-'));
   try {
-    for (const name of ['enxame.js', 'enxame.js.map', 'build.json'])
+    const command = readdirSync(join(root, 'dist/programs')).filter((name) => name.startsWith('enxame'));
+    for (const name of [...command, 'build.json'])
       copyFileSync(join(root, 'dist/programs', name), join(files, name));
     copyFileSync(join(root, 'LICENSE'), join(files, 'LICENSE'));
     writeNotices(files, { name: 'enxame-client', version }, bundledPackages(root, { clientOnly: true }));

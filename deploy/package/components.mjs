@@ -46,10 +46,10 @@ export function npmComponent(directory) {
 
 /** The npm packages in the programs that were bundled last: in all of them, or in the `enxame` command alone. */
 export function bundledPackages(root, { clientOnly = false } = {}) {
-  const byBundle = JSON.parse(read(root, 'dist/programs/packages.json'));
+  const { all, client } = JSON.parse(read(root, 'dist/programs/packages.json'));
   const directories = clientOnly
-    ? byBundle['enxame.js']
-    : [...Object.values(byBundle).flat(), ...JSON.parse(read(root, 'dist/programs/dashboard/packages.json'))];
+    ? client
+    : [...all, ...JSON.parse(read(root, 'dist/programs/dashboard/packages.json'))];
   return [...new Set(directories)].sort().map((directory) => npmComponent(join(root, directory)));
 }
 

@@ -5,14 +5,13 @@
 import { build } from 'esbuild';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { packagesOf } from '../package/components.mjs';
 
 /** Entry points by bundle name. The bundles find each other in dist/programs. */
 const programs = {
-  enxame: 'dist/apps/cli/src/main.js',
   agent: 'dist/apps/agent/src/main.js',
   manager: 'dist/apps/manager/src/loader/main.js',
   // The manager's thread that writes the Raft log.
@@ -113,26 +112,33 @@ export async function bundlePrograms(root) {
   const bundleHash = createHash('sha256')
     .update(readFileSync(join(folder, 'manager-bundle.js')))
     .digest('hex');
-  const modules = await build({
+  /** @satisfies {import('esbuild').BuildOptions} */
+  const esm = {
     ...large,
-    entryPoints: programs,
     format: 'esm',
     // Packages written for require() ask for Node's own modules with it.
     banner: {
       js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
     },
-    define: { bundleHash: JSON.stringify(bundleHash) },
-  });
-  const packages = [small, manager, modules]
-    .flatMap(({ metafile }) => Object.entries(metafile.outputs))
-    .map(([bundle, { inputs }]) => [basename(bundle), packagesOf(Object.keys(inputs))]);
-  writeFileSync(join(folder, 'packages.json'), JSON.stringify(Object.fromEntries(packages)));
-  const inputs = [small, manager, modules].flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  };
+  const modules = await build({ ...esm, entryPoints: programs, define: { bundleHash: JSON.stringify(bundleHash) } });
+  // The command is split, because parsing the code of all its subcommands would take half of a short run.
+  for (const name of readdirSync(folder)) if (name.startsWith('enxame-')) rmSync(join(folder, name));
+  const command = await build({ ...esm, entryPoints: { enxame: 'dist/apps/cli/src/main.js' }, splitting: true, chunkNames: 'enxame-[hash]' });
+  const inputs = [small, manager, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const packages = { all: packagesIn(small, manager, modules, command), client: packagesIn(command) };
+  writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));
   const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^empty:/.test(input));
   writeFileSync(
     inputsFile,
     JSON.stringify([...own, 'package-lock.json', 'deploy/setup/bundle-programs.mjs']),
   );
+}
+
+/** Without the packages whose code the bundler has dropped. */
+function packagesIn(...results) {
+  const outputs = results.flatMap(({ metafile }) => Object.values(metafile.outputs));
+  return packagesOf(outputs.flatMap(({ inputs }) => Object.keys(inputs)));
 }
 
 /** A build of the commit with the version's tag is that version; any other names its commit. */

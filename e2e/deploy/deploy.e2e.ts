@@ -1,7 +1,7 @@
 /** `enxame deploy` beside `docker stack`, when things fail, and from the client package with a token. */
 import { expect } from 'chai';
 import { once } from 'node:events';
-import { copyFileSync } from 'node:fs';
+import { copyFileSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
@@ -239,7 +239,7 @@ volumes: {data: }
       'src/debug.log': 'private',
     });
     const client = projectOf({ 'package.json': '{"type": "module"}' });
-    for (const name of ['enxame.js', 'build.json'])
+    for (const name of readdirSync(dirname(enxameMain)).filter((file) => /^(enxame|build)/.test(file)))
       copyFileSync(join(dirname(enxameMain), name), join(client.path, name));
     project.program = join(client.path, 'enxame.js');
     const create = ['token', 'create', 'ci', '--quiet', '--role', 'deployer', '--stack', 'blog'];

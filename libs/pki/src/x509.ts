@@ -11,9 +11,10 @@ export type { X509 };
  */
 export async function loadX509(): Promise<typeof X509> {
   await import('reflect-metadata');
-  const x509 = await import('@peculiar/x509');
+  // The package is CommonJS, so in a split bundle it has only a default export.
+  const { default: x509 } = await import('@peculiar/x509');
   x509.cryptoProvider.set(webcrypto);
-  return x509;
+  return x509 as typeof X509;
 }
 export type CryptoKey = webcrypto.CryptoKey;
 export type CryptoKeyPair = webcrypto.CryptoKeyPair;
