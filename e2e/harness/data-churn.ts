@@ -1,5 +1,6 @@
 /** Takes the data project through seeded random steps on three managers, and counts the acknowledged data that is lost. */
 import { setTimeout as delay } from 'node:timers/promises';
+import type { VolumeHomeList } from '#libs/api-client';
 import { SeededRandom } from '#libs/sim';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from './cluster.js';
 import { DataProject, stack, type Role } from './data-project.js';
@@ -58,9 +59,12 @@ class DataChurn {
     },
     drain: () => this.#takeOut('drain'),
     pause: () => this.#takeOut('pause'),
-    move: () => {
+    move: async () => {
       const volume = `${stack}_${this.pick(['rows', 'uploads'])}`;
-      return this.enxame('volume', 'move', volume, '--to', `node-${this.pick(nodes)}`, '--replace');
+      const { body } = await this.cluster.ask<VolumeHomeList>(1, 'GET', '/enxame/v1/volume-homes');
+      const home = body.homes.find((item) => item.volume === volume)?.node;
+      const target = this.pick(nodes.map((node) => `node-${node}`).filter((node) => node !== home));
+      return this.enxame('volume', 'move', volume, '--to', target, '--replace');
     },
     'kill an agent': () => this.#kill(this.cluster.agentPid(this.pick(nodes))),
     'kill the leader': async () =>
