@@ -121,10 +121,19 @@ export async function bundlePrograms(root) {
       js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
     },
   };
-  const modules = await build({ ...esm, entryPoints: programs, define: { bundleHash: JSON.stringify(bundleHash) } });
+  const modules = await build({
+    ...esm,
+    entryPoints: programs,
+    define: { bundleHash: JSON.stringify(bundleHash) },
+  });
   // The command is split, because parsing the code of all its subcommands would take half of a short run.
   for (const name of readdirSync(folder)) if (name.startsWith('enxame-')) rmSync(join(folder, name));
-  const command = await build({ ...esm, entryPoints: { enxame: 'dist/apps/cli/src/main.js' }, splitting: true, chunkNames: 'enxame-[hash]' });
+  const command = await build({
+    ...esm,
+    entryPoints: { enxame: 'dist/apps/cli/src/main.js' },
+    splitting: true,
+    chunkNames: 'enxame-[hash]',
+  });
   const inputs = [small, manager, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const packages = { all: packagesIn(small, manager, modules, command), client: packagesIn(command) };
   writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));

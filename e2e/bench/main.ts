@@ -13,6 +13,7 @@ import { benchDashboard } from './dashboard.js';
 import { benchFailover } from './failover.js';
 import { benchGatewayChanges } from './gateway/changes.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
+import { benchIdle } from './idle.js';
 import { benchPlace } from './place.js';
 import { benchPlan } from './plan.js';
 import { benchPull } from './pull.js';
@@ -28,6 +29,7 @@ import { benchStart } from './start.js';
 const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
   start: benchStart,
+  idle: () => benchIdle(isQuick),
   autoscale: () => benchAutoscale(isQuick),
   containers: benchContainers,
   dashboard: () => benchDashboard(isQuick),
