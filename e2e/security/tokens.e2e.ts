@@ -118,7 +118,7 @@ describe('API tokens', function () {
 
   it('keep port 7443 closed until the first one exists, then open it on every manager', async () => {
     for (const node of managers) expect(await isOpen(node)).to.equal(false);
-    await ci.login(follower, '--role', 'deployer', '--stack', 'shop', '--expires', '90d');
+    await ci.login(follower, '--role', 'deployer', '--stack', 'shop', '--expires', '1h30m');
     for (const node of managers) await eventually(`node ${node} listens`, 30_000, () => isOpen(node));
     expect(await asRoot('token', 'ls')).to.match(/^ci +deployer +shop /m);
   });
@@ -165,6 +165,7 @@ describe('API tokens', function () {
       ['may not use the added capability CAP_SYS_ADMIN', stack({ cap_add: ['SYS_ADMIN'] })],
       ['may not use the network host', stack({ networks: ['outside'] }, host)],
       ['may not use the sysctl', stack({ sysctls: { 'kernel.msgmax': '1' } })],
+      ['may not publish port 80', stack({ ports: ['80:8080'] })],
       ['may not use the log driver', stack({ logging: { driver: 'syslog' } })],
     ] as const)
       await ci.refused(`permission denied: token ci (deployer) ${reason}`, deploy, file);
