@@ -23,7 +23,7 @@ import { dependenciesOf } from './dependencies/label.js';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
 import { isWriter, mayHaveData } from './task-data.js';
-import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
+import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
 import { mustFollowVolume } from './volumes/task-volumes.js';
 
@@ -281,7 +281,8 @@ export class ServiceBoard {
     if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
     if (this.run !== undefined) draft.run = this.run.number;
     if (made.startGate !== undefined) draft.startGate = made.startGate;
-    if (this.isSingleWriter(draft) || isWriter(this.input.view, draft) || this.hasDependencies)
+    const inherits = this.slotFor(draft).tasks.some(holdsAnonymousVolumes);
+    if (inherits || this.isSingleWriter(draft) || isWriter(this.input.view, draft) || this.hasDependencies)
       draft.desiredState = 'ready';
     this.#taskChanges.push({ op: 'put', table: 'tasks', object: draft });
     const task: Task = extended(draft, { version: 0, createdAtMs: nowMs, updatedAtMs: nowMs });

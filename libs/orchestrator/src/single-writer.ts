@@ -13,7 +13,7 @@ import { stopGraceMs } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isStoppingWriter } from './stopping-writers.js';
 import { dataMountsOf, isWriter, writeSameData } from './task-data.js';
-import { hasEnded, isAssigned, isLive } from './task-predicates.js';
+import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
 
 /** Time for a removed node to hear of its removal, and for SIGKILL to work. */
 const removalMarginMs = 5_000;
@@ -60,7 +60,15 @@ export function findPredecessor(
   departures: () => readonly Departure[],
 ): Readonly<Task> | undefined {
   const { view } = board.input;
-  if (!isWriter(view, task)) return undefined;
+  // Only a stopping holder of the replica's anonymous volumes counts. The update order decides about one that still serves.
+  const holder = slot.tasks.find(
+    (other) =>
+      !isWanted(other) &&
+      holdsAnonymousVolumes(other) &&
+      (task.nodeId ?? other.nodeId) === other.nodeId &&
+      mayWrite(board, other, task),
+  );
+  if (holder !== undefined || !isWriter(view, task)) return holder;
   const mayOverlap = !board.isSingleWriter(task);
   const inSlot = slot.tasks.find(
     (other) => !mayOverlap && other.id !== task.id && mayWrite(board, other, task) && isWriter(view, other),

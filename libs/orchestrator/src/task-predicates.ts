@@ -64,3 +64,8 @@ export function wasPrepared({ status }: Readonly<Task>): boolean {
     status.container !== undefined || ['ready', 'starting', 'running', 'complete'].includes(status.state)
   );
 }
+
+/** True while the task's container may write to anonymous volumes that the replica's next task inherits. */
+export function holdsAnonymousVolumes(task: Readonly<Task>): boolean {
+  return task.status.container?.hasAnonymousVolumes === true && !hasEnded(task);
+}

@@ -248,6 +248,28 @@ describe('the home of data', () => {
     expect(places('db')).to.contain('waiting for n1');
   });
 
+  it("of a split volume is a writer's copy, and a new replica joins the first of its service", () => {
+    setManagerFeatures(volumesFeature);
+    const Mounts: Mount[] = [{ Type: 'volume', Source: 'media', Target: '/media', ReadOnly: true }];
+    const more = { TaskTemplate: { ContainerSpec: { Image: 'demo:1', Mounts } } };
+    deploy('backup', [], { more });
+    deploy('web', ['media'], { on: 'n2' });
+    setManagerFeatures(volumesFeature, homesFeature);
+    deploy('backup', [], { more, replicas: 2 });
+    deploy('worker', ['media']);
+    expect(places('backup', 'worker')).to.equal('n1 n1 n2');
+  });
+
+  it('in anonymous volumes has one writer when a service is scaled down and up again', () => {
+    deploy('db', []);
+    report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
+    for (const replicas of [0, 1]) apply('db', [], { replicas });
+    world.runFor(900);
+    expect(tasks('db')[0]?.status.state).to.equal('ready');
+    world.runFor(300);
+    expect(tasks('db')[0]).to.nested.include({ 'status.state': 'running', slot: 1, nodeId: 'n1' });
+  });
+
   it('in exclusive anonymous volumes turns a start-first update into a stop-first one', () => {
     const options: Options = {
       labels: { 'enxame.volumes.exclusive': 'true' },

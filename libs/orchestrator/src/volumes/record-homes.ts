@@ -5,7 +5,7 @@
 import type { Change, ClusterView, Draft, Service, ServiceId, Task } from '#libs/model';
 import { dataMountsOf, fixedVolumesOf, mayHaveData } from '../task-data.js';
 import { isAssigned, isLive, isLost } from '../task-predicates.js';
-import { hasUnpinned, pinsVolumes } from './pins.js';
+import { hasUnpinned, isPerNode, pinsVolumes } from './pins.js';
 import {
   hasHomes,
   isNode,
@@ -97,10 +97,16 @@ function pinnersOf(view: ClusterView, known: string[], uses: readonly Use[]): st
   return [...kept, ...added].sort();
 }
 
-/** Of a volume that is already split, the copy of a pinning service's first replica becomes the home. */
+/** Of a volume that is already split, a copy that a service writes to becomes the home. */
 function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): NodeReference | undefined {
   const locations = locationsOfVolume(view, volume);
+  const writers = locations.filter(({ service }) => {
+    const spec = view.serviceByName(service)?.spec;
+    return spec !== undefined && !isPerNode(spec) && fixedVolumesOf(spec.TaskTemplate).get(volume);
+  });
   const chosen =
+    writers.find(({ service }) => pinnedBy.includes(service)) ??
+    writers[0] ??
     locations.find(({ service }) => pinnedBy.includes(service)) ??
     locations.find(({ service }) => view.serviceByName(service) !== undefined) ??
     locations[0];

@@ -29,7 +29,7 @@ export interface TaskVolume {
   key: Pick<VolumeLocation, 'volume' | 'slot' | 'service'>;
   /** The slot's own record. */
   own?: Readonly<VolumeLocation>;
-  /** The slot's own record, or else, for a volume that is not pinned, that of another service. */
+  /** The slot's own record. Otherwise that of the first replica if the volume is pinned, and that of another service if not. */
   location?: Readonly<VolumeLocation>;
   /** Set if the volume is pinned, unless the task's service is per-node. */
   home?: Readonly<VolumeHome>;
@@ -58,7 +58,10 @@ export function localVolumesOf(view: ClusterView, task: Readonly<Task>): readonl
       const own = volumeLocations.rows(view).get(locationId(key));
       const home = isPerNode(spec) ? undefined : homeOf(view, volume);
       const mayInherit = home === undefined && slot > 0 && !isPerNode(spec);
-      const location = own ?? (mayInherit ? inheritedLocation(view, { task, revision, key }) : undefined);
+      const first =
+        home && slot > 1 ? volumeLocations.rows(view).get(locationId({ ...key, slot: 1 })) : undefined;
+      const location =
+        own ?? first ?? (mayInherit ? inheritedLocation(view, { task, revision, key }) : undefined);
       return [{ key, ...(own && { own }), ...(location && { location }), ...(home && { home }) }];
     });
 }
@@ -133,14 +136,14 @@ export function isAwayFromHome(view: ClusterView, task: Readonly<Task>, volume: 
 /** The pinned volumes that the task's node must check before it creates the container. */
 export function guardedVolumesOf(view: ClusterView, task: Readonly<Task>): GuardedVolume[] {
   if (volumeHomes.rows(view).size === 0) return [];
-  return localVolumesOf(view, task).flatMap(({ key, own, home: followed }) => {
+  return localVolumesOf(view, task).flatMap(({ key, location, home: followed }) => {
     const home = homeOf(view, key.volume);
     const isHome = isNode(view, home?.node, task.nodeId);
     // A per-node service must not create an empty directory at the home either.
     if (followed === undefined && !isHome) return [];
     return {
       name: key.volume,
-      mustExist: home?.hasData === true && (isHome || isNode(view, own?.node, task.nodeId)),
+      mustExist: home?.hasData === true && (isHome || isNode(view, location?.node, task.nodeId)),
     };
   });
 }
