@@ -35,7 +35,10 @@ export function addGatewayCommands(program: CliCommand): void {
       "Read Traefik's options from this service, instead of finding it by its image",
     )
     .option('--dry-run', 'Show which Traefik routers would work, and change nothing')
-    .option('--force', 'Accept Traefik labels that reach outside the stacks of a limited token')
+    .option(
+      '--force',
+      "Go on even if a site could lose its protection, or Traefik labels reach outside a limited token's stacks",
+    )
     .option(
       '--trusted-peers <ranges>',
       'Trust X-Forwarded-* headers from these comma-separated addresses and CIDR ranges. Use "none" to clear the list',

@@ -13,6 +13,7 @@ export interface ImportOptions {
   traefikConfig?: string[];
   traefikService?: string;
   dryRun?: boolean;
+  force?: boolean;
 }
 
 const ruleWidthMax = 70;
@@ -22,10 +23,11 @@ export async function importTraefik({
   traefikConfig = [],
   traefikService: service,
   dryRun,
+  force,
 }: ImportOptions): Promise<Traefik | undefined> {
   const files = traefikConfig.flatMap(filesAt);
   try {
-    return await apiClient().call('importTraefik', { body: { service, files, dryRun } });
+    return await apiClient().call('importTraefik', { body: { service, files, dryRun, force } });
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 404) || service || dryRun || files.length > 0)
       throw error;

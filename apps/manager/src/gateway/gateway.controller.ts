@@ -15,6 +15,7 @@ import {
 } from './gateway-settings.js';
 import { GatewayChangeDto, GatewayDto, RouteListDto, RouteQueryDto } from './gateway.dto.js';
 import { countIgnoredTraefikServices, gatewayProblems, presentRoutes } from './route-list.js';
+import { requireTraefikRead } from './traefik/import-plan.js';
 import { uncheckedLabels } from './traefik/unchecked-labels.js';
 
 const trustedPeersMax = 1_000;
@@ -87,6 +88,7 @@ function changed(view: ClusterView, change: GatewayChangeDto): Settings {
       "the PROXY protocol is accepted only from trusted peers: give your load balancer's addresses with --trusted-peers",
     );
   const needsReview = change.traefikLabels && !before.readsTraefikLabels && !change.force;
+  if (needsReview) requireTraefikRead(view);
   const unchecked = needsReview ? uncheckedLabels(view, traefikConfig(view)) : [];
   if (unchecked.length > 0)
     throw invalidArgument(

@@ -93,7 +93,8 @@ export class GatewayChangeDto {
   @Field('boolean', { optional: true, description: descriptions.accessLog }) accessLog?: boolean;
   @Field('boolean', {
     optional: true,
-    description: "Turn on Traefik labels even if some in a limited token's stacks reach outside those stacks",
+    description:
+      "Turn on Traefik labels even if Traefik's configuration is unread, or labels reach outside a limited token's stacks",
   })
   force?: boolean;
 }

@@ -14,6 +14,7 @@ import { managerId, workerId } from '../api/testing/test-api.js';
 import { Audience } from '../sessions/audience.js';
 import { TokenApi } from '../tokens/testing/token-api.js';
 import { gatewayItemKinds } from './gateway-items.js';
+import { settingsId, traefikConfig, traefikTable } from './gateway-settings.js';
 import type { RouteListDto } from './gateway.dto.js';
 
 type Labels = Record<string, string>;
@@ -145,6 +146,40 @@ describe('the gateway on a manager', function () {
     await changeNode(workerId, { features: ['gateway'] });
     for (const [labels, reason] of refusals) expect((await deploy('web', labels)).message).to.include(reason);
     await changeNode(workerId, { features: [...supportedFeatures] });
+  });
+
+  describe("reading Traefik's service", () => {
+    const guarded = { Args: ['--entrypoints.web.address=:80', '--entrypoints.web.http.middlewares=login'] };
+    const running = (container: object) => ({
+      TaskTemplate: { ContainerSpec: { Image: 'traefik:3', ...container } },
+    });
+    const read = (body: object = {}) => api.call(tokens.admin, 'PUT /enxame/v1/gateway/traefik', body);
+    const source = () => traefikConfig(view()).service?.name;
+    afterEach(() => propose(traefikTable.delete(settingsId)));
+
+    it('changes nothing while a file is unread', async () => {
+      const Mounts = [{ Type: 'bind', Source: '/srv/t.yml', Target: '/traefik.yml' }];
+      await deploy('edge', {}, tokens.admin, running({ Mounts }));
+      expect((await read()).text).to.match(/Do not remove Traefik yet.*srv.t.yml/);
+      expect((await configure({ traefikLabels: true })).text).to.include('has not been read');
+      expect((await read({ dryRun: true })).status).to.equal(200);
+      expect(source()).to.equal(undefined);
+      expect((await read({ force: true })).status).to.equal(200);
+      const files = [{ name: 't.yml', text: 'entryPoints: {web: {address: ":80"}}' }];
+      expect((await read({ files })).status).to.equal(200);
+      expect((await configure({ traefikLabels: true })).status).to.equal(200);
+    });
+
+    it("takes neither a limited token's Traefik nor a second one unless it is named", async () => {
+      await deploy('shop_edge', { [stackLabel]: 'shop' }, tokens.shop, running(guarded));
+      expect((await read()).text).to.include('would apply to all stacks');
+      expect(source()).to.equal(undefined);
+      await read({ service: 'shop_edge' });
+      await propose({ op: 'delete', table: 'services', id: idOf('shop_edge') });
+      await deploy('inner', {}, tokens.admin, running({ Args: guarded.Args.slice(0, 1) }));
+      expect((await read()).text).to.include('would replace the options from service shop_edge');
+      expect(source()).to.equal('shop_edge');
+    });
   });
 
   it('refuses settings that cannot work', async () => {

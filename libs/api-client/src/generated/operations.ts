@@ -266,7 +266,7 @@ export interface GatewayChange {
   proxyProtocol?: boolean;
   /** Whether each gateway logs a JSON line for each request */
   accessLog?: boolean;
-  /** Turn on Traefik labels even if some in a limited token's stacks reach outside those stacks */
+  /** Turn on Traefik labels even if Traefik's configuration is unread, or labels reach outside a limited token's stacks */
   force?: boolean;
 }
 
@@ -795,6 +795,8 @@ export interface TraefikImport {
   files?: Array<TraefikFile>;
   /** Return the result without storing it */
   dryRun?: boolean;
+  /** Store the result even if a site could lose its protection */
+  force?: boolean;
 }
 
 export interface TraefikRouter {

@@ -14,8 +14,10 @@ import { valueIn, type Option } from './option-formats.js';
 import type { Sources } from './traefik-sources.js';
 
 const optionBytesMax = 500_000;
+const defaultTlsOptions = /^tls\.options\.default(?:\.|$)/i;
 /** The usual ways to write a rule that matches every request. */
-const catchAll = /^(?:HostRegexp\([`"](?:\{\w+:\.[+*]\}|\^?\.[+*]\$?)[`"]\)|PathPrefix\([`"]\/[`"]\))$/i;
+const catchAll =
+  /^(?:HostRegexp\([`"](?:\{\w+:(?:\.|\[a-z[\w.-]*\])[+*]\}|\^?\.[+*]\$?)[`"]\)|PathPrefix\([`"]\/[`"]\))$/i;
 
 /** Each source that was found replaces what `before` has from that source. */
 export function importedConfig(
@@ -26,6 +28,8 @@ export function importedConfig(
   const earlier = (pattern: RegExp) => Object.entries(before.options).filter(([name]) => pattern.test(name));
   const options = [
     ...(startup.length > 0 ? startupOptions(startup, spec) : earlier(/^(?:entryPoints|providers|core)\./i)),
+    // Every router uses the default TLS options, so a later file that leaves them out must not open those routers.
+    ...(valueIn(dynamic, defaultTlsOptions) === undefined ? earlier(defaultTlsOptions) : []),
     ...(dynamic.length > 0
       ? dynamic.map(([name, value]): Option => [name.replace(/^http\.middlewares\.[^.]+/i, '$&@file'), value])
       : earlier(/^(?:tls|http\.middlewares\.[^.]+@file)\./i)),
@@ -105,13 +109,13 @@ function startupOptions(startup: readonly Option[], spec: ServiceSpec | undefine
   ];
 }
 
-function routersIn(config: TraefikConfig, Labels: ServiceSpec['Labels']): DeclaredRoute[] {
+export function routersIn(config: TraefikConfig, Labels: ServiceSpec['Labels']): DeclaredRoute[] {
   const traefik = { ...traefikSetup(config), constraints: undefined };
   return declarationOf({ Name: 'traefik', Labels, TaskTemplate: {} }, { readsTraefikLabels: true, traefik })
     .routes;
 }
 
-function fileRouters(config: TraefikConfig, dynamic: readonly Option[]): DeclaredRoute[] {
+export function fileRouters(config: TraefikConfig, dynamic: readonly Option[]): DeclaredRoute[] {
   const labels = dynamic.flatMap(([name, value]) =>
     /^http\.routers\./i.test(name) ? [[`traefik.${name}`, value]] : [],
   );
@@ -165,6 +169,11 @@ export function leftBehind(config: TraefikConfig, { startup, dynamic }: Sources)
         ({ name, rules: [rule] }) =>
           `router ${name}${rule ? ` for ${rule.text}` : ''} will not be served, and its middlewares will not apply: the gateway reads routers only from labels`,
       ),
+    has(/^providers\.(?:consul|ecs|etcd|http|kubernetes|nomad|plugin|redis|rest|zooKeeper)/i) &&
+      "routers and middlewares from Traefik's providers other than Swarm and files are not read, and will not be served",
+    has(/\.defaultRule$/i) &&
+      traefikSetup(config).isExposedByDefault &&
+      "services without Traefik labels will not be served by Traefik's default rule: give them the label traefik.enable=true",
     has(/^(?:tcp|udp)\.routers\./i) &&
       "the TCP and UDP routers in Traefik's files will not be served: publish those ports instead",
     (peers || valueIn(startup, /\.(?:forwardedHeaders|proxyProtocol)\.insecure$/i) === 'true') &&

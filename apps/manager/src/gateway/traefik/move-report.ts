@@ -46,7 +46,11 @@ export function moveReport(
   const warnings = services.flatMap(({ id, spec }) => {
     const isMisplaced =
       !table.get(id) && id !== traefik?.id && hasTraefikLabels(spec.TaskTemplate.ContainerSpec?.Labels ?? {});
+    const isVersion1 =
+      !table.get(id) &&
+      Object.keys(spec.Labels ?? {}).some((label) => /^traefik\..*frontend\.rule$/.test(label));
     return [
+      ...(isVersion1 ? ['the gateway does not read the labels of Traefik 1'] : []),
       ...(table.factsOf(id)?.warnings ?? []),
       ...(isMisplaced
         ? ['the gateway does not read the Traefik labels on its containers. Move them to deploy.labels']

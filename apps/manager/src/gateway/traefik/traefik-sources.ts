@@ -11,13 +11,20 @@ import {
   type Option,
 } from './option-formats.js';
 
+/** A way in which a site could lose its protection in the move. */
+export interface Risk {
+  message: string;
+  /** False: nothing shows that the file or the entry point exists. */
+  isCertain: boolean;
+}
+
 export interface Sources {
   /** What Traefik calls its static configuration, and the dynamic configuration in files. Empty: not found. */
   startup: Option[];
   dynamic: Option[];
   /** The path and the users of each htpasswd file. */
   usersFiles: Option[];
-  warnings: string[];
+  unread: Risk[];
 }
 
 const defaultPaths = ['/etc/traefik', '/root/.config', ''].flatMap((folder) =>
@@ -27,17 +34,26 @@ const isStartup = ([name]: Option): boolean =>
   /^(?:entryPoints|providers|certificatesResolvers|core)\./i.test(name);
 const isDynamic = ([name]: Option): boolean => /^(?:http|tcp|udp|tls)(?:\.|$)/i.test(name);
 
-/** Of several services that run Traefik, the one that publishes the gateway's ports. */
+/** Of the services that run Traefik, those that publish the gateway's ports, or else all. */
+export function traefikServices(specs: readonly ServiceSpec[]): ServiceSpec[] {
+  const publishes = ({ EndpointSpec }: ServiceSpec) =>
+    EndpointSpec?.Ports?.some(({ PublishedPort: port }) => port === 80 || port === 443);
+  const all = specs.filter((spec) => {
+    const { Image = '', Command, Args, Env, Mounts } = spec.TaskTemplate.ContainerSpec ?? {};
+    const words = [...(Command ?? []), ...(Args ?? []), ...(Env ?? [])];
+    const names = [spec.Name, posix.basename(Image), ...(Mounts ?? []).map(({ Target = '' }) => Target)];
+    return (
+      /(?:^|\/)traefik(?:[:@][^/]*)?$/.test(Image) ||
+      words.some((word) => /--entryPoints\.[\w-]+\.address|^TRAEFIK_ENTRYPOINTS_\w+_ADDRESS=/i.test(word)) ||
+      // People build their own images to include the configuration.
+      (publishes(spec) && names.some((name) => /traefik/i.test(name)))
+    );
+  });
+  return all.some(publishes) ? all.filter(publishes) : all;
+}
+
 export function findTraefik(specs: readonly ServiceSpec[]): ServiceSpec | undefined {
-  const all = specs.filter(
-    ({ TaskTemplate: { ContainerSpec: container } }) =>
-      /(?:^|\/)traefik(?:[:@][^/]*)?$/.test(container?.Image ?? '') ||
-      container?.Args?.some((word) => /^--entryPoints\.[^.]+\.address/i.test(word)),
-  );
-  const publishing = all.filter(({ EndpointSpec }) =>
-    EndpointSpec?.Ports?.some(({ PublishedPort: port }) => port === 80 || port === 443),
-  );
-  const found = publishing.length > 0 ? publishing : all;
+  const found = traefikServices(specs);
   if (found.length <= 1) return found[0];
   throw invalidArgument(
     `several services run Traefik (${found.map(({ Name }) => Name).join(', ')}): choose one with --traefik-service`,
@@ -61,7 +77,7 @@ export function mountedFiles(view: ClusterView, spec: ServiceSpec): ConfigFile[]
   ];
 }
 
-/** A `given` file that cannot be read throws. A `mounted` one causes a warning. */
+/** A `given` file that cannot be read throws. A `mounted` one is listed as unread. */
 export function readSources(
   spec: ServiceSpec | undefined,
   { mounted, given }: Record<'mounted' | 'given', readonly ConfigFile[]>,
@@ -70,23 +86,29 @@ export function readSources(
   const variables = new Map(
     (Env ?? []).map((each) => each.split(/=(.*)/s, 2) as Option).filter((pair) => pair.length > 1),
   );
-  const warnings: string[] = [];
+  const unread: Risk[] = [];
   const read = (file: ConfigFile): Option[] => {
     const { value = [], error } = attempt(() => optionsOfFile(file, variables));
-    if (error !== undefined) warnings.push(`${error}. Pass a corrected copy with --traefik-config`);
+    if (error !== undefined)
+      unread.push({
+        message: `${error}. Pass a corrected copy of the same name with --traefik-config`,
+        isCertain: true,
+      });
     return value;
   };
   const mountAt = (path: string) =>
     Mounts?.find(({ Target }) => Target && (isIn(path, Target) || isIn(Target, path)));
-  const missing = (path: string, content: string): void => {
+  const missing = (path: string, content: string, isCertain = true): void => {
     const source = mountAt(path)?.Source;
-    warnings.push(
-      `cannot read ${path}${source ? ` (mounted from ${source})` : ''}, because it is not a Docker config. Any ${content} that it sets will be lost. Pass it with --traefik-config`,
-    );
+    unread.push({
+      message: `cannot read ${path}${source ? ` (mounted from ${source})` : ''}, because it is not a Docker config. Any ${content} that it sets would be lost. ${isCertain ? 'Pass' : 'If it exists, pass'} it with --traefik-config, together with Traefik's other files`,
+      isCertain,
+    });
   };
-  const fromGiven = given
+  const givenOptions = given
     .filter((file) => usersIn(file).length === 0)
-    .flatMap((file) => readGiven(file, variables));
+    .map((file) => readGiven(file, variables));
+  const fromGiven = givenOptions.flat();
 
   // Traefik reads only the first of these that exists: a file, flags, variables.
   const flags = optionsOfFlags([...(Command ?? []), ...(Args ?? [])]);
@@ -100,7 +122,11 @@ export function readSources(
     else if (!hidden) startup = (flags.length > 0 ? flags : optionsOfVariables(variables)).filter(isStartup);
     const mayHaveFile = Mounts?.some(({ Target }) => Target && isIn('/etc/traefik', Target));
     if (!file && (startup.length === 0 || mayHaveFile))
-      missing(hidden ?? '/etc/traefik/traefik.yml', 'redirects, passwords or allow lists');
+      missing(
+        hidden ?? '/etc/traefik/traefik.yml',
+        'redirects, passwords or allow lists',
+        Boolean(hidden || (mayHaveFile && startup.length === 0)),
+      );
   }
 
   const place =
@@ -108,13 +134,25 @@ export function readSources(
   const files = mounted.filter(
     ({ name }) => /\.(?:ya?ml|toml)$/i.test(name) && (place ? isIn(name, place) : startup.length === 0),
   );
-  if (place && !fromGiven.some(isDynamic) && (files.length === 0 || mountAt(place)))
-    missing(place, 'middlewares, routers or client certificate checks');
+  if (place) {
+    // A copy may have any name, so the given files are only counted. The static file can be its own dynamic file.
+    const isOwnFile = paths.includes(posix.resolve('/', place));
+    const givenCount = givenOptions.filter(
+      (each) => isOwnFile || each.some(isDynamic) || each.length === 0,
+    ).length;
+    const bound = (Mounts ?? []).filter(
+      ({ Target = '' }) =>
+        isIn(Target, place) && /\.(?:ya?ml|toml)$/i.test(Target) && !paths.includes(Target),
+    );
+    const isRead = files.some(({ name }) => isIn(place, name)) || (files.length > 0 && !mountAt(place));
+    if (!isRead && givenCount < Math.max(1, bound.length))
+      missing(place, 'middlewares, routers or client certificate checks');
+  }
   const isReplaced = ({ name }: ConfigFile) => given.some((each) => each.name === posix.basename(name));
   const dynamic = [...files.filter((each) => !isReplaced(each)).flatMap(read), ...fromGiven].filter(
     isDynamic,
   );
-  return { startup, dynamic, usersFiles: [...mounted, ...given].flatMap(usersIn), warnings };
+  return { startup, dynamic, usersFiles: [...mounted, ...given].flatMap(usersIn), unread };
 }
 
 function readGiven(file: ConfigFile, variables: ReadonlyMap<string, string>): Option[] {
@@ -132,5 +170,5 @@ function usersIn(file: ConfigFile): Option[] {
 }
 
 function isIn(path: string, folder: string): boolean {
-  return `${posix.resolve('/', path)}/`.startsWith(`${posix.resolve('/', folder)}/`);
+  return `${posix.resolve('/', path)}/`.startsWith(posix.join('/', folder, '/'));
 }

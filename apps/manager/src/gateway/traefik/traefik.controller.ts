@@ -1,14 +1,13 @@
-import { findService } from '#libs/docker-api';
 import type { TraefikConfig } from '#libs/gateway';
-import { managersWithout, type Change, type ClusterStore, type ClusterView } from '#libs/model';
+import type { Change, ClusterStore, ClusterView } from '#libs/model';
 import { Body, Controller, Get, Inject, Patch, Put } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { storeToken } from '../../api/edge/providers.js';
 import { Operation, Permission } from '../../api/routing/index.js';
 import { settingsId, traefikConfig, traefikTable, type KeptTraefik } from '../gateway-settings.js';
-import { editedConfig, importedConfig, leftBehind } from './kept-config.js';
+import { planImport } from './import-plan.js';
+import { editedConfig } from './kept-config.js';
 import { moveReport } from './move-report.js';
-import { findTraefik, mountedFiles, readSources } from './traefik-sources.js';
 import { TraefikChangeDto, TraefikDto, TraefikImportDto } from './traefik.dto.js';
 import { uncheckedLabels } from './unchecked-labels.js';
 
@@ -58,35 +57,6 @@ export class TraefikController {
     });
     return this.getTraefik();
   }
-}
-
-/** Without `config`, the stored options stay as they are. */
-function planImport(
-  view: ClusterView,
-  { service, files }: TraefikImportDto,
-): { config?: KeptTraefik; warnings: string[] } {
-  const before = traefikConfig(view);
-  const given = files ?? [];
-  const spec = service
-    ? findService(view, service).spec
-    : (view.serviceByName(before.service?.name ?? '')?.spec ??
-      findTraefik(Array.from(view.services.all(), (each) => each.spec)));
-  if (!service && given.length === 0) {
-    if (spec === undefined) return { warnings: [] };
-    const skipped = (why: string) => ({ warnings: [`service ${spec.Name} was not read, because ${why}`] });
-    if (before.isEdited)
-      return skipped(
-        `that would replace options from --traefik-config or --set. To read it anyway, add --traefik-service ${spec.Name}`,
-      );
-    if (managersWithout(view, 'sites').length > 0)
-      return skipped('some managers run an older version of Enxame. Upgrade them and run this command again');
-  }
-  const sources = readSources(spec, { mounted: spec ? mountedFiles(view, spec) : [], given });
-  const config = importedConfig(before, spec, sources);
-  return {
-    config: { ...config, isEdited: given.length > 0 },
-    warnings: [...sources.warnings, ...leftBehind(config, sources)],
-  };
 }
 
 function storing(view: ClusterView, config: KeptTraefik): Change {

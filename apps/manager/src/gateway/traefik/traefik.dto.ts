@@ -17,6 +17,11 @@ export class TraefikImportDto {
   })
   files?: TraefikFileDto[];
   @Field('boolean', { optional: true, description: 'Return the result without storing it' }) dryRun?: boolean;
+  @Field('boolean', {
+    optional: true,
+    description: 'Store the result even if a site could lose its protection',
+  })
+  force?: boolean;
 }
 
 export class TraefikChangeDto {

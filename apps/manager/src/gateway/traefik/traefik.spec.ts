@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { stringify as toToml } from 'smol-toml';
 import { stringify as toYaml } from 'yaml';
 import { editedConfig, importedConfig, leftBehind } from './kept-config.js';
+import { bypassedRouters } from './lost-guards.js';
 import { moveReport } from './move-report.js';
 import { optionsOfFile, optionsOfFlags } from './option-formats.js';
 import { findTraefik, readSources } from './traefik-sources.js';
@@ -30,7 +31,11 @@ function read(spec: ServiceSpec | undefined, mounted: Texts = {}, given: Texts =
   const files = (all: Texts) => Object.entries(all).map(([name, text]) => ({ name, text }));
   const sources = readSources(spec, { mounted: files(mounted), given: files(given) });
   const config = importedConfig(before, spec, sources);
-  return { ...config, warnings: [...sources.warnings, ...leftBehind(config, sources)].join('\n') };
+  return {
+    ...config,
+    sources,
+    warnings: [...sources.unread.map(({ message }) => message), ...leftBehind(config, sources)].join('\n'),
+  };
 }
 
 /** The schemes and middlewares of each route, or its state and error. */
@@ -231,6 +236,73 @@ describe('moving from Traefik', () => {
     expect(() => given('services: {}')).to.throw('a.yml is neither');
     expect(() => given('http: {{ range $i }}')).to.throw('templates');
     expect(() => findTraefik([traefik({}), traefik({}, { Name: 'b' })])).to.throw('--traefik-service');
+  });
+
+  it('wants a copy of each file that is mounted into the directory', () => {
+    const Mounts = ['/conf/a.yml', '/conf/b.yml'].map((Target) => ({ Type: 'bind' as const, Target }));
+    const spec = traefik({ Args: [...ports, '--providers.file.directory=/conf'], Mounts });
+    expect(read(spec, {}, { 'a.yml': 'http: {}' }).warnings).to.include('cannot read /conf');
+    expect(read(spec, {}, { 'a.yml': 'http: {}', 'b.yml': '# empty' }).warnings).to.equal('');
+  });
+
+  it('names the sites that no router in the report stands for', () => {
+    const { warnings } = read(
+      traefik({ Args: ['--providers.redis', '--providers.swarm.defaultRule=Host(`a`)'] }),
+    );
+    expect(warnings).to.include('providers other than').and.include('default rule');
+    const old = serviceOf({ Name: 'a', Labels: { 'traefik.frontend.rule': 'Host:a' }, TaskTemplate: {} });
+    expect(moveReport([old], unknown).warnings.join()).to.include('Traefik 1');
+  });
+
+  it("finds Traefik in people's own images", () => {
+    const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443 }] };
+    const specs = [
+      traefik({ Image: 'shop_traefik:1' }, { Name: 'edge', EndpointSpec }),
+      traefik({ Image: 'edge', Env: ['TRAEFIK_ENTRYPOINTS_WEB_ADDRESS=:80'] }),
+      traefik({ Image: 'traefik/whoami' }, { Name: 'web', EndpointSpec }),
+      traefik({ Image: 'traefik-forward-auth' }),
+    ];
+    expect(specs.map((spec) => findTraefik([spec]) === spec)).to.deep.equal([true, true, false, false]);
+  });
+
+  it('finds guarded routers whose requests would go to an open route', () => {
+    const risks = (spec: ServiceSpec | undefined, given: Texts, Labels = site()) => {
+      const config = read(spec, {}, given);
+      return bypassedRouters(
+        [spec ?? [], { Name: 'web', Labels, TaskTemplate: {} }].flat(),
+        config,
+        config.sources,
+      );
+    };
+    const rule = 'Host(`a.test`) && PathPrefix(`/admin`)';
+    const inFile = (more: object) => {
+      const middlewares = { login: { basicAuth: { users: [user] } }, gzip: { compress: {} } };
+      const admin = { rule, middlewares: ['login'], service: 'web@swarm', ...more };
+      return risks(undefined, { 'a.yml': toYaml({ http: { middlewares, routers: { admin } } }) });
+    };
+    expect(inFile({})[0]?.message).to.match(/^router admin@file .* r@swarm would get/);
+    for (const harmless of [
+      { middlewares: ['gzip'] },
+      { rule: 'Host(`other.test`)' },
+      { priority: 1 },
+      { service: 'api@internal' },
+    ])
+      expect(inFile(harmless)).to.deep.equal([]);
+    const admin = { 'routers.admin.rule': rule, 'routers.admin.middlewares': 'login' };
+    expect(risks(traefik({ Args: ports }, { Labels: labelsOf(admin) }), {})).to.have.length(1);
+    expect(risks(undefined, {}, site({ ...admin, 'routers.admin.entrypoints': 'tls' }))).to.have.length(1);
+    expect(risks(undefined, {}, site(admin))).to.deep.equal([]);
+  });
+
+  it('keeps a default client check until a file replaces it', () => {
+    const before = read(
+      undefined,
+      {},
+      { 'a.yml': 'tls: {options: {default: {clientAuth: {caFiles: [/ca]}}}}' },
+    );
+    const after = (text: string) => served(read(undefined, {}, { 'b.yml': text }, before), site());
+    expect(after('http: {middlewares: {gzip: {compress: {}}}}')).to.match(/^closed/);
+    expect(after('tls: {options: {default: {}}}')).to.equal('http https');
   });
 
   it('changes single options, and keeps those of sources that are gone', () => {

@@ -1,0 +1,87 @@
+/** Finds guarded routers that go away with Traefik while another route takes over their requests. Pure. */
+import {
+  declarationOf,
+  hostsOf,
+  requires,
+  traefikSetup,
+  widestSetup,
+  wildcardOf,
+  type Declaration,
+  type DeclaredRoute,
+  type Rule,
+  type TraefikConfig,
+} from '#libs/gateway';
+import type { ServiceSpec } from '#libs/model';
+import { fileRouters, routersIn } from './kept-config.js';
+import type { Risk, Sources } from './traefik-sources.js';
+
+const guardKinds = ['allow-list', 'basic-auth', 'chain', 'forward-auth'];
+
+export function bypassedRouters(
+  specs: readonly ServiceSpec[],
+  config: TraefikConfig,
+  { dynamic }: Sources,
+): Risk[] {
+  const setup = traefikSetup(config);
+  const traefik = specs.find(({ Name }) => Name === config.service?.name);
+  const declared = (each: typeof setup): Declaration[] =>
+    specs.flatMap((spec) =>
+      spec === traefik ? [] : declarationOf(spec, { readsTraefikLabels: true, traefik: each }),
+    );
+  const staying = declared(setup);
+  const routes = staying.flatMap((each) => each.routes);
+  const mayGuard = (name: string): boolean => {
+    const found = [setup, ...staying].flatMap(({ middlewares }) =>
+      [name, `${name}@file`].flatMap((each) => middlewares.get(each) ?? []),
+    );
+    return (
+      found.length === 0 ||
+      found.some(({ value }) => value?.some(({ kind }) => guardKinds.includes(kind)) ?? true)
+    );
+  };
+  const risksOf = (lost: DeclaredRoute, why: string, isCertain: boolean): Risk[] => {
+    const {
+      name,
+      rules: [rule],
+      target,
+      middlewares,
+      schemes,
+      hasBrokenGuard,
+    } = lost;
+    const guards = middlewares.filter(mayGuard);
+    if (!rule || target === 'api@internal' || (guards.length === 0 && !hasBrokenGuard)) return [];
+    const heir = routes.find(
+      (route) =>
+        (route.mayServeHttps || route.schemes.some((scheme) => schemes.includes(scheme))) &&
+        (hasBrokenGuard || guards.some((guard) => !route.middlewares.includes(guard))) &&
+        route.rules.some((each) => mayInherit(each, rule)),
+    );
+    if (heir === undefined) return [];
+    const message = `router ${name} may restrict access to ${rule.text}, but ${heir.name} would get those requests: ${why}`;
+    return [{ message, isCertain }];
+  };
+  // Without Traefik's entry points, a router on one with an unusual name is not served, although it may be on port 443.
+  const isGuessing = setup.entryPoints.every(({ address }) => address === undefined);
+  const dropped = new Set(routes.flatMap(({ name, rules }) => (rules.length === 0 ? name : [])));
+  const unplaced = isGuessing ? declared(widestSetup).flatMap((each) => each.routes) : [];
+  return [
+    ...[...routersIn(config, traefik?.Labels), ...fileRouters(config, dynamic)].flatMap((each) =>
+      risksOf(each, 'move the router to the labels of the service that it protects', true),
+    ),
+    ...unplaced
+      .filter(({ name }) => dropped.has(name))
+      .flatMap((each) =>
+        risksOf(each, "pass the file that defines the router's entry point with --traefik-config", false),
+      ),
+  ];
+}
+
+/** Compares only priorities and host names, so it errs on the side of yes. */
+function mayInherit(heir: Rule, lost: Rule): boolean {
+  if (heir.priority > lost.priority) return false;
+  if (!requires(lost.match, ['host']) || !requires(heir.match, ['host'])) return true;
+  const others = hostsOf(heir.match);
+  return hostsOf(lost.match).some((host) =>
+    others.some((other) => other === host || other === wildcardOf(host) || host === wildcardOf(other)),
+  );
+}
