@@ -11,7 +11,7 @@ export interface AcmeAccount {
   email: string;
   /** ECDSA P-256. The CA finds the account by this key. */
   keyPem: string;
-  /** The root of the directory's own certificate. The machine's CAs are trusted too. */
+  /** The root of the directory's own certificate. Absent: the machine's CAs are trusted. */
   caPem?: string;
 }
 

@@ -11,7 +11,7 @@ export interface Answer {
 export interface Exchange {
   method: 'GET' | 'HEAD' | 'POST';
   body?: string;
-  /** Trusted in addition to the machine's CAs. */
+  /** Trusted instead of the machine's CAs. */
   caPem: string | undefined;
   signal: AbortSignal;
 }

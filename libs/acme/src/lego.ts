@@ -84,7 +84,7 @@ async function runLego(
   const env = {
     PATH: process.env['PATH'],
     ...outsideVariables(),
-    ...(account.caPem && { LEGO_CA_CERTIFICATES: 'ca.pem', LEGO_CA_SYSTEM_CERT_POOL: 'true' }),
+    ...(account.caPem && { LEGO_CA_CERTIFICATES: 'ca.pem' }),
     ...dns.credentials,
   };
   const { stdout } = await promisify(execFile)('lego', args, {

@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { connect as connectTls, createSecureContext, type TLSSocket } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
 import { ProxyRules, proxySettings, proxyVariables } from './proxy-rules.js';
 import { send, type HttpRequest } from './request.js';
@@ -16,7 +16,7 @@ import { Trust } from './trust.js';
 import { authorityOf, openTunnel, type Server } from './tunnel.js';
 
 interface Certificates {
-  /** PEM certificates to trust in addition to the machine's CAs. */
+  /** PEM certificates to trust instead of the machine's CAs. */
   ca?: string | undefined;
   /** The client certificate and its key. */
   cert?: string | undefined;
@@ -122,8 +122,10 @@ async function openTls(server: TlsServer, proxy: URL | undefined, timeoutMs: num
 
 function startTls(socket: Socket, server: Omit<TlsServer, 'port'>): TLSSocket {
   const { host, servername = isIP(host) ? '' : host, rejectUnauthorized = true, ca, cert, key } = server;
-  const own = { authorities: ca ? [ca] : [], client: cert && key ? [{ cert, key }] : [] };
-  const secureContext = trust.contextWith(own, !rejectUnauthorized);
+  const own = { authorities: [], client: cert && key ? [{ cert, key }] : [] };
+  const secureContext = ca
+    ? createSecureContext({ ca, cert, key })
+    : trust.contextWith(own, !rejectUnauthorized);
   return connectTls({ socket, host, servername, rejectUnauthorized, secureContext }).on(
     'error',
     () => undefined,

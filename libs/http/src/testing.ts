@@ -45,6 +45,7 @@ export async function joinCompanyNetwork(scheme: 'http' | 'https' = 'http') {
     useProxies({ httpsProxy: `${scheme}://${login}@${address}`, noProxy: ',' });
   useLogin('ana:p%40ss');
   return {
+    ca,
     /** For `server.test` and 127.0.0.1. */
     certificate,
     /** The hosts that the proxy has connected to. */

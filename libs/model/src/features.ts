@@ -13,7 +13,7 @@ export const features = {
   'api-tokens': '0.3.0',
   'built-images': '0.5.0',
   certificates: '0.4.0',
-  // Imported certificates, and the addresses at which an order failed. Both are in the tables of `certificates`.
+  // Imported certificates, the addresses at which an order failed, and `ordersPrivateNames`. All are in the tables of `certificates`.
   'certificate-moves': '0.5.0',
   gateway: '0.4.0',
   // Stores nothing. It tells the leader which nodes can wake a service.

@@ -1,7 +1,7 @@
 /**
  * External CAs (`--external-ca`): signers beside the cluster that hold the key of its root. As in SwarmKit, they are
- * asked over mutual TLS, and take precedence over a key that the managers have. A signer's TLS certificate may come from
- * that root or from a CA that the machine trusts.
+ * asked over mutual TLS, and take precedence over a key that the managers have. A signer's TLS certificate must come from
+ * that root.
  */
 import { readText, sendOutside } from '#libs/http';
 import { describeError, EnxameError, type Cluster, type ExternalCa } from '#libs/model';

@@ -109,6 +109,7 @@ export class CertificateLoop extends LeaderLoop {
       certificates: [...certificateTable.rows(view).all()],
       acme: settings && {
         directory: settings.directory,
+        ordersPrivateNames: settings.ordersPrivateNames,
         hasDns: settings.dns !== undefined,
         hasFailed: (name) => {
           const order = orderTable.rows(view).get(name);

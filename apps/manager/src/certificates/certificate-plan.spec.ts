@@ -59,9 +59,13 @@ describe('the plan of certificates', () => {
     expect(plan({ sites: [{ names }], acme })).to.deep.equal({ issued, acmeNames: ['a.test'] });
   });
 
-  it('orders private names from a private CA', () => {
+  it('orders private names from a private CA, but not with settings from an earlier version', () => {
     const sites = [{ names: ['db.internal', 'intranet', 'demo.localhost', '10.0.0.1'] }];
-    const orderedFrom = (url: string) => plan({ sites, acme: { ...acme, directory: url } }).acmeNames;
+    const orderedFrom = (url: string) =>
+      plan({ sites, acme: { ...acme, directory: url, ordersPrivateNames: true } }).acmeNames;
+    expect(plan({ sites, acme: { ...acme, directory: 'https://ca.internal/acme' } }).acmeNames).to.equal(
+      undefined,
+    );
     expect([orderedFrom('https://ca.internal/acme'), orderedFrom(staging)]).to.deep.equal([
       ['db.internal', 'intranet'],
       undefined,

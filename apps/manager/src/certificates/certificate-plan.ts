@@ -87,7 +87,7 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
     else added.set(pem, { certificate, names: [name] });
   };
   const routed = new Set(sites.flatMap(({ names, own }) => (own ? [] : names)));
-  const isPrivateCa = acme !== undefined && kindOfCa(acme.directory) === 'private';
+  const isPrivateCa = acme?.ordersPrivateNames === true && kindOfCa(acme.directory) === 'private';
 
   for (const site of sites) {
     const { certificate, problem } = judgeOwn(site, nowMs);

@@ -27,6 +27,8 @@ export interface AcmeSettings extends ObjectMeta, AcmeAccount {
   /** The DNS server for checking that names resolve. Absent: the machine's. */
   resolver?: string;
   dns?: { provider: string; credentials: Record<string, string> };
+  /** Absent in settings from before 0.5.0: clients of names such as `db.internal` may trust only the gateway CA. */
+  ordersPrivateNames?: true;
 }
 
 /** Writer: the certificate loop, its orders, and imports. */

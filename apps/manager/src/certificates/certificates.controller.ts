@@ -92,7 +92,13 @@ export class CertificatesController {
     if (given.dns !== undefined) await this.#checkDns(given.dns);
     // The same key is the same account, with the names that it has proved and the rate limits that it was granted.
     const { keyPem } = await createCertificateRequest(before?.keyPem);
-    const settings = { id: 'acme' as const, ...given, keyPem };
+    const isUpgraded = managersWithout(this.store.view(), 'certificate-moves').length === 0;
+    const settings: Draft<AcmeSettings> = {
+      id: 'acme',
+      ...given,
+      keyPem,
+      ...(isUpgraded && { ordersPrivateNames: true }),
+    };
     // The leader would register too, but only this tells the user at once that a setting is wrong.
     const outcome = await new AcmeClient(settings, AbortSignal.timeout(registrationMsMax))
       .register(external)

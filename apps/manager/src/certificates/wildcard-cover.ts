@@ -5,6 +5,7 @@ import { suitsDirectory } from './known-cas.js';
 export interface AcmeState {
   directory: string;
   hasDns: boolean;
+  ordersPrivateNames?: true | undefined;
   hasFailed(name: string): boolean;
 }
 
