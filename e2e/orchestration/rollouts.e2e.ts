@@ -185,6 +185,36 @@ describe('rollouts', function () {
     await new GatewayClient(cluster).until('https://nap.localhost/json');
   });
 
+  it('do not blame a canary for the requests to its lost node', async () => {
+    const gateway = new GatewayClient(cluster);
+    const options = { replicas: 1, settings: { 'step-time': '1h' } };
+    const news = await new CanaryService(cluster, 'news', options).create();
+    await update('-d', '--env-add', 'DEMO_VERSION=next', '--constraint-add', 'node.hostname==node-2', 'news');
+    const ask = () => gateway.send(`http://${news.host}/json`, { headers: { 'Enxame-Version': 'new' } });
+    const answers = () =>
+      eventually('the new version', 60_000, async () => {
+        const { state, message } = await rolloutReaches(cluster, 'news', 'in-progress', 'rolled-back');
+        expect(state, message).to.equal('in-progress');
+        return (await ask()).body.includes('next');
+      });
+    const nft = async (rules: string): Promise<void> => {
+      const { code } = await run('ip', ['netns', 'exec', `enxame-${cluster.name}-node-2`, 'nft', rules]);
+      expect(code).to.equal(0);
+    };
+    await answers();
+    await nft(
+      'add table inet cut { chain out { type filter hook output priority -300; oifname "eth0" drop; }; }',
+    );
+    try {
+      await Promise.all(Array.from({ length: 50 }, ask));
+      await eventually('a successor', 60_000, async () => (await cluster.tasks('news')).length > 2);
+    } finally {
+      await nft('delete table inet cut');
+    }
+    await answers();
+    expect((await reaches('news', 'in-progress')).currentStep?.new.errors).to.equal(0);
+  });
+
   it("keep each version's port, wait on errors without a verdict, and outlast a restart of the cluster", async () => {
     const gateway = new GatewayClient(cluster);
     const url = 'http://wiki.localhost/json';

@@ -27,7 +27,7 @@ export function planGlobal(board: ServiceBoard): void {
     if (!board.acceptsGlobalTask(node.id)) continue;
     const slot = board.slots.get(node.id);
     if (slot?.tasks.some(isWanted)) continue;
-    const newest = slot?.tasks.at(-1);
+    const newest = slot && board.lastTask(slot);
     if (slot !== undefined && newest !== undefined && board.isFinished(slot)) {
       // A task that failed while its node was drained was never judged by its restart policy.
       const mayRestart = restartVerdict(board, slot, newest, newest.status.atMs).kind === 'restart';

@@ -73,11 +73,14 @@ function replace(
 ): void {
   const { nowMs } = board.input;
   const lost = !hasEnded(last);
+  const isInterruptedRollout = isRolloutActive(board.service) && !endedByItself(last);
   let delayMs = 0;
   if (!lost) {
     const verdict = restartVerdict(board, slot, last, nowMs);
-    if (verdict.kind === 'leave') return;
-    if (!neverStarted(last)) delayMs = verdict.delayMs;
+    // Whatever the policy says, an update must not end with a version that its machine kept from being tried.
+    const isUnproven = isInterruptedRollout && last.createdAtMs >= board.service.updateStatus!.startedAtMs;
+    if (verdict.kind === 'leave' && !isUnproven) return;
+    if (verdict.kind === 'restart' && !neverStarted(last)) delayMs = verdict.delayMs;
   }
   // A successor in a rollout or a move takes over the wait for the task that still serves.
   const awaited = survivors.find((task) => task.id === last.startGate?.afterTask);
@@ -93,7 +96,7 @@ function replace(
     slot: last.slot,
     ...(board.isGlobal && last.nodeId !== undefined ? { nodeId: last.nodeId } : {}),
     // A rollout does not watch restarts, but must watch the successor of a task that went down with its machine.
-    cause: lost || (isRolloutActive(board.service) && !endedByItself(last)) ? 'drain' : 'restart',
+    cause: lost || isInterruptedRollout ? 'drain' : 'restart',
     revisionId: board.targetRevision(slot),
     ...(startGate === undefined ? {} : { startGate }),
   });

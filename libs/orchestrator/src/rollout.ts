@@ -74,11 +74,11 @@ function rolloutTasks(board: ServiceBoard): Readonly<Task>[] {
   return board.tasks().filter((task) => isOfRollout(board, task));
 }
 
-function isOfRollout({ service }: ServiceBoard, task: Readonly<Task>): boolean {
+function isOfRollout({ service, isGlobal }: ServiceBoard, task: Readonly<Task>): boolean {
   const startedAtMs = service.updateStatus?.startedAtMs ?? Number.POSITIVE_INFINITY;
   if (task.revisionId !== service.revisionId || task.createdAtMs < startedAtMs) return false;
   const { cause, slot } = task;
-  if (cause === 'create' || cause === 'scale') return slot === 1 && mayHaveSlept(service);
+  if (cause === 'create' || cause === 'scale') return isGlobal || (slot === 1 && mayHaveSlept(service));
   return cause === 'update' || cause === 'drain';
 }
 
@@ -198,6 +198,16 @@ function finish(board: ServiceBoard, rules: UpdateRules): void {
   const { service, input } = board;
   const status = service.updateStatus;
   if (status === undefined || board.sortedSlots().some((slot) => isDirty(board, slot))) return;
+  // A global service that has lost its nodes has tried nothing. Its update goes on when one is back.
+  const hasTried = () =>
+    board
+      .tasks()
+      .some(
+        (task) =>
+          board.isCurrent(task) &&
+          (task.runningAtMs !== undefined || board.isRunning(task) || endedByItself(task)),
+      );
+  if (board.isGlobal && status.state === 'updating' && !hasTried()) return;
   let watchedUntilMs = 0;
   for (const task of rolloutTasks(board)) {
     if (!isWanted(task) || endedByItself(task)) continue;

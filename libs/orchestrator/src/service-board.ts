@@ -22,6 +22,7 @@ import {
 import { dependenciesOf } from './dependencies/label.js';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
+import { isOnTrial } from './rollout-status.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
@@ -236,9 +237,20 @@ export class ServiceBoard {
       : this.#templates.same(task.revisionId, target);
   }
 
+  /**
+   * The task that decides what becomes of a slot. The newest one may belong to an update that failed while an older task went on serving.
+   * It is passed over, unless a rollout is still to replace it.
+   */
+  lastTask({ tasks }: Slot): Readonly<Task> | undefined {
+    const newest = tasks.at(-1);
+    if (newest === undefined || isWanted(newest)) return newest;
+    if (this.#service.updateStatus?.completedAtMs === undefined && !isOnTrial(this.#service)) return newest;
+    return tasks.findLast((task) => this.isCurrent(task)) ?? newest;
+  }
+
   /** True when the slot's last task ended by itself and was not to be replaced: the slot is done, not empty. */
   isFinished(slot: Slot): boolean {
-    const newest = slot.tasks.at(-1);
+    const newest = this.lastTask(slot);
     return (
       newest !== undefined &&
       newest.desiredState === 'shutdown' &&

@@ -59,6 +59,12 @@ describe('health of a service', () => {
       'complete',
     ],
     ['a crash loop', [failed(30), failed(20), failed(10), running], {}, 'looping failed'],
+    [
+      'a crash loop of an earlier revision that is still wanted',
+      [failed(30), failed(20), failed(10), running].map((each) => ({ ...each, revisionId: 'old' })),
+      {},
+      'looping failed',
+    ],
     ['a crash loop that is over', [failed(90), failed(80), failed(70), running], {}, ''],
     ['three reboots', [...[30, 20, 10].map((ago) => failed(ago, machineRestarted)), running], {}, ''],
     [

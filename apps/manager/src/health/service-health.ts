@@ -37,8 +37,11 @@ export function assessService(
   const slots = slotsOf(view, service);
   const live = slots.flatMap((slot) => slot.filter(isLive));
   const finished = slots.filter((slot) => !willRun(slot));
-  const completed = new Set(finished.filter((slot) => slot.at(-1)?.status.state === 'complete'));
-  const abandoned = finished.filter((slot) => isAbandoned(view, service, slot.at(-1)!));
+  // A slot's newest task may belong to an update that was rolled back.
+  const lastOf = (slot: Slot) =>
+    slot.findLast((task) => task.revisionId === service.revisionId) ?? slot.at(-1)!;
+  const completed = new Set(finished.filter((slot) => lastOf(slot).status.state === 'complete'));
+  const abandoned = finished.filter((slot) => isAbandoned(view, service, lastOf(slot)));
   const looping = slots.filter((slot) => willRun(slot) && isCrashLooping(service, slot, nowMs));
   // A paused start-first update leaves the old task running next to the one that failed.
   const isPaused = service.updateStatus?.state.endsWith('paused') === true;
@@ -107,20 +110,25 @@ function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readon
   return node !== undefined && whyNodeRefuses(view, last, node) === undefined;
 }
 
+/** A run of a schedule keeps its revision through updates, and so does a replica whose turn in an update has not come. */
+function isInUse(service: Readonly<Service>, slot: Slot, { revisionId }: Readonly<Task>): boolean {
+  return (
+    revisionId === service.revisionId || slot.some((task) => isWanted(task) && task.revisionId === revisionId)
+  );
+}
+
 function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): boolean {
   const agesMs = slot
-    .filter((task) => task.revisionId === service.revisionId && hasExited(task))
+    .filter((task) => isInUse(service, slot, task) && hasExited(task))
     .filter(({ status }) => !status.error?.includes(machineRestarted))
     .map(({ status }) => nowMs - status.atMs)
     .filter((ageMs) => ageMs < crashLoop.windowMs);
   return agesMs.length >= crashLoop.exits && Math.min(...agesMs) < crashLoop.recoveredAfterMs;
 }
 
-/** Undefined if the last task to end was stopped on purpose or belongs to an earlier revision. */
+/** Undefined if the last task to end was stopped on purpose or belongs to a revision that is no longer in use. */
 function lastExit(service: Readonly<Service>, slot: Slot): Readonly<Task> | undefined {
-  const last = slot.findLast(
-    (task) => task.revisionId === service.revisionId && isTerminal(task.status.state),
-  );
+  const last = slot.findLast((task) => isInUse(service, slot, task) && isTerminal(task.status.state));
   return last !== undefined && hasExited(last) ? last : undefined;
 }
 

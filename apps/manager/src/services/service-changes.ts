@@ -3,6 +3,7 @@
  * rest (tasks, addresses, rollouts) follows from them in the leader's loops. Pure.
  */
 import {
+  EnxameError,
   isJob,
   shownTaskSpec,
   type Change,
@@ -17,7 +18,13 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '#libs/model';
-import { keepsHistory, recordSpecChange, specUpdate, splitUpdate } from '#libs/orchestrator';
+import {
+  keepsHistory,
+  recordSpecChange,
+  specUpdate,
+  splitUpdate,
+  withRolloutLabelsOf,
+} from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { routeClaimChanges } from '../gateway/cluster-routes.js';
 import { payloadGuards } from './payload-references.js';
@@ -117,6 +124,16 @@ export function planUpdate(
   changes.push(...routeClaimChanges(view, service, spec, nowMs));
   changes.push(...count.countChanges, ...payloadGuards(spec.TaskTemplate.ContainerSpec));
   return { ...admission, changes, warnings: [...admission.warnings, ...login.warnings] };
+}
+
+/** Where `docker service rollback` goes. */
+export function rollbackTarget(
+  _view: ClusterView,
+  { id, spec, previousSpec }: Readonly<Service>,
+): Restoration {
+  if (previousSpec === undefined)
+    throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
+  return { spec: withRolloutLabelsOf(spec, previousSpec), action: 'rolled back' };
 }
 
 export function planRestore(

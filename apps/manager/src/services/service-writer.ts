@@ -10,7 +10,6 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { withRolloutLabelsOf } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock } from '../clock.js';
 import { proposeInSequence, requireSpecOf } from '../api/edge/in-sequence.js';
@@ -29,6 +28,7 @@ import {
   planRemoval,
   planRestore,
   planUpdate,
+  rollbackTarget,
   type Restoration,
   type ServiceWrite,
   type UpdateOptions,
@@ -68,11 +68,9 @@ export class ServiceWriter {
 
   /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */
   rollBack(access: Access, reference: string, version: number): Promise<string[]> {
-    return this.restore(access, reference, (_, service) => {
+    return this.restore(access, reference, (view, service) => {
       requireSpecOf(service, version);
-      if (service.previousSpec === undefined)
-        throw new EnxameError('failed-precondition', `service ${service.id} does not have a previous spec`);
-      return { spec: withRolloutLabelsOf(service.spec, service.previousSpec), action: 'rolled back' };
+      return rollbackTarget(view, service);
     });
   }
 

@@ -56,7 +56,11 @@ export class RunHistory {
 
   end(run: Readonly<CronRun>, state: CronRun['state'], reason?: string): Readonly<CronRun> {
     const fields = reason === undefined ? { state } : { state, reason };
-    this.changes.push(cronRuns.patch(run, fields));
+    // A run that ends as it starts has no stored version yet. A patch guarded by one would fail, and with it the leader's whole pass.
+    const putAt = this.changes.findIndex((change) => change.op === 'put' && change.object.id === run.id);
+    const { version: _version, createdAtMs: _created, updatedAtMs: _updated, ...draft } = run;
+    if (putAt < 0) this.changes.push(cronRuns.patch(run, fields));
+    else this.changes[putAt] = cronRuns.put({ ...draft, ...fields });
     const ended = { ...run, ...fields, updatedAtMs: this.#nowMs };
     this.runs[this.runs.indexOf(run)] = ended;
     return ended;

@@ -12,11 +12,12 @@ export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): Nod
 }
 
 export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
-  return newTasks(view, service).some(
-    (task) =>
-      (wasInterrupted(task) || (!hasEnded(task) && isLost(view, task))) &&
-      (isWanted(task) || nowMs - task.updatedAtMs < aftermathMs),
-  );
+  return newTasks(view, service).some((task) => {
+    // A node that comes back at once stops its task in good order, so only the successor still shows the loss.
+    if (task.cause === 'drain' && nowMs - task.createdAtMs < aftermathMs) return true;
+    const isGone = wasInterrupted(task) || (!hasEnded(task) && isLost(view, task));
+    return isGone && (isWanted(task) || nowMs - task.updatedAtMs < aftermathMs);
+  });
 }
 
 function newTasks(view: ClusterView, { id, rollout }: Readonly<Service>): Readonly<Task>[] {

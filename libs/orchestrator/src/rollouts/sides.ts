@@ -20,7 +20,14 @@ export function planSides(board: ServiceBoard, percent: number): Readonly<Task> 
   const newSide = board.part(service, isNew);
   (board.isGlobal ? planGlobal : planReplicas)(oldSide);
   keepRunning(oldSide);
-  planNewSlots(newSide, oldSide.sortedSlots().filter(isFilled), percent);
+  // An old task that has ended for good must not take the new one with it, or nothing would be left to judge.
+  const isVacated = (slot: Slot): boolean =>
+    oldSide.isFinished(slot) && (!board.isGlobal || board.acceptsGlobalTask(slot.key));
+  planNewSlots(
+    newSide,
+    oldSide.sortedSlots().filter((slot) => isFilled(slot) || isVacated(slot)),
+    percent,
+  );
   keepRunning(newSide);
   board.merge([oldSide, newSide]);
   return newSide

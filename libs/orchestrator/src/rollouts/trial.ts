@@ -2,11 +2,19 @@
  * Canary and blue-green rollouts. The new version is on trial beside the old one until it has passed every step. Then the ordinary
  * rollout replaces the remaining old tasks. Every pass reads from `Service.rollout` how far it is, so any leader can continue.
  */
-import { isUndecided, isWanted, type RolloutProgress, type StepResult, type Task } from '#libs/model';
+import {
+  isUndecided,
+  isWanted,
+  wantedReplicas,
+  type RolloutProgress,
+  type StepResult,
+  type Task,
+} from '#libs/model';
 import { isOnTrial, startedStatus, taskFailure } from '../rollout-status.js';
 import { noteRunning } from '../rollout.js';
 import type { ServiceBoard } from '../service-board.js';
 import { endedByItself } from '../task-predicates.js';
+import { TemplateComparison } from '../template.js';
 import { missedDeadline } from './deadline.js';
 import { keepsHistory } from './history.js';
 import { progressMessage } from './progress-message.js';
@@ -33,8 +41,14 @@ export function planTrial(board: ServiceBoard): boolean {
   if (failed !== undefined) return rollBack(board, taskFailure(failed.id));
   noteRunning(board);
   const awaited = planSides(board, rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100);
-  if (awaited === undefined) advance(board, rollout, result);
-  else checkDeadline(board, rollout, awaited);
+  const isAbsent =
+    wantedReplicas(board.service) !== 0 &&
+    !newTasks(board).some((task) => isWanted(task) && board.isRunning(task));
+  // Time without a new task proves nothing, so the step starts again.
+  if (isAbsent && rollout.phase === 'testing' && rollout.promotedBy === undefined)
+    enter(board, { ...rollout, phase: 'starting' });
+  else if (awaited !== undefined) checkDeadline(board, rollout, awaited);
+  else if (!isAbsent || rollout.promotedBy !== undefined) advance(board, rollout, result);
   return true;
 }
 
@@ -64,13 +78,23 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
   if (strategy === undefined || sideBySideRefusal(spec) !== undefined) return undefined;
   if (!keepsHistory(board.input.view)) return undefined;
   const wanted = board.tasks().filter(isWanted);
-  if (wanted.length === 0 && !isUntried(board.input.view, board.service)) return undefined;
+  if (wanted.length === 0 && !hasOnlyOldTasks(board) && !isUntried(board.input.view, board.service))
+    return undefined;
   if (wanted.some((task) => board.isCurrent(task))) return undefined;
   const { nowMs } = board.input;
   const times = { sinceMs: nowMs, windowMs: nowMs };
   board.patchService({ updateStatus: startedStatus(nowMs), traffic: { revisionId, percent: 0 } });
   enter(board, { revisionId, strategy, steps, step: 0, phase: 'starting', ...times, results: [] });
   return board.service.rollout;
+}
+
+/** Also true if they have all ended: the update must still be tried. */
+function hasOnlyOldTasks(board: ServiceBoard): boolean {
+  const tasks = board.tasks().filter(({ desiredState }) => desiredState !== 'remove');
+  const templates = new TemplateComparison(board.input.view);
+  const isOld = (task: Readonly<Task>): boolean =>
+    !templates.sameButForConstraints(task.revisionId, board.service.revisionId);
+  return wantedReplicas(board.service) !== 0 && tasks.length > 0 && tasks.every(isOld);
 }
 
 /** Called when every task of the step runs. `result` is the verdict so far. */

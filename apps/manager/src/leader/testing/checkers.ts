@@ -4,6 +4,7 @@ import {
   isWanted,
   satisfiesConstraints,
   taskStateOrder,
+  wantedReplicas,
   type Change,
   type ClusterView,
   type Task,
@@ -92,7 +93,9 @@ export const slotsStaySmall: Checker = (_before, after) => {
       const key = String((Global ?? GlobalJob) === undefined ? task.slot : task.nodeId);
       wanted.set(key, [...(wanted.get(key) ?? []), task]);
     }
-    for (const tasks of wanted.values()) if (tasks.length > 3) broken('a slot piles up tasks', tasks);
+    // On trial, both versions of a slot may be moving.
+    const most = isOnTrial(service) ? 4 : 3;
+    for (const tasks of wanted.values()) if (tasks.length > most) broken('a slot piles up tasks', tasks);
   }
 };
 
@@ -125,6 +128,8 @@ export const neverTwoWriters: Checker = (before, after) => {
       if (mayOverlap && other.serviceId === task.serviceId) continue;
       if (other === task || !holdsPlace(other) || other.desiredState === 'ready' || !share(task, other))
         continue;
+      // Two runs of a schedule are both wanted only if its overlap policy allows that.
+      if (other.serviceId === task.serviceId && other.run !== task.run && isWanted(other)) continue;
       const state = after.nodes.get(other.nodeId ?? '')?.status.state;
       if (state === undefined || (state === 'down' && holdsPlace(task))) continue;
       const isReplaced = tasks.some(
@@ -159,7 +164,7 @@ export const tasksStayWithVolumes: Checker = (before, after) => {
 /** Until a new version has passed its steps, its share of the traffic is fixed and no old task stops for its sake. */
 export const trialsKeepOldTasks: Checker = (before, after) => {
   for (const service of after.services.all()) {
-    const { id, rollout, traffic, spec, revisionId } = service;
+    const { id, rollout, traffic, revisionId } = service;
     if (!isOnTrial(service) || rollout?.revisionId !== revisionId) continue;
     if (traffic?.revisionId !== revisionId || traffic.percent > rollout.steps[rollout.step]!)
       broken('a version gets more traffic than its step allows', service);
@@ -174,7 +179,7 @@ export const trialsKeepOldTasks: Checker = (before, after) => {
       ).size;
     const isPlanned = before.services.get(id)?.rollout?.revisionId === revisionId;
     const hasEndedOne = hasNewEnd(before, after, id);
-    const least = Math.min(oldSlots(before), spec.Mode?.Replicated?.Replicas ?? 0);
+    const least = Math.min(oldSlots(before), wantedReplicas(service) ?? 0);
     if (isPlanned && !hasEndedOne && oldSlots(after) < least) broken('a trial stopped an old task', service);
   }
 };

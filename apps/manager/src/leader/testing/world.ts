@@ -246,6 +246,14 @@ export class World {
     this.settle();
   }
 
+  /** A running container has done its work. */
+  completeTask({ id }: Readonly<Task>): void {
+    if (this.view.tasks.get(id)?.status.state !== 'running') return;
+    const status = { state: 'complete', atMs: this.nowMs, message: 'finished' } as const;
+    this.commit([{ op: 'patch', table: 'tasks', id, fields: { status } }]);
+    this.settle();
+  }
+
   /** A running container ends by itself. */
   failTask(task: Readonly<Task>): void {
     if (isTerminal(task.status.state)) return;
