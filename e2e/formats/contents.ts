@@ -1,7 +1,7 @@
 /** Fills the cluster of a format's fixture, and reads it back in the same way before it is stored and after it is opened. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually, type ApiTask, type TestCluster } from '../harness/cluster.js';
+import { enxameMain, eventually, run, type ApiTask, type TestCluster } from '../harness/cluster.js';
 
 export const storedManagers = 3;
 export const storedCluster = 'e2e-formats';
@@ -117,7 +117,7 @@ export async function fill(cluster: TestCluster, folder: string): Promise<void> 
   await fillFeatures(cluster);
 }
 
-/** What Swarm does not have: a token, a route with its certificate, an autoscaler's count and a scheduled run. */
+/** What Swarm does not have: a token, a route with its certificate, an autoscaler's count, a paused job with one run, volumes' homes and Traefik's options. */
 async function fillFeatures(cluster: TestCluster): Promise<void> {
   const post = async (route: string, body?: object): Promise<void> => {
     const { status } = await cluster.api('POST', `/enxame/v1/${route}`, body);
@@ -157,6 +157,13 @@ async function fillFeatures(cluster: TestCluster): Promise<void> {
   );
   await post('cron/leap-day/runs');
   await eventually('the scheduled run', 60_000, async () => (await firstRun(cluster))?.state === 'succeeded');
+  await post('cron/leap-day/pause');
+  const mounts = ['--mount', 'source=rows,target=/rows', '--mount', 'target=/anonymous'];
+  await create('db', '-l', 'enxame.volumes=pinned', ...mounts);
+  await cluster.allRunning('db', 1);
+  const option = ['gateway', 'traefik', '--set', 'entryPoints.secure.address=:443'];
+  const { code, stderr } = await run(process.execPath, [enxameMain, ...option], { env: cluster.dockerEnvironment() });
+  if (code !== 0) throw new Error(stderr);
 }
 
 async function firstRun(cluster: TestCluster): Promise<Thing | undefined> {
@@ -199,6 +206,9 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
     autoscaling: (await items('autoscaling')).map((each) => pick(each, 'name', 'replicas', 'decisions')),
     run: await firstRun(cluster),
     volumeLocations: (await cluster.ask(1, 'GET', '/enxame/v1/volume-locations')).body,
+    volumeHomes: (await cluster.ask(1, 'GET', '/enxame/v1/volume-homes')).body,
+    jobs: (await items('cron')).map((each) => pick(each, 'name', 'pausedAt')),
+    traefik: pick((await cluster.ask<Thing>(1, 'GET', '/enxame/v1/gateway/traefik')).body, 'options'),
     services: sorted(
       services.map((each) => pick(each, 'ID', 'CreatedAt', 'Spec', 'PreviousSpec', 'Endpoint')),
     ),

@@ -21,6 +21,7 @@ describe('the state of', function () {
     [1, 'e70ca73'],
     [2, 'f05ca888'],
     [3, 'e36edd82'],
+    [4, 'f7b8baba'],
   ] as const) {
     it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
       await cluster.purge();
