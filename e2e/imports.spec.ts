@@ -19,6 +19,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/acme': { libraries: ['http', 'pki'] },
   // Also runs in a browser.
   'libs/api-client': { isPure: true },
+  'libs/gateway': { isPure: true },
   // Only for the parser of image names.
   'libs/compose': { libraries: ['images'], isPure: true },
   'libs/docker-api': { libraries: ['http'] },

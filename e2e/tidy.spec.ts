@@ -204,7 +204,7 @@ describe('tidiness', () => {
   it('lets pure libraries read no clock and no global randomness', () => {
     const pure = sources.filter(
       (file) =>
-        /^libs\/(compose|model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
+        /^libs\/(compose|gateway|model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
           file,
         ) &&
         !file.endsWith('.spec.ts') &&

@@ -162,7 +162,9 @@ async function fillFeatures(cluster: TestCluster): Promise<void> {
   await create('db', '-l', 'enxame.volumes=pinned', ...mounts);
   await cluster.allRunning('db', 1);
   const option = ['gateway', 'traefik', '--set', 'entryPoints.secure.address=:443'];
-  const { code, stderr } = await run(process.execPath, [enxameMain, ...option], { env: cluster.dockerEnvironment() });
+  const { code, stderr } = await run(process.execPath, [enxameMain, ...option], {
+    env: cluster.dockerEnvironment(),
+  });
   if (code !== 0) throw new Error(stderr);
 }
 
