@@ -12,6 +12,8 @@ import { routed } from './testing/traefik-cases.js';
 interface Exchange {
   method?: string;
   target?: string;
+  version?: string;
+  host?: string;
   headers?: string[];
   body?: string;
   status?: string;
@@ -121,7 +123,13 @@ describe('awkward requests and responses, in a real HAProxy', () => {
     [current, received] = [exchange, undefined];
     const { method = 'GET', target = '/', headers = [], body = '' } = exchange;
     const length = body && !headers.includes(chunked) ? [`Content-Length: ${body.length}`] : [];
-    const head = [`${method} ${target} HTTP/1.1`, 'Host: a.test', 'Connection: close', ...headers, ...length];
+    const head = [
+      `${method} ${target} HTTP/${exchange.version ?? '1.1'}`,
+      `Host: ${exchange.host ?? 'a.test'}`,
+      'Connection: close',
+      ...headers,
+      ...length,
+    ];
     socket.write([...head, '', body].join('\r\n'), 'latin1');
     const response = parse((await buffer(socket)).toString('latin1'));
     return { request: received, response };
@@ -169,7 +177,8 @@ describe('awkward requests and responses, in a real HAProxy', () => {
     const office = { 'office.ipallowlist.sourcerange': '127.0.0.0/8' };
     await gateway.serve({
       services: {
-        web: { 'enxame.http': 'a.test', 'enxame.http.port': '9000' },
+        web: { 'enxame.http': 'a.test,staff.test', 'enxame.http.port': '9000' },
+        staff: { 'enxame.http': 'staff.test/admin', 'enxame.http.allow': '192.0.2.1' },
         open: { 'enxame.http': 'mixed.test' },
         api: { 'enxame.http': 'part.test/api' },
         canary: { 'enxame.http': '*.canary.test', 'enxame.rollout': 'canary' },
@@ -220,6 +229,7 @@ describe('awkward requests and responses, in a real HAProxy', () => {
         headers: [line],
       })),
       { headers: [...many(900), 'X : 1'] },
+      { method: 'POST', version: '1.0', headers: [chunked], body: '0\r\n\r\n' },
       ...['/a#b', '/a?b#c', '/a//#', 'http://b.test/', 'http://a.test@b.test/'].map((target) => ({ target })),
     ];
     for (const exchange of malformed) {
@@ -229,6 +239,13 @@ describe('awkward requests and responses, in a real HAProxy', () => {
     expect((await overHttp2({ target: '/a#b' })).response.start).to.equal('400');
     expect((await overHttp1({ target: 'http://A.test/' })).response?.start).to.equal('200');
     expect((await overHttp1({ method: 'OPTIONS', target: '*' })).response?.start).to.equal('200');
+  });
+
+  it('refuses unencoded bytes in a path beside a guarded one', async () => {
+    const statusOf = async (target: string) =>
+      (await overHttp1({ host: 'staff.test', target })).response?.start;
+    for (const target of ['/admin\xa0', '/admin\x85']) expect(await statusOf(target)).to.equal('400');
+    expect(await statusOf(utf8('/caf%C3%A9?é'))).to.equal('200');
   });
 
   it('refuses a response whose end is in doubt', async () => {

@@ -26,8 +26,8 @@ interface Context {
 
 const ports = { http: 80, https: 443 } as const;
 const origin = '^(?:https?://[^/?#]++)?+';
-/** A URL whose path reads the same for every server: no escapes, dot segments, empty segments or parameters. */
-const plainUrl = String.raw`${origin}(?=/)(?:/[^/.%\\;?#][^/%\\;?#]*+)*+/?(?:\?[^#]*+)?$`;
+/** A URL whose path reads the same for every server: ASCII without escapes, dot segments, empty segments or parameters. */
+const plainUrl = String.raw`${origin}(?=/)(?:/[^/.%\\;?#\x80-\xff][^/%\\;?#\x80-\xff]*+)*+/?(?:\?[^#]*+)?$`;
 /** RFC 3986's reserved characters, and `%`. Like Traefik, routing does not decode them. */
 const reservedEscape = '%(2[13-9A-CF]|3[ABDF]|40|5[BD])';
 
@@ -192,6 +192,8 @@ function lookupRules(scheme: Scheme): string[] {
     `http-request set-var(req.key) var(req.exact),${pathKey}`,
     `http-request set-var(txn.route) var(req.site),hex,${lookUp(scheme, 'req.key')}`,
     `acl guarded ${site} -m str guarded`,
+    // Some servers trim bytes such as 0xA0 as white space, and would then serve the guarded path before them.
+    `${badRequest} if !plain guarded { path -m reg ${word(String.raw`[\x80-\xff]`)} }`,
     // Servers disagree on `%2F`, backslashes and `;`. Next to a password, both readings must lead to the same route.
     `http-request set-var(req.loose) ${word(`path,${loose}`)} if !plain guarded`,
     'acl ambiguous var(req.loose) -m found',

@@ -16,6 +16,8 @@ export const requestSyntaxRules = [
   'option accept-invalid-http-request',
   'acl http1 fc_http_major eq 1',
   `${badRequest} if http1 !{ req.hdrs -m reg ${validHeaders} } || http1 !{ req.ver 1.1 1.0 }`,
+  // HTTP/1.0 has no chunks, so a task may take them for the next request (RFC 9112, section 6.1).
+  `${badRequest} if { req.ver 1.0 } { req.fhdr(transfer-encoding) -m found }`,
 ];
 
 /** Frontend lines for URLs that are not plain. */
