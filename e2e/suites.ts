@@ -27,7 +27,7 @@ const checks = ['lint', 'script-types', 'dashboard-types', 'format', 'c-format']
 
 const quick = [
   [
-    ['system-libs'],
+    ['system-libs', 'unit-sessions'],
     [...checks, 'unit-others', 'system-apps'],
     ['system-network', 'unit-manager', 'simulation'],
   ],
@@ -36,7 +36,10 @@ const quick = [
 
 export const suites: Readonly<Record<string, Suite>> = {
   // `npm test` runs the leader's simulations with all their seeds.
-  verify: { stages: [[[...checks, 'unit-others'], ['unit-manager']]], environment: { SEEDS: '3' } },
+  verify: {
+    stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]],
+    environment: { SEEDS: '3' },
+  },
   quick: { stages: quick },
   slow: { stages: [[['stock-server'], ['e2e-rest']]] },
   release: {
@@ -53,7 +56,21 @@ export const suites: Readonly<Record<string, Suite>> = {
 export const mainFiles = ['first-use', 'managers', 'traffic'];
 
 /** Few changes affect them, so only `npm run test:release` runs them. */
-export const releaseFiles = ['clients', 'migrate', 'oci-validation', 'podman', 'readme'];
+export const releaseFiles = [
+  'api-versions',
+  'build-sources',
+  'clients',
+  'generic-resources',
+  'host-settings',
+  'journal',
+  'migrate',
+  'network-drivers',
+  'oci-validation',
+  'plugins',
+  'podman',
+  'readme',
+  'self-test',
+];
 
 /** Each boots an emulated machine and is a part of its own. */
 export const separateFiles = {

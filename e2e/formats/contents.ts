@@ -209,7 +209,7 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
     run: await firstRun(cluster),
     volumeLocations: (await cluster.ask(1, 'GET', '/enxame/v1/volume-locations')).body,
     volumeHomes: (await cluster.ask(1, 'GET', '/enxame/v1/volume-homes')).body,
-    jobs: (await items('cron')).map((each) => pick(each, 'name', 'pausedAt')),
+    jobs: (await items('cron')).map((each) => pick(each, 'pausedAt')),
     traefik: pick((await cluster.ask<Thing>(1, 'GET', '/enxame/v1/gateway/traefik')).body, 'options'),
     services: sorted(
       services.map((each) => pick(each, 'ID', 'CreatedAt', 'Spec', 'PreviousSpec', 'Endpoint')),

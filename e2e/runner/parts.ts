@@ -23,6 +23,8 @@ const checks = {
 };
 
 const managerSpecs = 'dist/apps/manager/**/*.spec.js';
+/** They mostly wait for real timers. */
+const sessionSpecs = 'dist/e2e/sessions/*.spec.js';
 const systemSpecs = 'dist/**/*.system.spec.js';
 /** They mostly wait for the kernel, in namespaces of their own. */
 const networkSpecs = 'dist/libs/network/**/*.system.spec.js';
@@ -66,7 +68,12 @@ export const parts: Readonly<Record<string, Part>> = {
     ]),
   ),
   'unit-manager': specs(managerSpecs, [systemSpecs], withoutProcesses),
-  'unit-others': specs('dist/**/*.spec.js', [managerSpecs, systemSpecs, raftSimulation], withoutProcesses),
+  'unit-others': specs(
+    'dist/**/*.spec.js',
+    [managerSpecs, sessionSpecs, systemSpecs, raftSimulation],
+    withoutProcesses,
+  ),
+  'unit-sessions': specs(sessionSpecs, [systemSpecs], withoutProcesses),
   'system-apps': specs(systemSpecs, ['dist/libs/**']),
   'system-libs': specs('dist/libs/**/*.system.spec.js', [networkSpecs]),
   'system-network': specs(networkSpecs, []),

@@ -533,8 +533,6 @@ const cases: {
 ];
 
 describe('null in what a node is asked for', function () {
-  this.timeout(20_000);
-
   const answerBy =
     (answer: (body: object) => unknown) =>
     async (body: object): Promise<string> => {

@@ -105,8 +105,6 @@ const bodies: Record<string, object> = {
 };
 
 describe('null in the body of a request', function () {
-  this.timeout(20_000);
-
   let api: TestApi;
   const cluster = smallCluster();
   before(async () => {
