@@ -10,6 +10,7 @@ import {
   untilScaled,
   virtualIpOf,
 } from '../harness/autoscaled.js';
+import { busyboxImage } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 
@@ -89,17 +90,30 @@ describe('autoscaling and start order', function () {
     const options = ['--network=inner', '--constraint=node.hostname==node-2'];
     await createDemo(cluster, 'api', labels, ...options);
     await createDemo(cluster, 'direct', labels, ...options, '--endpoint-mode=dnsrr');
-    await Promise.all(['api', 'direct'].map((name) => untilAsleep(cluster, name)));
+    // This one has no health check, and opens its port late.
+    const create =
+      'service create --detach --no-resolve-image --name=late --network=inner --stop-signal=KILL';
+    await cluster.docker([
+      ...create.split(' '),
+      '--constraint=node.hostname==node-1',
+      ...labels.map((label) => `--label=${label}`),
+      busyboxImage,
+      'sh',
+      '-c',
+      'echo hello > /srv/index.html; sleep 2; exec httpd -f -p 8080 -h /srv',
+    ]);
+    await Promise.all(['api', 'direct', 'late'].map((name) => untilAsleep(cluster, name)));
     expect(await cluster.tasks('api'), 'the history').to.have.length(1);
 
     await callFromContainer(cluster, 'direct');
+    expect(await callFromContainer(cluster, 'late')).to.be.within(2_000, 25_000);
     // One request that takes twice the idle time, without any lookup.
     const url = `http://${await virtualIpOf(cluster, 'api')}:8080/?delay=6000`;
     await cluster.docker(['exec', 'caller', 'wget', '-Y', 'off', '-q', '-O', '/dev/null', url]);
     const [slept, woken] = (await untilScaled(cluster, 'api', 0)).decisions;
     expect(woken?.reason).to.equal('a container is calling the service');
     expect(Date.parse(slept!.time) - Date.parse(woken!.time)).to.be.above(6_000);
-    await cluster.docker(['service', 'rm', 'api', 'direct']);
+    await cluster.docker(['service', 'rm', 'api', 'direct', 'late']);
     await cluster.docker(['rm', '--force', 'caller']);
   });
 

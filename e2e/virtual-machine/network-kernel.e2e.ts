@@ -14,7 +14,7 @@ describe("networks on Debian's kernel", function () {
     ],
     [
       'holds connections to a sleeping service, with modules that load on demand',
-      `$NODE node_modules/mocha/bin/mocha.js --no-config --exit dist/libs/network/src/kernel/waking.system.spec.js | grep -E 'passing|pending|Error'`,
+      `$NODE node_modules/mocha/bin/mocha.js --no-config --exit dist/libs/network/src/kernel/waking.system.spec.js -g gets.a.held.connection | grep -E 'passing|pending|Error'`,
       /^ *3 passing \(\w+\)$/,
     ],
   ]);

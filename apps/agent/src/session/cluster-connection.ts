@@ -19,7 +19,7 @@ import {
   type StatsRequestItem,
   type VolumeOwnerItem,
 } from '#libs/model';
-import { readServerSockets, type NodeNetwork } from '#libs/network';
+import { hasOpenPort, readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
@@ -140,6 +140,7 @@ export class ClusterConnection {
       volumes: this.#volumes,
       plugins: options.servicePlugins,
       serverSockets: readServerSockets,
+      hasOpenPort,
       cluster: options.cluster,
       networkSettled,
       balanceOf: (serviceId) => this.#set.tables.balance.get(serviceId),

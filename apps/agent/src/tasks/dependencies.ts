@@ -25,6 +25,7 @@ export interface TaskDependencies {
   >;
   /** Connections that a container serves, by its process. */
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
+  hasOpenPort(pid: number): Promise<boolean>;
   /** A secret or config that a task of this node refers to, as the leader told it. */
   payload: FindPayload;
   cluster: Pick<ClusterAccess, 'locateImage'>;

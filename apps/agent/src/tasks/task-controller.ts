@@ -23,6 +23,7 @@ import {
 import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
 import { containerIdOf } from '#libs/rpc';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
@@ -38,6 +39,7 @@ type StepOutcome = 'again' | 'wait';
 const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'starting']);
 /** A connection that carried data this lately is in use. */
 const connectionIdleMs = 1000;
+const openPortMsMax = 30_000;
 const retryMs = { first: 1000, max: 1000 };
 
 export { containerIdOf };
@@ -243,6 +245,7 @@ export class TaskController {
     if (container.phase === 'exited') return this.#ended(container);
     switch (container.health.status) {
       case 'none':
+        return this.#awaitOpenPort(container);
       case 'healthy':
         return this.#report('running', 'started');
       case 'starting':
@@ -250,6 +253,19 @@ export class TaskController {
       case 'unhealthy':
         return this.#endUnhealthy();
     }
+  }
+
+  /** The callers of a sleeping service are let through once its task is running, and a closed port would refuse them. */
+  async #awaitOpenPort({ pid, config, startedAtMs = 0 }: ContainerState): Promise<StepOutcome> {
+    const balance = this.#deps.balanceOf(this.#task.serviceId);
+    const holdsCallers = balance?.sleepsAfterMs !== undefined && balance.endpoints.length === 0;
+    const waitedMs = Math.abs(this.#deps.nowMs() - startedAtMs);
+    // An external runtime such as gVisor may keep its sockets outside the kernel.
+    const mayWait = holdsCallers && config.runtime === undefined && waitedMs < openPortMsMax;
+    if (!mayWait || pid === undefined || (await this.#deps.hasOpenPort(pid)))
+      return this.#report('running', 'started');
+    await sleep(Math.min(5 + waitedMs / 10, 200));
+    return 'again';
   }
 
   async #observe(): Promise<StepOutcome> {

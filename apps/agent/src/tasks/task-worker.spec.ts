@@ -126,6 +126,7 @@ describe('tasks of a node', () => {
         requireFreePorts: async () => undefined,
       },
       serverSockets: async () => [],
+      hasOpenPort: async () => false,
       cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,
       balanceOf: (id) => ({

@@ -93,6 +93,17 @@ describe('autoscaling in the API', () => {
     expect(await send({ Labels: {} })).to.contain('stays stopped, because its schedule was removed');
   });
 
+  it('warns that a published port does not wake a service', async () => {
+    await api.call('POST', '/networks/create', { Name: 'inner', Driver: 'overlay' });
+    const spec = specOf({ 'enxame.scale': '0..3' });
+    const { body } = await create({
+      ...spec,
+      TaskTemplate: { ...spec.TaskTemplate, Networks: [{ Target: 'inner' }] },
+      EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8080 }] },
+    });
+    expect((body as { Warnings?: string[] }).Warnings?.join()).to.contain('will not start it again');
+  });
+
   it('starts a service for a held request, and ignores malformed load reports', async () => {
     await create(specOf({ ...routed, 'enxame.scale': '0..3' }, 0));
     const { id } = api.store.view().serviceByName('web')!;

@@ -22,6 +22,8 @@ export function* scaleRouteRule({ view, spec }: RuleInput): Objections {
       spec,
       `scaling to zero needs a gateway route or an overlay network, so that a caller can start the service again. This service has neither. ${advice}, attach a network, or use a minimum of 1`,
     );
+  else if (canScaleToZero(spec) && spec.EndpointSpec?.Ports?.length)
+    yield `service ${spec.Name} will scale to zero even while its published ports are in use, and connections to them will not start it again. ${advice}, or use a minimum of 1`;
   if (requests !== undefined)
     yield serviceLabels.scale.requests.invalid(
       spec,

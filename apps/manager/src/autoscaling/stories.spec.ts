@@ -1,4 +1,4 @@
-import { wantedReplicas, type NodeId, type ServiceId, type ServiceSpec } from '#libs/model';
+import { wantedReplicas, type NetworkId, type NodeId, type ServiceId, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
@@ -25,6 +25,13 @@ class Stage {
     const world = this.#world;
     const startMs = world.nowMs;
     for (const node of ['n1', 'n2']) world.addNode(node);
+    world.commit([
+      {
+        op: 'put',
+        table: 'networks',
+        object: { id: 'inner' as NetworkId, spec: { Name: 'inner' }, blocks: {} },
+      },
+    ]);
     world.checkers.push((before, after) => {
       const change = {
         table: 'services',
@@ -63,6 +70,17 @@ class Stage {
       gateway: () => (load.isGatewaySilent = words[0] === 'silent'),
       silent: () => world.agents.disconnect(world.view, words[0] as NodeId),
       returns: () => world.reviveNode(words[0] as NodeId),
+      upgrade: () => {
+        const { id, description } = world.view.nodes.get(words[0]!)!;
+        world.commit([
+          {
+            op: 'patch',
+            table: 'nodes',
+            id,
+            fields: { description: { ...description, features: ['waking'] } },
+          },
+        ]);
+      },
       status: () => {
         const count = `${serving(world.view, web)}/${wantedReplicas(world.service(web))}`;
         this.#lines.push(`${count} ${load.autoscaler.verdictOf(web)?.reason}`);
@@ -74,7 +92,10 @@ class Stage {
 }
 
 /** `range=2..20 cpu=50` are the labels `enxame.scale` and `enxame.scale.cpu`. A task reserves 500 millicores and 100 bytes. */
-function specOf({ image, range, ...settings }: Record<string, string>, base?: ServiceSpec): ServiceSpec {
+function specOf(
+  { image, range, network, ...settings }: Record<string, string>,
+  base?: ServiceSpec,
+): ServiceSpec {
   const labels = Object.entries(settings).map(
     ([key, value]) => [`enxame.scale.${key.replace('url-', 'url.')}`, value] as const,
   );
@@ -84,6 +105,7 @@ function specOf({ image, range, ...settings }: Record<string, string>, base?: Se
     Labels: { ...base?.Labels, ...(range && { 'enxame.scale': range }), ...Object.fromEntries(labels) },
     TaskTemplate: {
       ContainerSpec: { Image: image ?? base?.TaskTemplate.ContainerSpec?.Image ?? 'demo:1' },
+      ...(network && { Networks: [{ Target: network }] }),
       Resources: { Reservations: { NanoCPUs: 5e8, MemoryBytes: 100 } },
     },
   };

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { readFirstPacket } from './first-packet.js';
+import { listsOpenPort } from './open-ports.js';
 import { Sleepers } from './sleepers.js';
 import { UseSampler } from './use-sampler.js';
 
@@ -24,6 +25,25 @@ describe('a held packet', () => {
     fc.assert(property, { seed: 1, numRuns: 1_000 });
     expect(resendable).to.be.above(100);
   });
+});
+
+describe('the open ports of a container', () => {
+  for (const [name, local, state, expected] of [
+    ['a TCP server', '00000000:1F90', '0A', true],
+    ['a TCP server on a high IPv6 port', `${'0'.repeat(32)}:C383`, '0A', true],
+    ['a UDP server', '00000000:1FBD', '07', true],
+    ['the resolver on 127.0.0.11', '0B00007F:0035', '0A', false],
+    ['a server on ::1', `${'0'.repeat(24)}01000000:1F90`, '0A', false],
+    ['a server on ::ffff:127.0.0.1', `${'0'.repeat(16)}FFFF00000100007F:1F90`, '0A', false],
+    ['a TCP client', '0501000A:9C40', '01', false],
+    ['a UDP client', '00000000:9C40', '07', false],
+  ] as const) {
+    it(`${expected ? 'include' : 'leave out'} ${name}`, () => {
+      expect(
+        listsOpenPort(`  sl  local_address rem_address   st\n   0: ${local} 00000000:0000 ${state} 0:0\n`),
+      ).to.equal(expected);
+    });
+  }
 });
 
 describe('a service that may sleep', () => {

@@ -83,9 +83,9 @@ export class Autoscaler {
     const open = openRequestsOf(reports);
     const trafficGap = trafficGapOf(view, gateways.silentGateways());
     const noGateway = reports.length === 0 ? 'no gateway is reporting' : undefined;
-    const allReportCalls = [...view.nodes.all()].every(
-      ({ status, description }) => status.state === 'down' || description.features?.includes('waking'),
-    );
+    const olderNode = [...view.nodes.all()].find(
+      ({ status, description }) => status.state !== 'down' && !description.features?.includes('waking'),
+    )?.description.hostname;
     const changes: Change[] = [];
     for (const [id, scaled] of this.#scaled) {
       const service = view.services.get(id)!;
@@ -95,8 +95,6 @@ export class Autoscaler {
         .tasksOfService(id)
         .filter((task) => isWanted(task) && task.status.state === 'running');
       const { isCallable, warmUpMs } = scaled.settings;
-      // A node of an earlier version neither reports its containers' calls nor wakes a service for them.
-      if (isCallable && !allReportCalls) scaled.scaler.noteActivity(nowMs);
       const verdict = scaled.scaler.decide({
         nowMs,
         settings: scaled.settings,
@@ -104,6 +102,7 @@ export class Autoscaler {
         loads: running.map((task) => this.#loadOf(task, warmUpMs, nowMs)),
         scaledAtMs: last?.atMs ?? 0,
         isRollingOut: isRolloutActive(service),
+        olderNode: isCallable ? olderNode : undefined,
         openRequests: open.get(id) ?? 0,
         // A cluster without routes runs no gateway.
         trafficGap: trafficGap ?? (isCallable ? undefined : noGateway),

@@ -1,0 +1,26 @@
+/** Tells whether a container's program has opened a port that other containers can reach. */
+import { readFile } from 'node:fs/promises';
+
+/** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
+const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
+const states = { listening: '0A', unconnected: '07' };
+/** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
+const clientPortMin = 32_768;
+
+export async function hasOpenPort(pid: number): Promise<boolean> {
+  for (const table of ['tcp', 'tcp6', 'udp', 'udp6']) {
+    // The kernel may have no IPv6, and the process may have exited.
+    if (listsOpenPort(await readFile(`/proc/${pid}/net/${table}`, 'latin1').catch(() => ''))) return true;
+  }
+  return false;
+}
+
+/** `table` is the text of /proc/net/tcp or of one of its siblings. */
+export function listsOpenPort(table: string): boolean {
+  return [...table.matchAll(/^ *\d+: (\w+):(\w+) \S+ (\w+)/gm)].some(
+    ([, address = '', port = '', state]) =>
+      !loopback.test(address) &&
+      (state === states.listening ||
+        (state === states.unconnected && Number.parseInt(port, 16) < clientPortMin)),
+  );
+}
