@@ -9,28 +9,34 @@ import {
 } from '#libs/compose';
 
 /** The local volumes that services have used. */
-async function readVolumes(api: ApiClient): Promise<LiveVolume[]> {
+async function readVolumes(
+  api: ApiClient,
+): Promise<{ volumes: LiveVolume[]; withAnonymousVolumes?: string[] }> {
   const current = await unless(404, api.call('listVolumeHomes'));
-  if (current !== undefined)
-    return current.homes.flatMap(({ volume, node, hasData, copies }) =>
+  if (current !== undefined) {
+    const volumes = current.homes.flatMap(({ volume, node, hasData, copies }) =>
       hasData && node
         ? { name: volume, nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node] }
         : [],
     );
+    return { volumes, withAnonymousVolumes: current.withAnonymousVolumes };
+  }
   // Enxame 0.4.0 has only this list, and hides it from tokens that are limited to stacks.
   const { locations = [] } = (await unless(403, api.call('listVolumeLocations'))) ?? {};
   const nodes = new Map<string, Set<string>>();
   for (const { volume, node } of locations) nodes.set(volume, new Set(nodes.get(volume)).add(node));
-  return [...nodes].map(([name, names]) => ({ name, nodes: [...names] }));
+  return { volumes: [...nodes].map(([name, names]) => ({ name, nodes: [...names] })) };
 }
 
 /** Where the data of the plan is. Tokens that are limited to stacks may not be allowed to list nodes. */
-export async function readDataPlaces(api: ApiClient): Promise<Pick<ClusterState, 'volumes' | 'hostnames'>> {
-  const [volumes, nodes] = await Promise.all([
+export async function readDataPlaces(
+  api: ApiClient,
+): Promise<Pick<ClusterState, 'volumes' | 'withAnonymousVolumes' | 'hostnames'>> {
+  const [data, nodes] = await Promise.all([
     readVolumes(api),
     unless(403, api.json<{ ID: string; Description: { Hostname: string } }[]>('GET', '/nodes')),
   ]);
-  return { volumes, hostnames: new Map(nodes?.map(({ ID, Description }) => [ID, Description.Hostname])) };
+  return { ...data, hostnames: new Map(nodes?.map(({ ID, Description }) => [ID, Description.Hostname])) };
 }
 
 export async function readExistingData(api: ApiClient, stack: string): Promise<ExistingData> {
@@ -38,7 +44,7 @@ export async function readExistingData(api: ApiClient, stack: string): Promise<E
   const services = await api.json<LiveService[]>('GET', '/services', { query: { filters } });
   return {
     services: services.map(({ Spec }) => Spec),
-    volumes: (await readVolumes(api)).map(({ name }) => name),
+    volumes: (await readVolumes(api)).volumes.map(({ name }) => name),
   };
 }
 

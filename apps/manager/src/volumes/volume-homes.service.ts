@@ -6,8 +6,10 @@ import {
   locationsOfVolume,
   needsSeveralNodes,
   referenceTo,
+  replicaNodes,
   resolveNode,
   servicesMounting,
+  usesAnonymousVolumes,
   volumeHomes,
   volumeLocations,
   type NodeReference,
@@ -63,6 +65,16 @@ export class VolumeHomesService {
       ];
     });
     return (await Promise.all(homes)).flat();
+  }
+
+  withAnonymousVolumes(access: Access): string[] {
+    const view = this.store.view();
+    const ids = new Set(Array.from(replicaNodes.rows(view).all(), ({ serviceId }) => serviceId));
+    return [...ids]
+      .filter((id) => usesAnonymousVolumes(view, id))
+      .map((id) => view.services.get(id)?.spec)
+      .flatMap((spec) => (spec && inScope(access, spec) ? spec.Name : []))
+      .sort();
   }
 
   async #measure(view: ClusterView, volume: string, copy: NodeReference): Promise<VolumeCopyDto> {

@@ -158,6 +158,20 @@ describe('the home of data', () => {
     expect(places('web')).to.equal('n2 n2 n2');
   });
 
+  it("is not a job's copy of a split volume, and a new service is warned of the other copies", () => {
+    setManagerFeatures(volumesFeature);
+    apply('backup', ['media'], { on: 'n1', image: 'demo:done', more: { Mode: { ReplicatedJob: {} } } });
+    apply('db', ['media'], { on: 'n2' });
+    deploy('web', ['media'], { on: 'n3' });
+    setManagerFeatures(volumesFeature, homesFeature);
+    const spec = { ...world.view.serviceByName('web')!.spec, Name: 'next' };
+    expect([...volumeRule({ view: world.view, spec })].join()).to.contain(
+      'is split: next gets the copy on n2',
+    );
+    deploy('next', ['media']);
+    expect(places('db', 'next', 'web')).to.equal('n2 n2 n3');
+  });
+
   it('outlives its service and a label that a stack loses, but not the removal of the label otherwise', () => {
     deploy('db', ['data'], { labels: { ...stack, ...pinned } });
     deploy('db', ['data'], { labels: stack });
@@ -283,6 +297,19 @@ describe('the home of data', () => {
       'ready',
       'running',
     ]);
+  });
+
+  it('in anonymous volumes causes a warning for a canary, unless the user has chosen start-first', () => {
+    const warnings = (more: Partial<ServiceSpec> = {}): string => {
+      const before = world.view.serviceByName('db')!;
+      const spec = { ...before.spec, Labels: { 'enxame.rollout': 'canary' }, ...more };
+      return [...volumeRule({ view: world.view, spec, before })].join();
+    };
+    deploy('db', []);
+    expect(warnings()).to.equal('');
+    report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
+    expect(warnings()).to.contain('write to the same anonymous volumes');
+    expect(warnings({ UpdateConfig: { Order: 'start-first' } })).to.equal('');
   });
 
   it('in anonymous volumes attracts the next task, but does not hold it', () => {

@@ -60,7 +60,10 @@ export class VolumesController {
     response: VolumeHomeListDto,
   })
   async listVolumeHomes(@Caller() access: Access): Promise<VolumeHomeListDto> {
-    return { homes: await this.homes.list(access) };
+    return {
+      homes: await this.homes.list(access),
+      withAnonymousVolumes: this.homes.withAnonymousVolumes(access),
+    };
   }
 
   @Put('volume-homes/:name')

@@ -84,6 +84,10 @@ export class VolumeHomeDto {
 
 export class VolumeHomeListDto {
   @Field([VolumeHomeDto]) homes!: VolumeHomeDto[];
+  @Field(['string'], {
+    description: "The services whose replicas have anonymous volumes, including an image's VOLUME",
+  })
+  withAnonymousVolumes!: string[];
 }
 
 export class HomeRequestDto {

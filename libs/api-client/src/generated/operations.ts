@@ -912,6 +912,8 @@ export interface VolumeHome {
 
 export interface VolumeHomeList {
   homes: Array<VolumeHome>;
+  /** The services whose replicas have anonymous volumes, including an image's VOLUME */
+  withAnonymousVolumes: Array<string>;
 }
 
 export interface VolumeList {

@@ -54,6 +54,10 @@ export class BindVolumes {
     for (const bind of this.#members) this.places.set(bind, this.#placeOf(bind));
   }
 
+  exists(volume: string): boolean {
+    return this.#existing.has(volume);
+  }
+
   /** The volumes that a deployed service has now. A new service may be a departed one under another name. */
   mountedBy(service: string, target?: string): string[] {
     const specs = [this.#services.get(service) ?? this.#departed].flat();

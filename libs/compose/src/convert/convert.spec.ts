@@ -285,6 +285,13 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     }
   });
 
+  it('warns that a hook does not see anonymous volumes', () => {
+    const { warnings } = stackOf(withWeb('volumes: [/data]\npre_start: [{command: migrate}]'));
+    expect(warnings.map(({ message }) => message).join()).to.contain(
+      "does not share the service's anonymous volumes",
+    );
+  });
+
   it('tells the cluster which volumes a later service mounts together', () => {
     const { services } = stackOf(
       withWeb(

@@ -4,7 +4,7 @@ import { environmentOf } from './container.js';
 import { compact, type Field } from './field.js';
 import { imageOf } from './image.js';
 import type { Resources } from './resources.js';
-import { pinLabelOf } from './service-data.js';
+import { mountedDataOf, pinLabelOf } from './service-data.js';
 import { imageLabel, type StackService } from './stack.js';
 
 export const hookKeyPrefix = (key: string): string => `${key}-pre-start`;
@@ -42,6 +42,10 @@ function jobOf(
   const image = hook.get('image');
   if (hook.get('per_replica').flag())
     hook.get('per_replica').ignore('the hook runs once for the service, not once per replica');
+  if (mountedDataOf(owner).some(({ kind }) => kind === 'anonymous'))
+    hook.warn(
+      "the hook does not share the service's anonymous volumes, and gets new ones. Name the volumes that it needs",
+    );
   const ContainerSpec = compact({
     ...container,
     Image: image.isSet ? imageOf(image) : container.Image,

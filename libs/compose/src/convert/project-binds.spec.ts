@@ -96,6 +96,23 @@ describe('--binds-as-volumes', () => {
     expect(warningsOf(stack).join()).to.include('does not show ./data/uploads').and.include('They stay one');
   });
 
+  it('does not cover files in a volume of 0.4.0 with another volume of the same service', () => {
+    const before = convert({ app: './data:/a, ./data-up:/u' });
+    const stack = convert({ app: './data:/a, ./data/up:/u' }, { after: [before] });
+    expect(mountsOf(stack)).to.deep.equal(['shop_data:/a shop_data-up:/u']);
+    const second = convert({ app: './data:/a, ./data/up:/u', next: './data:/n' }, { after: [before] });
+    expect(warningsOf(second).join()).to.include('/n/up shows the separate volume shop_data-up');
+  });
+
+  it("does not replace a large site's code with an empty volume", () => {
+    const files = Object.fromEntries(Array.from({ length: 101 }, (_, index) => [`web/${index}.png`, 'x']));
+    const mounts = { php: './web:/web', nginx: './web:/web:ro' };
+    expect(mountsOf(convert(mounts, { files }))).to.deep.equal(['shop_web:/web', 'shop_web:/web:ro']);
+    expect(() => convert(mounts, { files: { ...files, 'web/index.php': 'x' } })).to.throw(
+      'Copy it into an image',
+    );
+  });
+
   it('copies what the program edits into the volume, and goes on sending settings and scripts', () => {
     const files = {
       'config/app.yaml': 'x',

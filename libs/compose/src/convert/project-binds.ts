@@ -1,6 +1,6 @@
 /** Bind mounts of the project's own files. Those paths do not exist on the nodes, so they become sent files or volumes. */
 import { firstFilesDirectory, volumePathsLabel, type Mount } from '#libs/model';
-import { posix } from 'node:path';
+import { join, posix } from 'node:path';
 import { projectBindsOf, type ProjectBind } from './bind-usage.js';
 import { BindVolumes, type ExistingData, type VolumePlace } from './bind-volumes.js';
 import { compact, type Field } from './field.js';
@@ -51,6 +51,7 @@ export class ProjectBinds {
       .flat()
       .flatMap(({ volume }) => this.#firstFiles(volume));
     if (place === undefined) return { mounts, files: [...this.#send(bind), ...firstFiles] };
+    this.#refuseEmptySite(bind, place);
     this.#explain(bind, place);
     const mountPoints = inner
       .filter(({ isFile }) => !isFile)
@@ -87,8 +88,17 @@ export class ProjectBinds {
       ([{ path }, { volume }]) => isWithin(path, bind.path) && volume !== own?.volume,
     );
     return others.flatMap(([{ path, isFile }, place]) => {
-      const wouldHideData =
-        own && !bind.isReadOnly && mounted.includes(own.volume) && !mounted.includes(place.volume);
+      const target = posix.join(bind.target, pathFrom(bind.path, path));
+      const mayHideData =
+        own &&
+        !bind.isReadOnly &&
+        this.#volumes?.exists(own.volume) &&
+        !this.#volumes.mountedBy(bind.service, target).includes(place.volume);
+      const wouldHideData = mayHideData && mounted.includes(own.volume);
+      if (mayHideData && !wouldHideData)
+        bind.field.warn(
+          `${target} shows the separate volume ${place.volume}, which hides any files that ${own.volume} has there`,
+        );
       if (!wouldHideData && !(own && isFile && bind.isReadOnly))
         return { path: pathFrom(bind.path, path), isFile, place };
       bind.field.warn(
@@ -107,6 +117,16 @@ export class ProjectBinds {
         return sendFile({ ...file, target }, bind, this.#resources);
       });
     });
+  }
+
+  /** A large directory usually holds data. One with an index page is a site's code, and its web server would get an empty volume. */
+  #refuseEmptySite({ field, path, files, isReadOnly }: ProjectBind, { volume }: VolumePlace): void {
+    if (!isReadOnly || files !== undefined || this.#volumes?.exists(volume)) return;
+    const { sources } = this.#resources.project;
+    if (['index.php', 'index.html'].some((name) => sources.stat(join(path, name), field.at)))
+      field.fail(
+        `${this.#shown(path)} has more than ${directoryLimits}, so it cannot be sent to the nodes. Copy it into an image, or use a named volume if it may start empty`,
+      );
   }
 
   #explain({ field, path, isReadOnly }: ProjectBind, { volume, subpath }: VolumePlace): void {

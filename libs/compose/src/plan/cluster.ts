@@ -59,8 +59,10 @@ export interface ClusterState {
   /** The stack's own, and others that it names. */
   networks: readonly LiveNetwork[];
   payloads: readonly LivePayload[];
-  /** These two only add detail to the plan's data. */
+  /** These three are read only for the plan that the user sees. */
   volumes?: readonly LiveVolume[];
+  /** Names of services. Only the cluster knows of an image's `VOLUME`. */
+  withAnonymousVolumes?: readonly string[];
   hostnames?: ReadonlyMap<string, string>;
 }
 

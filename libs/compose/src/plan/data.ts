@@ -6,6 +6,7 @@ import {
   serviceLabels,
   type ServiceSpec,
 } from '#libs/model';
+import { ComposeError } from '../contract.js';
 import { byText } from '../convert/field.js';
 import { isPerNode, mountedDataOf, replicasMaxOf, type ServiceData } from '../convert/service-data.js';
 import type { StackService } from '../convert/stack.js';
@@ -38,12 +39,18 @@ export function planData(
 ): DataPlan[] {
   const before = usersByData(
     [...services.flatMap(({ live }) => live ?? []), ...departed].map(({ Spec }) => Spec),
+    cluster,
   );
-  const after = usersByData(services.map(({ spec }) => spec));
+  const after = usersByData(
+    services.map(({ spec }) => spec),
+    cluster,
+  );
   const known = new Map(cluster.volumes?.map(({ name, nodes }) => [name, nodes]));
-  // Anonymous volumes belong to a service's id, and each run of a job gets new ones.
+  // Anonymous volumes belong to a service's id, and each run of a job or a scheduled service gets new ones.
   const afresh = new Set(
-    services.flatMap(({ action, spec }) => (action === 'recreate' || isJob(spec) ? spec : [])),
+    services.flatMap(({ action, spec }) =>
+      action === 'recreate' || isJob(spec) || serviceLabels.cron.schedule.isSetOn(spec) ? spec : [],
+    ),
   );
   return [...new Map([...before, ...after])]
     .flatMap(([name, { kind, users }]): DataPlan[] => {
@@ -82,12 +89,21 @@ function hasFirstFiles({ TaskTemplate }: ServiceSpec, volume: string): boolean {
   );
 }
 
+/** The cluster does not know the paths of an image's volumes, so one line stands for all of them. */
+function imageVolumesOf(spec: ServiceSpec, { services, withAnonymousVolumes }: ClusterState): ServiceData[] {
+  const live =
+    withAnonymousVolumes?.includes(spec.Name) && services.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;
+  if (!live || mountedDataOf(live).some(({ kind }) => kind === 'anonymous')) return [];
+  return [{ kind: 'anonymous', name: `${spec.Name}:VOLUME`, isWritable: true }];
+}
+
 function usersByData(
   specs: readonly ServiceSpec[],
+  cluster: ClusterState,
 ): Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }> {
   const found = new Map<string, { kind: ServiceData['kind']; users: ServiceSpec[] }>();
   for (const spec of specs) {
-    for (const { kind, name, isWritable } of mountedDataOf(spec)) {
+    for (const { kind, name, isWritable } of [...mountedDataOf(spec), ...imageVolumesOf(spec, cluster)]) {
       if (kind === 'host-path' && !isWritable) continue;
       found.set(name, { kind, users: [...new Set(found.get(name)?.users).add(spec)] });
     }
@@ -109,6 +125,16 @@ export function findTakeover(
     if (next !== undefined) return { data: name, by: next.service };
   }
   return undefined;
+}
+
+/** A service that takes over a split volume would get the home's copy, which may not be the one that its predecessor wrote. */
+export function refuseSplitTakeover({ data: name, by }: Takeover, { volumes }: ClusterState): void {
+  const nodes = volumes?.find((volume) => volume.name === name)?.nodes ?? [];
+  if (nodes.length < 2 || isPerNode(by.spec)) return;
+  throw new ComposeError(
+    by.at,
+    `service ${by.key} takes over volume ${name}, which has different files on ${nodes.join(' and ')}. Nothing was changed. Choose one copy first: "enxame status" shows how`,
+  );
 }
 
 /** A service that takes data over from another one of the project is deployed after it, unless that one depends on it. */

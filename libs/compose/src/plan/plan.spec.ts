@@ -221,6 +221,24 @@ describe('planning a stack', () => {
     ]);
   });
 
+  it('refuses to rename a service whose volume is split', () => {
+    const project = (name: string): Stack =>
+      stackOf(`services: {${name}: {image: a, volumes: [data:/a]}}\nvolumes: {data: }`);
+    const cluster = { ...deployed(project('db')), volumes: [{ name: 'shop_data', nodes: ['n1', 'n2'] }] };
+    expect(summary(project('db'), cluster)).to.deep.equal(['unchanged']);
+    expect(() => summary(project('pg'), cluster)).to.throw('different files on n1 and n2');
+  });
+
+  it("shows that a rename loses an image's volumes, and that a scheduled service keeps no anonymous ones", () => {
+    const project = (name: string): Stack =>
+      stackOf(withWeb('volumes: [/a]\nlabels: {enxame.cron: "@daily"}', `  ${name}: {image: a}`));
+    const cluster = { ...deployed(project('db')), withAnonymousVolumes: ['shop_db'] };
+    const dataOf = (next: Stack): string[] =>
+      planStack(next, cluster, imagesOf(next)).data.map(({ name, state }) => `${name} ${state}`);
+    expect(dataOf(project('db'))).to.deep.equal(['shop_db:VOLUME kept', 'shop_web:/a new']);
+    expect(dataOf(project('pg'))).to.contain('shop_db:VOLUME unmounted');
+  });
+
   it('names the line of a missing external network, and of a network that cannot change', () => {
     const external = stackOf(withWeb('networks: [proxy]', 'networks: {proxy: {external: true}}'));
     expect(() => summary(external, empty)).to.throw(

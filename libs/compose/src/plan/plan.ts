@@ -9,7 +9,14 @@ import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../
 import type { StackPayload } from '../convert/stack.js';
 import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
-import { findTakeover, planData, withHandovers, type DataPlan, type Takeover } from './data.js';
+import {
+  findTakeover,
+  planData,
+  refuseSplitTakeover,
+  withHandovers,
+  type DataPlan,
+  type Takeover,
+} from './data.js';
 import { differences, type Names } from './differences.js';
 import { chooseImage, type ImageChoice, type Images } from './images.js';
 import type { ServicePlan } from './service-plan.js';
@@ -72,6 +79,7 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
   });
   const leftovers = leftoversOf(stack, planned, cluster);
+  for (const { takeover } of leftovers) if (takeover) refuseSplitTakeover(takeover, cluster);
   const departed = cluster.services.filter(({ ID }) => leftovers.some(({ id }) => id === ID));
   return {
     services: withHandovers(planned),

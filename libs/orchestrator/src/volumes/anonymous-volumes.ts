@@ -15,6 +15,16 @@ export function carriesAnonymousVolumes(view: ClusterView, task: Readonly<Task>)
   return task.run === undefined && (spec === undefined || !isJob(spec));
 }
 
+/** The rows stay after an update that drops the volumes, because a rollback needs them. So running tasks decide, if there are any. */
+export function usesAnonymousVolumes(view: ClusterView, serviceId: ServiceId): boolean {
+  if (replicaNodes.rows(view).startingWith(`${serviceId}/`).length === 0) return false;
+  const containers = view
+    .tasksOfService(serviceId)
+    .filter(isLive)
+    .flatMap(({ status }) => status.container ?? []);
+  return containers.length === 0 || containers.some(({ hasAnonymousVolumes }) => hasAnonymousVolumes);
+}
+
 export function planReplicaNodes(view: ClusterView, services: Iterable<ServiceId>): Change[] {
   const rows = replicaNodes.rows(view);
   const changes: Change[] = [];

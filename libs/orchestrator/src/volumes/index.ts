@@ -2,7 +2,7 @@ export { planVolumeLocations } from './record-locations.js';
 export * from './tables.js';
 export * from './task-volumes.js';
 export { volumeRule } from './volume-rule.js';
-export { carriesAnonymousVolumes, planReplicaNodes } from './anonymous-volumes.js';
+export { carriesAnonymousVolumes, planReplicaNodes, usesAnonymousVolumes } from './anonymous-volumes.js';
 export { dataPlacementOf, DataPlanner } from './data-planner.js';
 export { hostPathClaimsOf, planHostPaths } from './host-paths.js';
 export { isPerNode, needsSeveralNodes } from './pins.js';

@@ -15,6 +15,11 @@ export function holdsExclusiveVolumes(spec: Readonly<ServiceSpec>, task: Readonl
   return task.status.container?.hasAnonymousVolumes === true && settingsOf(spec).volumes.isExclusive;
 }
 
+/** True if the user has chosen that a task runs beside its successor. */
+export function allowsOverlap(spec: Readonly<ServiceSpec>): boolean {
+  return spec.UpdateConfig?.Order === 'start-first' && !settingsOf(spec).volumes.isExclusive;
+}
+
 function isGlobalSpec({ Mode: mode }: Readonly<ServiceSpec>): boolean {
   return (mode?.Global ?? mode?.GlobalJob) !== undefined;
 }

@@ -2,7 +2,16 @@
  * Keeps the homes of pinned volumes in line with services and tasks: pins and unpins volumes, adopts those that were in use before they
  * were pinned, and notes when a home has data. `DataPlanner` chooses the home of a new volume.
  */
-import type { Change, ClusterView, Draft, Service, ServiceId, Task } from '#libs/model';
+import {
+  isJob,
+  serviceLabels,
+  type Change,
+  type ClusterView,
+  type Draft,
+  type Service,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
 import { dataMountsOf, fixedVolumesOf, mayHaveData } from '../task-data.js';
 import { isAssigned, isLive, isLost } from '../task-predicates.js';
 import { hasUnpinned, isPerNode, pinsVolumes } from './pins.js';
@@ -102,7 +111,9 @@ function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): No
   const locations = locationsOfVolume(view, volume);
   const writers = locations.filter(({ service }) => {
     const spec = view.serviceByName(service)?.spec;
-    return spec !== undefined && !isPerNode(spec) && fixedVolumesOf(spec.TaskTemplate).get(volume);
+    // A backup or a migration may have run on an empty copy.
+    if (spec === undefined || isJob(spec) || serviceLabels.cron.schedule.isSetOn(spec)) return false;
+    return !isPerNode(spec) && fixedVolumesOf(spec.TaskTemplate).get(volume);
   });
   const chosen =
     writers.find(({ service }) => pinnedBy.includes(service)) ??

@@ -1,11 +1,27 @@
-/** Warns of what a new spec does to pinned volumes. All of it can be intended, so nothing is refused. */
-import { isJob, secondWriterWarning, serviceLabels, type Objections, type RuleInput } from '#libs/model';
+/** Warns of what a new spec does to pinned and anonymous volumes. All of it can be intended, so nothing is refused. */
+import {
+  isJob,
+  secondWriterWarning,
+  serviceLabels,
+  settingsOf,
+  type Objections,
+  type RuleInput,
+} from '#libs/model';
 import { fixedVolumesOf } from '../task-data.js';
-import { hasPinLabel, isPerNode, keepsEarlierPins, needsSeveralNodes, pinsVolumes } from './pins.js';
-import { homeOf } from './tables.js';
+import { usesAnonymousVolumes } from './anonymous-volumes.js';
+import {
+  allowsOverlap,
+  hasPinLabel,
+  isPerNode,
+  keepsEarlierPins,
+  needsSeveralNodes,
+  pinsVolumes,
+} from './pins.js';
+import { homeOf, isSameNode, locationsOfVolume } from './tables.js';
 import { servicesMounting } from './volume-users.js';
 
 export function* volumeRule({ view, spec, before }: RuleInput): Objections {
+  yield* trialWarning({ view, spec, before });
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
   for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
@@ -22,9 +38,30 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
     const writer = others.find((other) => !isJob(other) && fixedVolumesOf(other.TaskTemplate).get(volume));
     if (isWritable && !wasWritable && writer !== undefined)
       yield secondWriterWarning({ volume, first: writer.Name, second: spec.Name });
+    if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);
     if (!isPerNode(spec) && needsSeveralNodes(spec))
       yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
     if (isPerNode(spec) && pinner !== undefined && (!isPerNode(stored) || wasWritable === undefined))
       yield `service ${pinner.Name} pins volume ${volume} to one node. With ${perNode}, the tasks of ${spec.Name} on other nodes will not see its files`;
   }
+}
+
+/** For a service that begins to mount the volume. The records of removed services count too: their copy may be the one with the data. */
+function* splitWarning({ view, spec }: RuleInput, volume: string): Objections {
+  const home = homeOf(view, volume)?.node;
+  const locations = locationsOfVolume(view, volume);
+  if (home === undefined || locations.some(({ service }) => service === spec.Name)) return;
+  const other = locations.find(
+    ({ node, service }) => !isSameNode(view, node, home) && !isPerNode(view.serviceByName(service)?.spec),
+  );
+  if (other !== undefined)
+    yield `volume ${volume} is split: ${spec.Name} gets the copy on ${home.hostname}, without the files of ${other.service} on ${other.node.hostname}. To choose one copy for all services: enxame volume use ${volume} --on NODE`;
+}
+
+/** Many images declare a `VOLUME` for temporary files, so a trial is not refused as it is with a named volume. */
+function* trialWarning({ view, spec, before }: RuleInput): Objections {
+  const { strategy } = settingsOf(spec).rollout;
+  if (strategy === undefined || before === undefined || allowsOverlap(spec)) return;
+  if (usesAnonymousVolumes(view, before.id))
+    yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or set --update-order start-first if that is safe`;
 }
