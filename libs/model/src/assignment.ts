@@ -92,8 +92,6 @@ export interface NetworkItem extends TwinSubnets {
   mtu?: number;
   /** Its packets are encrypted between the nodes. */
   encrypted?: true;
-  /** The network that the services of all stacks share. */
-  ingress?: true;
 }
 
 /** A container outside services on a network of the cluster. */

@@ -167,7 +167,6 @@ export function networkItem(view: ClusterView, id: string): NetworkItem | undefi
     labels: network.spec.Labels ?? {},
     blocks: network.blocks,
     ...mtuOf(network.spec),
-    ...(network.spec.Ingress ? { ingress: true } : {}),
     ...(isWhollyEncrypted(view.cluster, network.spec) ? { encrypted: true } : {}),
   };
 }

@@ -140,25 +140,6 @@ function summary(packet: DecodedPacket): unknown {
   ];
 }
 
-describe('hostnames on the ingress network', () => {
-  it("stand in neither for a domain name nor for a task on the asker's own network", () => {
-    const [other, own] = [balance('other', back, ['10.1.0.9']), balance('own', front, ['10.0.0.9'])];
-    other.endpoints[0]!.hostnames = ['api.example.com', 'db', 'other-1'];
-    own.endpoints[0]!.hostnames = ['mail.example.com', 'db'];
-    const networks = program.networks.map((each) =>
-      each.id === back ? { ...each, ingress: true as const } : each,
-    );
-    const zone = new Zone({ ...program, networks, balance: [other, own] });
-    const names = ['api.example.com', 'mail.example.com', 'db', 'other-1'];
-    expect(names.map((name) => zone.lookup(name, [back, front]))).to.deep.equal([
-      undefined,
-      ['10.0.0.9'],
-      ['10.0.0.9'],
-      ['10.1.0.9'],
-    ]);
-  });
-});
-
 describe('DNS server', () => {
   let scope: string[] = [front];
   let server: DnsServer;

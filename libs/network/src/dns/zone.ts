@@ -25,11 +25,6 @@ export class Zone {
   readonly #names: Names = new Map();
   /** Hostnames of tasks. A service of the same name goes first: `db` is often the hostname of the service `db`. */
   readonly #hostnames: Names = new Map();
-  /**
-   * Hostnames on the ingress network, which all stacks share. They come last and are never domain names, so that one stack's task cannot
-   * stand in for another's, or for `api.example.com`.
-   */
-  readonly #sharedHostnames: Names = new Map();
   /** By network: its name, and its place among those of a container. */
   readonly #places = new Map<string, { name: string; place: string }>();
   readonly #pointers = new Map<string, { name: string; networkId: string }[]>();
@@ -47,7 +42,7 @@ export class Zone {
     if (!program) return;
     for (const network of program.networks) {
       this.#names.set(network.id, new Map());
-      (network.ingress ? this.#sharedHostnames : this.#hostnames).set(network.id, new Map());
+      this.#hostnames.set(network.id, new Map());
       this.#place(network, 'cluster');
       for (const { subnet } of partsOf(network))
         this.#subnets.push({ id: network.id, prefix: parsePrefix(subnet) });
@@ -137,7 +132,6 @@ export class Zone {
         this.#add(networkId, name, both);
         for (const hostname of endpoint.hostnames ?? []) {
           this.#add(networkId, hostname, both, this.#hostnames);
-          if (!hostname.includes('.')) this.#add(networkId, hostname, both, this.#sharedHostnames);
         }
         this.#point(networkId, address, name);
       }
@@ -228,7 +222,7 @@ export class Zone {
   }
 
   #find(key: string, networkIds: readonly string[]): Entry | undefined {
-    const found = [this.#names, this.#hostnames, this.#sharedHostnames].flatMap((names) =>
+    const found = [this.#names, this.#hostnames].flatMap((names) =>
       networkIds.flatMap((id) => names.get(id)?.get(key) ?? []),
     );
     return found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];

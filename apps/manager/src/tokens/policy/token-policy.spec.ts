@@ -1,5 +1,11 @@
 /** What operators, deployers and tokens of one stack may read and write, through the real controllers. */
-import { clusterHealth, plainVolumeLabel, supportedFeatures, type ServiceSpec } from '#libs/model';
+import {
+  clusterHealth,
+  plainVolumeLabel,
+  serviceLabels,
+  supportedFeatures,
+  type ServiceSpec,
+} from '#libs/model';
 import { expect } from 'chai';
 import { stackLabel } from '../../api/routing/index.js';
 import { TokenApi, type Reply } from '../testing/token-api.js';
@@ -99,6 +105,41 @@ describe('what a token may write', function () {
     for (const token of [deployer, await api.token('operator')])
       expectRefusal(await update(token, spec(), '&rollback=previous'), 'a bind mount');
     expect((await update(await api.token('admin'), spec(), '&rollback=previous')).status).to.equal(200);
+  });
+
+  it("refuses a stack's token a new domain name as a hostname on the ingress network", async () => {
+    const Hostname = 'api.example.com';
+    for (const name of [Hostname, '{{index .Service.Labels "a"}}', '{{printf "a%ccom" 46}}'])
+      expectRefusal(await create(ofShop, spec({ Hostname: name })), 'on the ingress network');
+    expect((await create(ofShop, spec({ Hostname: '{{.Node.Hostname}}-{{ .Task.Slot }}' }))).status).to.equal(
+      201,
+    );
+    await asRoot('/networks/create', { Name: 'shop_net', Driver: 'overlay' });
+    expect(
+      (await update(ofShop, spec({ Hostname }, { Networks: [{ Target: 'shop_net' }] }))).status,
+    ).to.equal(200);
+    expectRefusal(await update(ofShop, spec({ Hostname })), 'on the ingress network');
+    expect((await update(deployer, spec({ Hostname }))).status).to.equal(200);
+    expect((await update(ofShop, spec({ Hostname, Image: 'demo:2' }))).status).to.equal(200);
+    expect(stored().TaskTemplate.ContainerSpec).to.include({ Hostname, Image: 'demo:2' });
+  });
+
+  it('lets only an admin set, change or remove a label that is declared for admins', async () => {
+    // No label needs an admin yet.
+    const label = serviceLabels.compose.aliases;
+    const { name, role } = label;
+    const labelled = (text: string, container = {}) => spec(container, {}, { Labels: { [name]: text } });
+    Object.assign(label, { role: 'admin' });
+    try {
+      expectRefusal(await create(deployer, labelled('a')), name);
+      await asRoot('/services/create', labelled('a'));
+      await asRoot(updatePath(), labelled('b'));
+      for (const body of [labelled('a'), spec()]) expectRefusal(await update(deployer, body), name);
+      expectRefusal(await update(deployer, spec(), '&rollback=previous'), name);
+      expect((await update(deployer, labelled('b', { Image: 'demo:2' }))).status).to.equal(200);
+    } finally {
+      Object.assign(label, { role });
+    }
   });
 
   it('accepts a hardened service, and has the node check its named volumes', async () => {

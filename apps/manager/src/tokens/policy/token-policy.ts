@@ -28,6 +28,7 @@ import { routeRefusal, withLimitedMiddlewares } from '../../gateway/route-policy
 import type { Token } from '../token-table.js';
 import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
+import { takenDomainName } from './shared-hostname.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
 /** For one request. */
@@ -104,6 +105,12 @@ class TokenPolicy implements WritePolicy {
       throw forbidden(
         access,
         `may not publish port ${port}, where the gateway serves the sites of all stacks. Route a host name with the label ${serviceLabels.http.sites.name}, or ask an admin to publish the port`,
+      );
+    const hostname = access.stacks && takenDomainName(view, spec, stored);
+    if (hostname !== undefined)
+      throw forbidden(
+        access,
+        `may not use the hostname ${hostname} on the ingress network, where it could answer other stacks' lookups of a domain. Attach the service to a network of its stack, or use a hostname without a dot`,
       );
     const { Networks = [], ContainerSpec: container } = spec.TaskTemplate;
     const labelSecrets = certificateSecretsOf(spec).concat(settingsOf(spec).http.auth ?? []);
