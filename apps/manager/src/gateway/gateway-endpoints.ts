@@ -1,6 +1,12 @@
 /** The tasks that gateways may send requests to. Pure. */
 import { changedListeners, declarationOf, type GatewayEndpoint } from '#libs/gateway';
-import type { ClusterView, RevisionId, ServiceId, Task } from '#libs/model';
+import {
+  withRevisionLabels,
+  type ClusterView,
+  type RevisionId,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
 import { specOfRevision } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
@@ -43,6 +49,6 @@ function listenersOf(
   const reading = readingOf(view);
   return changedListeners(
     declarationOf(service.spec, reading),
-    declarationOf(specOfRevision(view, service, revisionId), reading),
+    declarationOf(withRevisionLabels(specOfRevision(view, service, revisionId)), reading),
   );
 }

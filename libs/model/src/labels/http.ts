@@ -37,7 +37,8 @@ export const http = {
         'app.example.net',
         's3.example.net:9000,console.example.net:9001',
       ],
-      scope: 'service',
+      // Older tasks keep the ports in this label. Which host names are routed always follows the current spec.
+      scope: 'revision',
       role: 'deployer',
     }),
     port: label({

@@ -58,7 +58,7 @@ export const scale = {
         'The port and path of an HTTP endpoint in your service that returns a number to scale on, such as a queue length. The number must be the total for the whole service.',
       parse: parseUrl,
       samples: [':8080/queue'],
-      scope: 'revision',
+      scope: 'service',
       role: 'deployer',
       needs: 'enxame.scale',
     }),

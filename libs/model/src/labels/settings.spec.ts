@@ -1,9 +1,17 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { declaredLabels, labelErrors, settingsOf } from './settings.js';
+import { declaredLabels, labelErrors, serviceLabels, settingsOf, withRevisionLabels } from './settings.js';
 
 describe('the label library', () => {
   const names = declaredLabels.map(({ name }) => name);
+
+  it('leaves an earlier revision only the labels that describe its program', () => {
+    const Labels = Object.fromEntries([...names, 'traefik.enable'].map((name) => [name, '']));
+    const { sites, port, protocol } = serviceLabels.http;
+    const kept = withRevisionLabels({ Name: 'web', Labels, TaskTemplate: {} }).Labels;
+    expect(kept).to.include.keys(sites.name, port.name, protocol.name, 'traefik.enable');
+    expect(kept).not.to.have.any.keys('enxame.http.auth', 'enxame.rollout', 'enxame.scale.url');
+  });
 
   it('declares each label once, with valid samples', () => {
     expect([...new Set(names)]).to.deep.equal(names);

@@ -1,4 +1,5 @@
 /** Turns a service's labels into typed settings. */
+import type { ServiceSpec } from '../docker-spec.js';
 import { isEnxameError, type EnxameError } from '../errors.js';
 import { remembered } from '../remembered.js';
 import type { Label, LabelGroup, Labelled } from './label.js';
@@ -52,6 +53,13 @@ const defaults = Object.fromEntries(
 export function settingsOf({ Labels }: Labelled): ServiceSettings {
   return Labels ? settingsOfLabels(Labels) : defaults;
 }
+
+/** An earlier spec without the labels that belong to the service, whose earlier values no longer count. Other programs' labels stay. */
+export const withRevisionLabels = remembered((spec: ServiceSpec): ServiceSpec => {
+  const Labels = { ...spec.Labels };
+  for (const { name, scope } of declaredLabels) if (scope === 'service') delete Labels[name];
+  return { ...spec, Labels };
+});
 
 /** One refusal for each label whose value is invalid. */
 export function labelErrors(spec: Labelled): EnxameError[] {
