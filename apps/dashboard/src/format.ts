@@ -43,6 +43,9 @@ export const shortTaskName = (name: string): string => name.replace(/(\.[a-z0-9]
 
 export const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
+export const withWarnings = (text: string, warnings: string[] = []): string =>
+  [text, ...warnings].join('. Warning: ');
+
 const collator = new Intl.Collator('en', { numeric: true });
 export const byName = (a: { name: string }, b: { name: string }): number => collator.compare(a.name, b.name);
 

@@ -1,6 +1,7 @@
 /** `enxame rollout`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
+import { warn } from '../output.js';
 import { printJson } from '../print-json.js';
 import { throughOutage } from '../through-outage.js';
 import { historyLines, progressLine, rolloutLines, type Rollout } from './rollout-lines.js';
@@ -52,6 +53,7 @@ export async function undo(service: string, { to, json }: Output & { to?: number
 }
 
 function report(action: string, rollout: Rollout, { json }: Output): void {
+  for (const warning of rollout.warnings ?? []) warn(warning);
   if (json) return printJson(rollout);
   const { service, restores } = rollout;
   const target = restores === undefined ? '' : ` to revision ${restores}`;

@@ -54,8 +54,8 @@ export class RolloutsController {
   @Permission('operator', { scoped: true })
   @Operation({ summary: 'Roll back an unfinished update', response: RolloutDto })
   async abortRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
-    await this.writer.restore(access, reference, abortTarget);
-    return this.getRollout(access, reference);
+    const warnings = await this.writer.restore(access, reference, abortTarget);
+    return { ...this.getRollout(access, reference), warnings };
   }
 
   @Post('rollout/undo')
@@ -67,8 +67,10 @@ export class RolloutsController {
     @Param('service') reference: string,
     @Body() { to }: UndoRequestDto,
   ): Promise<RolloutDto> {
-    await this.writer.restore(access, reference, (view, service) => undoTarget(view, service, to));
-    return this.getRollout(access, reference);
+    const warnings = await this.writer.restore(access, reference, (view, service) =>
+      undoTarget(view, service, to),
+    );
+    return { ...this.getRollout(access, reference), warnings };
   }
 
   #find(access: Access, reference: string): Readonly<Service> {

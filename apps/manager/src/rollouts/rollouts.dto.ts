@@ -58,6 +58,11 @@ export class RolloutDto {
   steps!: RolloutStepDto[];
   @Field(RolloutStepDto, { optional: true, description: 'The step in progress, with its results so far' })
   currentStep?: RolloutStepDto;
+  @Field(['string'], {
+    optional: true,
+    description: 'After an undo or abort: warnings about the restored spec',
+  })
+  warnings?: string[];
 }
 
 export class SpecDifferenceDto {

@@ -100,6 +100,14 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     expect((await command('undo', { to: 99 })).status).to.equal(404);
   });
 
+  for (const verb of ['undo', 'abort']) {
+    it(`passes on the warnings about the spec that an ${verb} restores`, async () => {
+      await deploy({ ...specOf('web:2'), Labels: { 'enxame.scael': '1..2' } });
+      await deploy(specOf('web:3'), 'updating');
+      expect(((await command(verb)).body as RolloutDto).warnings?.join()).to.include('enxame.scael');
+    });
+  }
+
   it('aborts only an unfinished update, also after scaling', async () => {
     expect(JSON.stringify((await command('abort')).body)).to.include('no update to abort');
     expect(JSON.stringify((await command('promote')).body)).to.include('no canary or blue-green rollout');

@@ -5,7 +5,7 @@ import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
 import { ask } from '../../components/dialog.js';
 import { Badge, Missing, Time, type State } from '../../components/parts.js';
-import { sentence, shortImage } from '../../format.js';
+import { sentence, shortImage, withWarnings } from '../../format.js';
 import { Steps } from './rollout.js';
 
 const outcomes: Record<HistoryEntry['outcome'], State> = {
@@ -47,7 +47,7 @@ function Revision({
       run: () =>
         api
           .call('undoRollout', { params: { service: id }, body: { to: number } })
-          .then(() => `Rolling ${name} back to revision ${number}`),
+          .then(({ warnings }) => withWarnings(`Rolling ${name} back to revision ${number}`, warnings)),
     });
   return (
     <li class={`card padded ${outcomes[outcome].tone}`}>

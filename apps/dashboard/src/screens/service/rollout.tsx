@@ -14,7 +14,7 @@ import { Action } from '../../components/action.js';
 import { ask } from '../../components/dialog.js';
 import { Badge, Section, Time, type State } from '../../components/parts.js';
 import { Honeycomb, useCurrentTasks } from '../../components/tasks.js';
-import { latency, number, percent, sentence, shortImage } from '../../format.js';
+import { latency, number, percent, sentence, shortImage, withWarnings } from '../../format.js';
 
 const states: Record<Rollout['state'], State> = {
   'in-progress': { tone: 'busy', text: 'In progress' },
@@ -102,7 +102,10 @@ function RolloutActions({
       text: 'The new tasks are stopped, and the service returns to its last good revision.',
       confirm: 'Abort rollout',
       isDestructive: true,
-      run: () => api.call('abortRollout', { params }).then(() => `Rolling back ${name}`),
+      run: () =>
+        api
+          .call('abortRollout', { params })
+          .then(({ warnings }) => withWarnings(`Rolling back ${name}`, warnings)),
     });
   const isBack = state === 'rolling-back' && 'It is already being rolled back.';
   return (
