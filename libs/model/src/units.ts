@@ -37,3 +37,8 @@ export function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, rounded)) / 3));
   return `${rounded / 1000 ** power} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
+
+/** `512 MiB`: memory, in the unit that limits and reservations are usually written in. Rounds down. */
+export function formatMemory(bytes: number): string {
+  return `${Math.max(Math.floor(bytes / 2 ** 20), 0)} MiB`;
+}

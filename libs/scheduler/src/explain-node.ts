@@ -1,5 +1,5 @@
 /** Why one node cannot take a task, with names and amounts, for `enxame status` and `enxame why`. */
-import { satisfiesConstraints, type ClusterView, type Node, type Task } from '#libs/model';
+import { formatMemory, satisfiesConstraints, type ClusterView, type Node, type Task } from '#libs/model';
 import { hasFree } from './claims.js';
 import { demandOf, type Demand } from './demand.js';
 import { refusingFilter } from './filters.js';
@@ -81,7 +81,6 @@ export function whyNodeRefuses(
 
 function missingResources(demand: Demand, load: NodeLoad): string {
   const cpus = (nanos: number): number => Math.max(Math.floor(nanos / 1e6), 0) / 1e3;
-  const mib = (bytes: number): string => `${Math.max(Math.floor(bytes / 2 ** 20), 0)} MiB`;
   const missing = [...demand.genericResources]
     .filter((wanted) => !hasFree(load, new Map([wanted])))
     .map(([kind]) => `not enough free ${kind}`);
@@ -89,7 +88,7 @@ function missingResources(demand: Demand, load: NodeLoad): string {
     missing.push(`the task reserves ${cpus(demand.nanoCpus)} CPUs, ${cpus(load.freeNanoCpus)} available`);
   if (demand.memoryBytes > Math.max(load.freeMemoryBytes, 0))
     missing.push(
-      `the task reserves ${mib(demand.memoryBytes)} of memory, ${mib(load.freeMemoryBytes)} available`,
+      `the task reserves ${formatMemory(demand.memoryBytes)} of memory, ${formatMemory(load.freeMemoryBytes)} available`,
     );
   return missing.join('; ');
 }

@@ -2,6 +2,7 @@
 import type { ApiClient, Operations } from '#libs/api-client';
 import { readZoneFile } from '#libs/files';
 import { listTimes, TimeZone } from '#libs/orchestrator';
+import { formatDuration } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
@@ -130,5 +131,5 @@ function toSecond(instant: string): string {
 
 function durationOf({ startedAt, finishedAt }: Run): string {
   if (startedAt === undefined || finishedAt === undefined) return '-';
-  return `${(Math.max(0, Date.parse(finishedAt) - Date.parse(startedAt)) / 1000).toFixed(1)}s`;
+  return formatDuration(Math.round(Math.max(0, Date.parse(finishedAt) - Date.parse(startedAt)) / 100) * 100);
 }

@@ -3,6 +3,7 @@ import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
 import { ComposeError, imageNameOf, planStack, runsSameImage } from '#libs/compose';
 import type { Build, ClusterState, Images, Plan, ResolvedImage, Stack, Warning } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
+import { formatBytes } from '#libs/model';
 import { createHash } from 'node:crypto';
 import { BuildContext, sentDockerfile } from './build-context.js';
 import { builtImagesIn, countCopies } from './built-copies.js';
@@ -124,9 +125,7 @@ export class StackImages implements Images {
   /** Builds on the manager that the context names. The other nodes fetch the image from there. */
   async build(api: ApiClient, { build, images }: PendingBuild, terminal: Terminal): Promise<void> {
     const context = this.#contexts.get(build);
-    terminal.print(
-      `Building ${build.title}${context ? ` (${(context.sizeBytes / 1e6).toFixed(1)} MB)` : ''}`,
-    );
+    terminal.print(`Building ${build.title}${context ? ` (${formatBytes(context.sizeBytes)})` : ''}`);
     const source = context
       ? { dockerfile: sentDockerfile }
       : { remote: build.context, dockerfile: build.dockerfile };

@@ -1,6 +1,7 @@
 /** How a service would change, field by field, in the words of a Compose file. */
 import {
-  nanosecondsPerSecond,
+  formatDuration,
+  nanosecondsPerMillisecond,
   serviceLabels,
   shownServiceSpec,
   specFields,
@@ -120,7 +121,7 @@ function snakeCase(name: string): string {
 function shown(path: string, value: string | undefined): string | undefined {
   if (value === undefined || /^(\w*Labels|Sysctls|Network|Mount)\./.test(path)) return value;
   if (/(Delay|Monitor|Window|Interval|Timeout|Period)$/.test(path))
-    return `${Number(value) / nanosecondsPerSecond}s`;
+    return formatDuration(Number(value) / nanosecondsPerMillisecond);
   if (path.endsWith('NanoCPUs')) return String(Number(value) / 1e9);
   if (path.endsWith('Bytes') && value !== '-1') return `${Number((Number(value) / 2 ** 20).toFixed(2))}M`;
   return path === 'Image' ? value.replace(/(@sha256:\w{12})\w+$/, '$1') : value;
