@@ -65,12 +65,12 @@ export async function demoGatewayProblem({ address, config }: DevNode): Promise<
   const probe = async (): Promise<{ problem?: string }> => {
     const { items, problems } = await readEngine<{
       items: { hosts: string[] }[];
-      problems: { message: string }[];
+      problems: { message: string; servesHttps?: boolean }[];
     }>(config.apiSocket, '/enxame/v1/routes');
     if (!items.some(({ hosts }) => hosts.includes(demoHost)))
       return { problem: `no service has the label enxame.http=${demoHost}` };
-    const problem = problems.find(({ message }) => !message.includes('port 80 '))?.message;
-    if (problem !== undefined) return { problem };
+    const reasons = problems.filter(({ servesHttps }) => !servesHttps).map(({ message }) => message);
+    if (reasons.length > 0) return { problem: reasons.join('; ') };
     const socket = createConnection(443, address);
     await once(socket, 'connect').finally(() => socket.destroy());
     return {};

@@ -28,6 +28,8 @@ export const features = {
   autoscaling: '0.4.0',
   'depends-on': '0.4.0',
   sites: '0.5.0',
+  // The `failure` in a task's status. It has no table.
+  'failure-kinds': '0.5.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -1,6 +1,7 @@
 /** Health of the nodes beyond Docker's API, for `enxame status`. */
 import type { NodeId } from './ids.js';
 import type { BackupPlan } from './objects.js';
+import type { TaskFailure } from './task-failure.js';
 import type { TaskState } from './task-state.js';
 import type { TrafficEncryption } from './traffic-encryption.js';
 
@@ -11,11 +12,6 @@ export const clusterHealth = '/_enxame/cluster-health';
 
 /** Route of what a manager's loops did last, for its own machine. */
 export const managerLoops = '/_enxame/loops';
-
-/** The error of a container that was running when its machine lost power or crashed. */
-export const machineRestarted = 'the container stopped because the machine restarted';
-export const shimKilled = 'the container stopped because its shim process was killed';
-export const containerGone = 'the container no longer exists';
 
 export interface NodeHealth {
   nowMs: number;
@@ -133,6 +129,7 @@ export interface TaskTrouble {
   sinceMs: number;
   node?: { id: NodeId; hostname: string };
   error?: string;
+  failure?: TaskFailure;
   containerId?: string;
   lastLogLine?: string;
   /** The last run of the health check, if it failed. */

@@ -38,6 +38,7 @@ export * from './service-rule.js';
 export * from './stats.js';
 export * from './suggestion.js';
 export * from './swarm-counts.js';
+export * from './task-failure.js';
 export * from './task-name.js';
 export * from './task-state.js';
 export * from './traffic.js';

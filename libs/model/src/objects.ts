@@ -24,6 +24,7 @@ import type {
   ServiceId,
   TaskId,
 } from './ids.js';
+import type { TaskFailure } from './task-failure.js';
 import type { VolumeFault } from './node-volumes.js';
 import type { Release, RolloutProgress } from './rollout.js';
 import type { DesiredState, TaskState } from './task-state.js';
@@ -274,6 +275,8 @@ export interface TaskStatus {
   atMs: number;
   message: string;
   error?: string;
+  /** Read it with `failureOf`, because not every failed task has it. */
+  failure?: TaskFailure;
   /** Set while the task waits in the state `preparing` for a pinned volume. */
   volumeFault?: VolumeFault;
   container?: {

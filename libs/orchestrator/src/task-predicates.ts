@@ -1,24 +1,15 @@
 /** Conditions of tasks that several planners ask for. */
-import {
-  containerGone,
-  isTerminal,
-  isWanted,
-  machineRestarted,
-  shimKilled,
-  type ClusterView,
-  type Task,
-} from '#libs/model';
+import { failureOf, isTerminal, isWanted, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 
 export function hasEnded(task: Readonly<Task>): boolean {
   return isTerminal(task.status.state);
 }
 
-/** True for a task that its machine ended, not its program. Agents report the cause only as one of these texts. */
-export function wasInterrupted({ status: { state, error = '' } }: Readonly<Task>): boolean {
-  return (
-    state === 'failed' && [machineRestarted, shimKilled, containerGone].some((cause) => error.endsWith(cause))
-  );
+/** True for a task that its machine ended, not its program. */
+export function wasInterrupted({ status }: Readonly<Task>): boolean {
+  const kind = failureOf(status)?.kind;
+  return kind === 'machine-restart' || kind === 'container-lost';
 }
 
 /** False for a task that was asked to stop or went down with its machine: neither is a failure of its version. */

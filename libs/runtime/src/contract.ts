@@ -268,6 +268,8 @@ export interface ContainerExit {
   signal?: number;
   oomKilled: boolean;
   finishedAtMs: number;
+  /** Set if nobody saw the process end. */
+  lostBy?: 'shim killed' | 'machine restarted';
   /** The process never ran: exec failed, mount refused, ... */
   error?: string;
 }

@@ -1,9 +1,15 @@
 /** Chooses the node of a task whose data is on a particular node. */
 import { isWanted, type ClusterView, type Node, type NodeId, type Task } from '#libs/model';
-import type { Demand } from './demand.js';
+import { demandOf, type Demand } from './demand.js';
 import { refusingFilter } from './filters.js';
 import { emptyLoad, type Loads, type NodeLoad } from './node-load.js';
 import { NodeLoads } from './node-loads.js';
+
+export interface DataWait {
+  explanation: string;
+  /** The task waits until somebody does what the explanation says. */
+  needsUser?: boolean;
+}
 
 export interface DataPlacement {
   /** The nodes to try first, in this order. */
@@ -12,16 +18,18 @@ export interface DataPlacement {
   waitsFor: string;
   /** If set, the task may not go to any other node, and this ends the explanation. */
   wayOut?: string;
+  /** The wait ends without the user's help. */
+  endsByItself?: true;
   /** The task's node becomes the home of its data. If possible, that node satisfies these constraints too. */
   newHome?: { constraints: readonly string[] };
 }
 
-export type DataChoice = { load: NodeLoad } | { explanation: string } | 'anywhere';
+export type DataChoice = { load: NodeLoad } | DataWait | 'anywhere';
 
 export function chooseDataNode(
   view: ClusterView,
   { task, demand, loads }: { task: Readonly<Task>; demand: Demand; loads: Loads },
-  { nodeIds, waitsFor, wayOut }: DataPlacement,
+  { nodeIds, waitsFor, wayOut, endsByItself }: DataPlacement,
 ): DataChoice {
   let reason = '';
   for (const [rank, id] of nodeIds.entries()) {
@@ -35,7 +43,25 @@ export function chooseDataNode(
       explanation: (rank === 0 ? waitsFor : `waiting for ${load.node.description.hostname}`) + reason,
     };
   }
-  return wayOut === undefined ? 'anywhere' : { explanation: `${waitsFor}${reason}. ${wayOut}` };
+  return wayOut === undefined
+    ? 'anywhere'
+    : { explanation: `${waitsFor}${reason}. ${wayOut}`, needsUser: !endsByItself };
+}
+
+/** Undefined unless its data keeps a pending task from getting a node. Costs a pass over the tasks of the nodes that have the data. */
+export function dataWaitOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+  data: DataPlacement | undefined,
+): DataWait | undefined {
+  const demand = demandOf(view, task);
+  if (data === undefined || demand === undefined || task.status.state !== 'pending') return undefined;
+  const nodes = data.nodeIds.flatMap((id) => view.nodes.get(id) ?? []);
+  const loads = new Map(
+    nodes.map((node) => [node.id, NodeLoads.measureWithout(view, node, ({ id }) => id === task.id)]),
+  );
+  const choice = chooseDataNode(view, { task, demand, loads }, data);
+  return choice === 'anywhere' || 'load' in choice ? undefined : choice;
 }
 
 /**

@@ -4,3 +4,4 @@ export { NodeLoads } from './node-loads.js';
 export { whyNodeRefuses, whyTaskIsMisplaced } from './explain-node.js';
 export { placementLabelRule, placementRules } from './labels.js';
 export { findMoves, type Movable, type Move } from './rebalance.js';
+export { dataWaitOf } from './data-nodes.js';

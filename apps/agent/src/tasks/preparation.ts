@@ -5,6 +5,7 @@ import type { ContainerFile } from '#libs/runtime';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ContainerCreateDto } from '../engine/containers/request/create-body.dto.js';
 import { containerSpecOf, contextOf, createRequestOf } from './create-request.js';
+import { failingAs } from './failures.js';
 import { nodeLocalPlacesOf, placesOf } from './network-places.js';
 import { payloadFilesOf } from './payload-files.js';
 import { isFirstFile, prepareProjectVolumes } from './project-volumes.js';
@@ -38,7 +39,7 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
       revision.registryAuth && parseReference(reference).domain === parseReference(image).domain
         ? revision.registryAuth
         : undefined;
-    await images.pull(reference, { auth, cluster, forTask: true, signal });
+    await failingAs('image', images.pull(reference, { auth, cluster, forTask: true, signal }));
   }
   const inheritedVolumes = await deps.volumes.inheritedBy(task);
   await untilVolumesAreUsable(deps, work);

@@ -28,6 +28,7 @@ import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
+import { failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 import { sharedVolumesOf } from './writable-data.js';
@@ -41,6 +42,7 @@ const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'startin
 const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
 const retryMs = { first: 1000, max: 1000 };
+const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
 
 export { containerIdOf };
 
@@ -213,21 +215,25 @@ export class TaskController {
       if (this.#abort.signal.aborted) return 'again';
       this.#deps.log('warn', 'task rejected', { task: this.#task.id, error });
       this.#deps.startFailed();
-      return this.#report('rejected', 'preparing', { error: describeError(error) });
+      return this.#report('rejected', 'preparing', {
+        error: describeError(error),
+        failure: failureOfStart(error),
+      });
     }
     return this.#report('ready', 'prepared', { isStep: this.#task.desiredState !== 'ready' });
   }
 
   async #start(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
-    if (!container) return this.#report('failed', 'starting', { error: containerGone });
+    if (!container) return this.#report('failed', 'starting', gone);
     if (container.phase === 'created') {
       if (this.#deps.hasEarlierWriter(container)) return 'wait';
       // The container's first connection must find its routes and names; a stop does not wait for them.
       const until =
         this.#networkReady && Promise.race([this.#networkReady, untilAborted(this.#abort.signal)]);
       try {
-        if (this.#task.hostPorts) await this.#deps.network.requireFreePorts(this.#task.hostPorts);
+        if (this.#task.hostPorts)
+          await failingAs('port', this.#deps.network.requireFreePorts(this.#task.hostPorts));
         const revision = this.#revision;
         const files =
           revision &&
@@ -239,7 +245,8 @@ export class TaskController {
         return 'again';
       } catch (error) {
         this.#deps.startFailed();
-        return this.#report('failed', 'starting', { error: describeError(error) });
+        const failure = failureOfStart(error, this.#deps.runtime.get(this.#containerId)?.exit);
+        return this.#report('failed', 'starting', { error: describeError(error), failure });
       }
     }
     if (container.phase === 'exited') return this.#ended(container);
@@ -272,7 +279,7 @@ export class TaskController {
     const container = this.#deps.runtime.get(this.#containerId);
     if (!container) {
       this.#withdraw();
-      return this.#report('failed', 'started', { error: containerGone });
+      return this.#report('failed', 'started', gone);
     }
     if (container.phase === 'exited') return this.#ended(container);
     if (container.health.status === 'unhealthy') return this.#endUnhealthy();
@@ -286,7 +293,10 @@ export class TaskController {
     if (exit?.exitCode === 0 && !exit.error) return this.#report('complete', 'finished');
     const code = `task: non-zero exit (${exit?.exitCode ?? -1})`;
     const why = exit?.error ?? (exit?.oomKilled ? 'killed by the kernel: out of memory' : undefined);
-    return this.#report('failed', 'started', { error: why ? `${code}: ${why}` : code });
+    return this.#report('failed', 'started', {
+      error: why ? `${code}: ${why}` : code,
+      failure: failureOfExit(exit),
+    });
   }
 
   async #endUnhealthy(): Promise<StepOutcome> {
@@ -294,6 +304,7 @@ export class TaskController {
     const exit = await this.#stopContainer();
     return this.#report('failed', 'started', {
       error: `task: non-zero exit (${exit.exitCode}): dockerexec: unhealthy container`,
+      failure: { kind: 'unhealthy', exitCode: exit.exitCode },
     });
   }
 
@@ -374,7 +385,11 @@ export class TaskController {
   }
 
   /** Notes and reports a new state. States only move forward: a step back is ignored. */
-  #report(state: TaskState, message: string, more: { error?: string; isStep?: boolean } = {}): StepOutcome {
+  #report(
+    state: TaskState,
+    message: string,
+    more: Pick<TaskStatus, 'error' | 'failure'> & { isStep?: boolean } = {},
+  ): StepOutcome {
     if (this.#closed || !mayFollow(state, this.#status.state)) return 'wait';
     const container = this.#deps.runtime.get(this.#containerId);
     this.#status = {
@@ -382,6 +397,7 @@ export class TaskController {
       atMs: this.#deps.nowMs(),
       message,
       ...(more.error ? { error: more.error } : {}),
+      ...(more.failure && { failure: more.failure }),
       ...(container && taskStateOrder[state] >= taskStateOrder.ready
         ? { container: containerStatusOf(this.#deps, container) }
         : {}),

@@ -301,6 +301,7 @@ describe('tasks of a node', () => {
     runtime.setHealth(container, 'unhealthy');
     await eventually('failed', () => last()?.state === 'failed');
     expect(last()?.error).to.equal('task: non-zero exit (143): dockerexec: unhealthy container');
+    expect(last()?.failure).to.deep.equal({ kind: 'unhealthy', exitCode: 143 });
     expect(withdrawn).to.deep.equal(['t1']);
   });
 
@@ -369,6 +370,7 @@ describe('tasks of a node', () => {
     assign(taskOf('running'));
     await eventually('rejected', () => last()?.state === 'rejected');
     expect(last()?.error).to.equal('manifest unknown: demo:1');
+    expect(last()?.failure).to.deep.equal({ kind: 'image' });
     expect(pulled).to.deep.equal([{ reference: 'demo:1', forTask: true, asksCluster: true }]);
     expect(runtime.calls).to.deep.equal([]);
   });
@@ -480,6 +482,7 @@ describe('tasks of a node', () => {
     assign(taskOf('running'));
     await eventually('failed', () => last()?.state === 'failed');
     expect(last()?.error).to.equal('task: non-zero exit (3)');
+    expect(last()?.failure).to.deep.equal({ kind: 'exit', exitCode: 3 });
   });
 
   it('does not try again after a restart what it had rejected', async () => {

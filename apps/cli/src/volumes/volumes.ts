@@ -101,8 +101,7 @@ async function untilStarted(client: ApiClient, name: string): Promise<void> {
   for (;;) {
     const [task] = (await readMove(client, name)).waitingTasks;
     if (task === undefined) return;
-    // A task that names a command waits for the user.
-    if (performance.now() > untilMs || task.error?.includes('enxame volume'))
+    if (performance.now() > untilMs || task.needsUser)
       throw new UserError(
         `volume ${name} was moved, but task ${task.name} is not running: ${task.error ?? `it is ${task.state}`}`,
       );

@@ -53,6 +53,8 @@ export class RouteDto {
 export class GatewayProblemDto {
   @Field('string') message!: string;
   @Field(['string'], { description: 'The host names of the nodes that report the problem' }) nodes!: string[];
+  @Field('boolean', { optional: true, description: 'True if all these nodes still listen for HTTPS' })
+  servesHttps?: boolean;
 }
 
 export class RouteListDto {

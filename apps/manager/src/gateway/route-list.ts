@@ -114,8 +114,10 @@ export function gatewayProblems(view: ClusterView): GatewayProblemDto[] {
   const problems = new Map<string, GatewayProblemDto>();
   for (const { description } of up) {
     for (const message of description.gateway?.errors ?? []) {
-      if (!problems.has(message)) problems.set(message, { message, nodes: [] });
-      problems.get(message)?.nodes.push(description.hostname);
+      const problem: GatewayProblemDto = problems.get(message) ?? { message, nodes: [], servesHttps: true };
+      problem.nodes.push(description.hostname);
+      if (!description.gateway?.ports.includes(443)) delete problem.servesHttps;
+      problems.set(message, problem);
     }
   }
   return [...problems.values()];

@@ -1,9 +1,9 @@
 /** Works out from a service's tasks why it is not running, for `enxame status` and `enxame why`. Pure. */
 import {
+  failureOf,
   isJob,
   isTerminal,
   isWanted,
-  machineRestarted,
   type ClusterView,
   type Node,
   type Service,
@@ -120,7 +120,7 @@ function isInUse(service: Readonly<Service>, slot: Slot, { revisionId }: Readonl
 function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): boolean {
   const agesMs = slot
     .filter((task) => isInUse(service, slot, task) && hasExited(task))
-    .filter(({ status }) => !status.error?.includes(machineRestarted))
+    .filter(({ status }) => failureOf(status)?.kind !== 'machine-restart')
     .map(({ status }) => nowMs - status.atMs)
     .filter((ageMs) => ageMs < crashLoop.windowMs);
   return agesMs.length >= crashLoop.exits && Math.min(...agesMs) < crashLoop.recoveredAfterMs;
@@ -161,7 +161,7 @@ export function troubleOf(
   task: Readonly<Task>,
   nowMs: number,
 ): TaskTrouble {
-  const { state, atMs, container } = task.status;
+  const { state, atMs, container, failure } = task.status;
   const error = task.status.error ?? (isWanted(task) ? task.waitsFor : undefined);
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
@@ -175,6 +175,7 @@ export function troubleOf(
     sinceMs: Math.max(nowMs - atMs, 0),
     ...(node === undefined ? {} : { node: { id: node.id, hostname: node.description.hostname } }),
     ...(error ? { error } : {}),
+    ...(failure && { failure }),
     ...(container === undefined ? {} : { containerId: container.id }),
     ...(refusals.length === 0 ? {} : { refusals }),
   };

@@ -8,12 +8,14 @@ import {
   compareTaskStates,
   hasVolumeNews,
   isEnxameError,
+  managersWithout,
   mayFollow,
   type Change,
   type ClusterStore,
   type ClusterView,
   type NodeId,
   type TaskId,
+  type TaskStatus,
   type TaskStatusReport,
 } from '#libs/model';
 import type { Clock } from '../clock.js';
@@ -33,7 +35,7 @@ const retryMs = { first: 50, max: 2_000 };
 
 /** Which reports the store is to hear of: of known tasks, from the task's own node, forward. */
 export function acceptReports(
-  view: Pick<ClusterView, 'tasks'>,
+  view: Pick<ClusterView, 'tasks' | 'managers'>,
   reports: Iterable<ReportedStatus>,
 ): AcceptedReports {
   const accepted: AcceptedReports = { changes: [], unknown: [] };
@@ -45,9 +47,20 @@ export function acceptReports(
     }
     const isAmended = status.state === task.status.state && hasVolumeNews(task.status, status);
     if (!isAmended && !mayFollow(status.state, task.status.state)) continue;
-    accepted.changes.push({ op: 'patch', table: 'tasks', id: taskId, fields: { status } });
+    accepted.changes.push({
+      op: 'patch',
+      table: 'tasks',
+      id: taskId,
+      fields: { status: storable(view, status) },
+    });
   }
   return accepted;
+}
+
+function storable(view: Pick<ClusterView, 'managers'>, status: TaskStatus): TaskStatus {
+  if (status.failure === undefined || managersWithout(view, 'failure-kinds').length === 0) return status;
+  const { failure: _unsupported, ...rest } = status;
+  return rest;
 }
 
 /** By node as well: a report about another node's task must not displace that node's own. */

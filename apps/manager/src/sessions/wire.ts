@@ -4,6 +4,7 @@
  */
 import {
   EnxameError,
+  failureKinds,
   taskStateOrder,
   taskStateOwner,
   type AssignmentItem,
@@ -186,7 +187,7 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       `the node sent a task status with the state ${state}, which only managers may set`,
     );
   }
-  const { container, volumeFault: fault } = status;
+  const { container, failure, volumeFault: fault } = status;
   const taskId = value['taskId'] as TaskStatusReport['taskId'];
   return {
     taskId,
@@ -195,6 +196,14 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       atMs: count(status.atMs),
       message: text(status.message),
       ...(status.error ? { error: text(status.error) } : {}),
+      ...(failure && failureKinds.includes(failure.kind)
+        ? {
+            failure: {
+              kind: failure.kind,
+              ...(Number.isInteger(failure.exitCode) && { exitCode: failure.exitCode }),
+            },
+          }
+        : {}),
       ...(fault
         ? {
             volumeFault: {

@@ -9,6 +9,7 @@ import {
   type TaskStatus,
 } from '#libs/model';
 import {
+  dataPlacementOf,
   guardedVolumesOf,
   homeOf,
   homesFeature,
@@ -16,6 +17,7 @@ import {
   volumeRule,
   volumesFeature,
 } from '#libs/orchestrator';
+import { dataWaitOf } from '#libs/scheduler';
 import { expect } from 'chai';
 import { World } from '../leader/testing/world.js';
 import { acceptReports } from '../sessions/status-writer.js';
@@ -125,6 +127,11 @@ describe('the home of data', () => {
     setNodes('pause', 'n1');
     deploy('backup', ['media'], { labels: {}, more: { Mode: { ReplicatedJob: {} } } });
     expect(places('backup')).to.contain('waiting for n1, which has volume media (the node is paused)');
+    const task = tasks('backup')[0]!;
+    expect(dataWaitOf(world.view, task, dataPlacementOf(world.view, task))).to.deep.equal({
+      explanation: task.status.error,
+      needsUser: true,
+    });
   });
 
   it('suits the services that will follow, and the volumes that they mount together', () => {

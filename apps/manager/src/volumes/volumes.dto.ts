@@ -113,6 +113,11 @@ export class WaitingTaskDto {
   @Field('string') name!: string;
   @Field('string') state!: string;
   @Field('string', { optional: true }) error?: string;
+  @Field('boolean', {
+    optional: true,
+    description: 'True if the task waits until somebody does what `error` says',
+  })
+  needsUser?: boolean;
 }
 
 export class MoveDto {

@@ -7,14 +7,16 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  dataPlacementOf,
   isNode,
-  locationsOfVolume,
   localVolumesOf,
+  locationsOfVolume,
   volumeLocations,
   type VolumeLocation,
   type VolumeMove,
 } from '#libs/orchestrator';
-import type { MoveDto, VolumeDto, VolumeLocationDto } from './volumes.dto.js';
+import { dataWaitOf } from '#libs/scheduler';
+import type { MoveDto, VolumeDto, VolumeLocationDto, WaitingTaskDto } from './volumes.dto.js';
 
 function wantedTasksOf(view: ClusterView, location: Readonly<VolumeLocation>): Readonly<Task>[] {
   const service = view.serviceByName(location.service);
@@ -84,11 +86,7 @@ export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): Move
         .filter(
           ({ status }) => status.state !== 'complete' && compareTaskStates(status.state, 'running') !== 0,
         )
-        .map(({ status }) => ({
-          name: slotName(location),
-          state: status.state,
-          ...(status.error && { error: status.error }),
-        })),
+        .map((task) => ({ name: slotName(location), state: task.status.state, ...obstacleOf(view, task) })),
     );
   return {
     volume: id,
@@ -101,4 +99,12 @@ export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): Move
     ...(replacedVolume && { replacedVolume }),
     waitingTasks,
   };
+}
+
+function obstacleOf(view: ClusterView, task: Readonly<Task>): Pick<WaitingTaskDto, 'error' | 'needsUser'> {
+  const wait = dataWaitOf(view, task, dataPlacementOf(view, task));
+  // The task's own error may still be about the move that has just ended.
+  if (wait?.needsUser) return { error: wait.explanation, needsUser: true };
+  const { error, volumeFault } = task.status;
+  return { ...(error && { error }), ...(volumeFault && { needsUser: true }) };
 }

@@ -1,7 +1,18 @@
 /** What went wrong with one task, and what to try. Pure. */
-import { isTerminal, type ClusterView, type Service, type Task, type TaskTrouble } from '#libs/model';
+import {
+  failureOf,
+  formatDuration,
+  isBadCommand,
+  isTerminal,
+  type ClusterView,
+  type FailureKind,
+  type Service,
+  type Task,
+  type TaskTrouble,
+} from '#libs/model';
 import { dataPlacementOf } from '#libs/orchestrator';
 import { taskState } from '#libs/status';
+import { dataWaitOf } from '#libs/scheduler';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
@@ -23,11 +34,6 @@ interface Case extends Suspect {
   message: string;
 }
 
-/** Docker's text for a container that ended. */
-const exitPattern = /^task: non-zero exit \((-?\d+)\)(?:: (.*))?$/s;
-const portPattern = /address already in use|port is already allocated/i;
-const imagePattern = /\b(image|pull|manifest|registry|repository|resolve reference)\b|\/v2\//i;
-
 export function taskCause(view: ClusterView, service: Readonly<Service>, suspect: Suspect): CauseDto {
   const { name, node, state } = suspect.trouble;
   const subject = `Task ${name}`;
@@ -48,27 +54,29 @@ function ended(facts: Case): CauseDto {
       ],
     });
   }
-  const [, code, reason] = exitPattern.exec(trouble.error ?? '') ?? [];
-  if (code === undefined) return couldNotStart(facts);
-  if (reason === 'dockerexec: unhealthy container') return unhealthy(facts, message);
-  if (reason?.includes('out of memory')) {
+  const { kind, exitCode } = failureOf(trouble) ?? {};
+  if (exitCode === undefined) return couldNotStart(facts, kind);
+  if (kind === 'unhealthy') return unhealthy(facts, message);
+  if (kind === 'out-of-memory') {
     return cause('out-of-memory', `${subject} ran out of memory${where} and was killed.`, {
       suggestions: [
         suggest("Raise the service's memory limit", `docker service update --limit-memory SIZE ${service}`),
       ],
     });
   }
-  const isBadCommand = code === '126' || code === '127';
   return cause('exit', message, {
-    suggestions: [...(isBadCommand ? [checkCommand(service)] : []), readLogs(service)],
+    suggestions: [...(isBadCommand(exitCode) ? [checkCommand(service)] : []), readLogs(service)],
   });
 }
 
-function couldNotStart({ view, task, trouble, service, subject, where }: Case): CauseDto {
+function couldNotStart(
+  { view, task, trouble, service, subject, where }: Case,
+  kind: FailureKind | undefined,
+): CauseDto {
   const error = trouble.error ?? 'no reason was reported';
   const message = `${subject} could not start${where}: ${error}`;
-  if (portPattern.test(error)) return cause('port', message, { suggestions: [otherPort(service)] });
-  if (/\b(mount|volume)\b/i.test(error)) {
+  if (kind === 'port') return cause('port', message, { suggestions: [otherPort(service)] });
+  if (kind === 'volume') {
     return cause('volume', message, {
       suggestions: [
         suggest('Create the path or volume on every node that may run the task, or correct the mount'),
@@ -76,7 +84,7 @@ function couldNotStart({ view, task, trouble, service, subject, where }: Case): 
     });
   }
   const image = view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Image;
-  if (trouble.state === 'rejected' && imagePattern.test(error)) {
+  if (kind === 'image') {
     return cause('image', `${subject} could not get the image ${image}${where}: ${error}`, {
       suggestions: [
         suggest("Check the image's name and tag", `docker service update --image IMAGE ${service}`),
@@ -91,9 +99,8 @@ function couldNotStart({ view, task, trouble, service, subject, where }: Case): 
       ],
     });
   }
-  const isBadCommand = /\bexec\b|executable/.test(error);
   return cause('start', message, {
-    suggestions: [isBadCommand ? checkCommand(service) : listTasks(service)],
+    suggestions: [kind === 'command' ? checkCommand(service) : listTasks(service)],
   });
 }
 
@@ -116,8 +123,7 @@ function unplaced(facts: Case): CauseDto {
   const { view, task, trouble, message } = facts;
   if (!trouble.error) return notStarted(facts);
   // The scheduler's message says what to do about a volume.
-  const data = dataPlacementOf(view, task);
-  if (data !== undefined && trouble.error.startsWith(data.waitsFor))
+  if (dataWaitOf(view, task, dataPlacementOf(view, task)) !== undefined)
     return cause('volume', message, {
       suggestions: [suggest('See which node has each volume', 'enxame volume ls')],
     });
@@ -139,7 +145,7 @@ function notStarted(facts: Case): CauseDto {
       : `is in state "${trouble.state}"`;
   return cause(
     'starting',
-    `${subject} ${activity}${where} (${Math.floor(trouble.sinceMs / 1000)} s so far).`,
+    `${subject} ${activity}${where} (${formatDuration(Math.floor(trouble.sinceMs / 1000) * 1000)} so far).`,
     {
       details: trouble.error ? [trouble.error] : [],
       suggestions: [listTasks(service)],

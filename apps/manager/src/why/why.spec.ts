@@ -65,6 +65,21 @@ describe('why a service is not as declared', () => {
       {},
       ['image: Task shop_web.1 could not get the image shop:2 on node-1: No such image: shop:2'],
     ],
+    [
+      'a wrong image whose error mentions a volume',
+      [
+        task('rejected', '', {
+          status: {
+            state: 'rejected',
+            atMs: testTimeMs,
+            error: 'no volume-backup:2',
+            failure: { kind: 'image' },
+          },
+        }),
+      ],
+      {},
+      ['image: Task shop_web.1 could not get the image shop:2 on node-1: no volume-backup:2'],
+    ],
     ['a crash', [exit(3)], {}, ['exit: Task shop_web.1 exited with code 3 on node-1 2 seconds ago.']],
     [
       'too little memory',
@@ -134,7 +149,7 @@ describe('why a service is not as declared', () => {
       'a slow pull',
       [task('preparing')],
       {},
-      ['starting: Task shop_web.1 is pulling its image or preparing its container on node-1 (2 s so far).'],
+      ['starting: Task shop_web.1 is pulling its image or preparing its container on node-1 (2s so far).'],
     ],
     [
       'an update that was rolled back',

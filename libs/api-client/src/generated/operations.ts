@@ -274,6 +274,8 @@ export interface GatewayProblem {
   message: string;
   /** The host names of the nodes that report the problem */
   nodes: Array<string>;
+  /** True if all these nodes still listen for HTTPS */
+  servesHttps?: boolean;
 }
 
 export interface History {
@@ -490,6 +492,8 @@ export interface Rollout {
   steps: Array<RolloutStep>;
   /** The step in progress, with its results so far */
   currentStep?: RolloutStep;
+  /** After an undo or abort: warnings about the restored spec */
+  warnings?: Array<string>;
 }
 
 export interface RolloutStep {
@@ -942,6 +946,8 @@ export interface WaitingTask {
   name: string;
   state: string;
   error?: string;
+  /** True if the task waits until somebody does what `error` says */
+  needsUser?: boolean;
 }
 
 export interface Operations {

@@ -42,6 +42,8 @@ export interface DataPlacement {
   waitsFor: string;
   /** If set, the task may not go to any other node, and this ends the explanation. */
   wayOut?: string;
+  /** The wait ends without the user's help. */
+  endsByItself?: true;
   /** The task's node becomes the home of its data. It should also satisfy these constraints, of the services that will follow. */
   newHome?: { constraints: string[] };
 }
@@ -74,7 +76,12 @@ export class DataPlanner {
     const move = moveHolding(view, task);
     if (move !== undefined) {
       const waitsFor = `volume ${move.id} is being moved to ${move.to.hostname}`;
-      return { nodeIds: [], waitsFor, wayOut: 'The task starts when the volume move has ended' };
+      return {
+        nodeIds: [],
+        waitsFor,
+        wayOut: 'The task starts when the volume move has ended',
+        endsByItself: true,
+      };
     }
     const volumes = localVolumesOf(view, task);
     const halfMoved = waitForOtherVolumes(view, volumes);

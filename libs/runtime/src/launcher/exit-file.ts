@@ -17,12 +17,13 @@ export async function readExitFile(path: string): Promise<ContainerExit | undefi
 }
 
 /** The exit of a container whose shim disappeared without recording one. The real time of the exit is unknown. */
-export function lostExit(cause: 'shim killed' | 'machine restarted' = 'shim killed'): ContainerExit {
+export function lostExit(cause: ContainerExit['lostBy'] = 'shim killed'): ContainerExit {
   return {
     exitCode: killedExitCode,
     signal: 9,
     oomKilled: false,
     finishedAtMs: Date.now(),
+    lostBy: cause,
     error: cause === 'shim killed' ? shimKilled : machineRestarted,
   };
 }

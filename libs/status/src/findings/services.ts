@@ -1,5 +1,5 @@
 /** Checks of services and jobs. */
-import type { TaskTrouble } from '#libs/model';
+import { failureOf, withoutExitCode, type TaskTrouble } from '#libs/model';
 import { span } from '../amounts.js';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
 import { advice, because, problem, type Found } from './finding.js';
@@ -102,7 +102,7 @@ function taskLines(task: TaskTrouble): string[] {
   ];
 }
 
-export function taskState({ state, node, sinceMs, error = '' }: TaskTrouble): string {
+export function taskState({ state, node, sinceMs, error = '', failure }: TaskTrouble): string {
   const where = node === undefined ? '' : ` on ${node.hostname}`;
   const when = `${where} ${span(sinceMs)} ago`;
   if (state === 'complete') return `exited with code 0${when}. A service's command must keep running.`;
@@ -110,10 +110,9 @@ export function taskState({ state, node, sinceMs, error = '' }: TaskTrouble): st
   if (state === 'pending' && error) return `cannot be scheduled: ${error}`;
   if ((state === 'ready' || state === 'preparing') && error) return `is ${error}`;
   if (state !== 'failed') return `has been in state "${state}"${where} for ${span(sinceMs)}.`;
-  // These two texts are Docker's.
-  const [, code, reason] = /^task: non-zero exit \((-?\d+)\)(?:: (.*))?$/s.exec(error) ?? [];
-  if (reason === 'dockerexec: unhealthy container') return `was stopped${when} because it was unhealthy.`;
+  const { kind, exitCode: code } = failureOf({ state, error, failure }) ?? {};
+  if (kind === 'unhealthy') return `was stopped${when} because it was unhealthy.`;
   return code === undefined
     ? `failed${when}${because(error)}`
-    : `exited with code ${code}${when}${because(reason)}`;
+    : `exited with code ${code}${when}${because(withoutExitCode(error))}`;
 }

@@ -1,0 +1,42 @@
+/** Tells which kind of failure ended a task. */
+import {
+  describeError,
+  EnxameError,
+  errorCodeOf,
+  isBadCommand,
+  type FailureKind,
+  type TaskFailure,
+} from '#libs/model';
+import type { ContainerExit } from '#libs/runtime';
+
+class StepError extends EnxameError {
+  readonly kind: FailureKind;
+
+  constructor(kind: FailureKind, cause: unknown) {
+    super(errorCodeOf(cause), describeError(cause));
+    this.kind = kind;
+  }
+}
+
+/** Awaits one step of a task's start. If the step fails, `failureOfStart` reports this kind. */
+export async function failingAs(kind: FailureKind, step: Promise<unknown>): Promise<void> {
+  try {
+    await step;
+  } catch (error) {
+    throw new StepError(kind, error);
+  }
+}
+
+export function failureOfStart(error: unknown, exit?: ContainerExit): TaskFailure | undefined {
+  if (error instanceof StepError) return { kind: error.kind };
+  return isBadCommand(exit?.exitCode) ? { kind: 'command' } : undefined;
+}
+
+export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | undefined {
+  if (exit === undefined) return undefined;
+  const { exitCode, lostBy, error, oomKilled } = exit;
+  if (lostBy)
+    return { kind: lostBy === 'machine restarted' ? 'machine-restart' : 'container-lost', exitCode };
+  // An exit that an earlier version recorded has its cause only in the error.
+  return error ? undefined : { kind: oomKilled ? 'out-of-memory' : 'exit', exitCode };
+}

@@ -1,0 +1,78 @@
+/** Why a task failed, as a fact that code can branch on. A task's error text is for people. */
+import type { TaskState } from './task-state.js';
+
+/** Kinds are stored: never rename one. */
+export const failureKinds = [
+  // The task's program ran.
+  'exit',
+  'out-of-memory',
+  'unhealthy',
+  'machine-restart',
+  'container-lost',
+  // The task could not start.
+  'image',
+  'port',
+  'volume',
+  'command',
+  'start',
+] as const;
+
+export type FailureKind = (typeof failureKinds)[number];
+
+/** The error of a container that was running when its machine lost power or crashed. */
+export const machineRestarted = 'the container stopped because the machine restarted';
+export const shimKilled = 'the container stopped because its shim process was killed';
+export const containerGone = 'the container no longer exists';
+
+export interface TaskFailure {
+  kind: FailureKind;
+  /** Absent if the program never ran, or if nobody saw it end. */
+  exitCode?: number;
+}
+
+/** Docker's text for a container that ended. */
+const exitPrefix = /^task: non-zero exit \((-?\d+)\)(?:: |$)/;
+
+/** Undefined unless the task failed or was rejected. */
+export function failureOf({
+  state,
+  error = '',
+  failure,
+}: {
+  state: TaskState;
+  error?: string;
+  failure?: TaskFailure;
+}): TaskFailure | undefined {
+  if (state !== 'failed' && state !== 'rejected') return undefined;
+  return failure ?? failureInText(state, error);
+}
+
+/** What a task's error says besides the exit code. */
+export function withoutExitCode(error: string): string {
+  return error.replace(exitPrefix, '');
+}
+
+/** As in shells: 126 means that the command cannot be run, and 127 that it was not found. */
+export function isBadCommand(exitCode: number | undefined): boolean {
+  return exitCode === 126 || exitCode === 127;
+}
+
+/** Agents before 0.5.0 report only a text. So do newer ones for a refused mount or another step of a start that has no kind of its own. */
+function failureInText(state: TaskState, error: string): TaskFailure {
+  const code = exitPrefix.exec(error)?.[1];
+  const exit = code === undefined ? {} : { exitCode: Number(code) };
+  if (error.endsWith(machineRestarted)) return { kind: 'machine-restart', ...exit };
+  if (error.endsWith(shimKilled) || error.endsWith(containerGone)) return { kind: 'container-lost', ...exit };
+  if (code !== undefined) {
+    if (error.endsWith('dockerexec: unhealthy container')) return { kind: 'unhealthy', ...exit };
+    return { kind: error.includes('out of memory') ? 'out-of-memory' : 'exit', ...exit };
+  }
+  if (/address already in use|port is already allocated/i.test(error)) return { kind: 'port' };
+  if (/\b(mount|volume)\b/i.test(error)) return { kind: 'volume' };
+  if (
+    state === 'rejected' &&
+    /\b(image|pull|manifest|registry|repository|resolve reference)\b|\/v2\//i.test(error)
+  )
+    return { kind: 'image' };
+  return { kind: /\bexec\b|executable/.test(error) ? 'command' : 'start' };
+}
