@@ -77,4 +77,12 @@ describe('the cron API', () => {
     expect(answers.map(({ status }) => status).sort()).to.deep.equal([201, 409]);
     expect((await api.call('POST', '/enxame/v1/cron/theirs/runs')).status).to.equal(400);
   });
+
+  it('warns about days that crontab reads differently', async () => {
+    const cases = { '*/2 * mon': true, '1 * */2': true, '1-31/2 * mon': false, '*/2 * *': false, '*/1 * mon': false };
+    for (const [at, [days, warns]] of Object.entries(cases).entries()) {
+      const { status, body } = await create(`days-${at}`, { 'enxame.cron': `0 0 ${days}` });
+      expect([status, JSON.stringify(body).includes('crontab would')], days).to.deep.equal([201, warns]);
+    }
+  });
 });
