@@ -15,7 +15,7 @@ import { checkEndpointOptions, withOptions } from '../engine/networks/endpoint-o
 
 interface PlacedTask {
   containerId: ContainerId;
-  task: Pick<TaskItem, 'networks'>;
+  task: Pick<TaskItem, 'networks'> & Partial<Pick<TaskItem, 'serviceId'>>;
   revision: Pick<RevisionItem, 'taskTemplate'>;
 }
 
@@ -23,7 +23,7 @@ export function placesOf(
   network: Pick<NodeNetwork, 'clusterNetworks' | 'interfacesFor'>,
   { containerId, task, revision }: PlacedTask,
 ): ContainerInterface[] {
-  const places = network.interfacesFor({ containerId, networks: task.networks });
+  const places = network.interfacesFor({ containerId, serviceId: task.serviceId, networks: task.networks });
   const asked = revision.taskTemplate.Networks?.filter(({ DriverOpts }) => DriverOpts) ?? [];
   if (asked.length === 0) return places;
   const known = network.clusterNetworks();
@@ -50,7 +50,7 @@ const bridge: NodeLocalNetwork = {
 /** Aliases and options that the service gives its places on networks that each node makes, or has, for itself. */
 export function nodeLocalPlacesOf(
   { taskTemplate, nodeLocalNetworks = [] }: Pick<RevisionItem, 'taskTemplate' | 'nodeLocalNetworks'>,
-  task: Pick<TaskItem, 'networks'>,
+  task: Pick<TaskItem, 'networks'> & Partial<Pick<TaskItem, 'serviceId'>>,
 ): TaskPlaces['nodeLocal'] {
   // Who names no network has a place on the ingress network, and on the bridge while the cluster has none.
   const isOnBridge = taskTemplate.Networks?.length

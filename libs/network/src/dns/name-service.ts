@@ -1,6 +1,6 @@
 /** Names for a node's containers: asked at the node's own address, and through the sockets that shims hold for them. */
 import { dnsServerPort } from '#libs/balancer';
-import { describeError } from '#libs/model';
+import { describeError, type ServiceId } from '#libs/model';
 import type { NodeNetworkOptions } from '../contract.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
@@ -16,6 +16,7 @@ export class NameService {
   readonly #server: DnsServer;
   readonly #shimQuestions: ShimQuestions | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
+  readonly #serviceByContainer = new Map<string, ServiceId>();
   readonly #gateway: string;
   readonly #warn: NodeNetworkOptions['warn'];
   readonly #nodeAddresses: string[];
@@ -29,6 +30,7 @@ export class NameService {
     this.#responder = new Responder({
       upstreams: () => dnsUpstreams ?? resolvers.current(),
       networksOf: (asker) => this.#networksByAddress.get(asker),
+      serviceOf: (containerId) => this.#serviceByContainer.get(containerId),
       wake,
       nodeAddresses: this.#nodeAddresses,
     });
@@ -61,12 +63,16 @@ export class NameService {
 
   /** A container that is about to start may ask before the cluster lists its address. */
   remember(address: string, networkIds: readonly string[]): void {
-    this.#networksByAddress.delete(address);
-    this.#networksByAddress.set(address, networkIds);
-    if (this.#networksByAddress.size <= rememberedAddressesMax) return;
-    for (const oldest of this.#networksByAddress.keys()) {
-      this.#networksByAddress.delete(oldest);
-      break;
-    }
+    keep(this.#networksByAddress, address, networkIds);
   }
+
+  rememberService(containerId: string, serviceId: ServiceId): void {
+    keep(this.#serviceByContainer, containerId, serviceId);
+  }
+}
+
+function keep<T>(entries: Map<string, T>, key: string, value: T): void {
+  entries.delete(key);
+  entries.set(key, value);
+  if (entries.size > rememberedAddressesMax) entries.delete(entries.keys().next().value!);
 }

@@ -14,6 +14,8 @@ export interface ResponderOptions {
   upstreamTimeoutMs?: number;
   /** Networks of a container of this node, known before the cluster lists it as an endpoint. */
   networksOf(address: string): readonly string[] | undefined;
+  /** The service of a task's container on this node. */
+  serviceOf?(containerId: string): ServiceId | undefined;
   /** Addresses of the node itself: it may ask for every name. */
   nodeAddresses: readonly string[];
   /** Waits a short time for a service that may be asleep. Resolves to whether it has an endpoint. */
@@ -78,8 +80,11 @@ export class Responder {
     const scope = this.#scopeOf(zone, who);
     const [question] = query.questions ?? [];
     const { name, networkIds } = zone.meant(question?.name.replace(/\.$/, '') ?? '', who, scope);
-    const sleepers =
+    const named =
       question?.type === 'A' || question?.type === 'AAAA' ? zone.sleepersNamed(name, networkIds) : [];
+    // A starting task that looks for its peers must not wait for itself.
+    const own = this.#options.serviceOf?.(asker.container ?? '');
+    const sleepers = named.filter((id) => id !== own);
     if (sleepers.length > 0) {
       await Promise.all(sleepers.map((id) => this.#options.wake?.(id)));
       zone = this.#currentZone();

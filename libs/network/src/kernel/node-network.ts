@@ -3,7 +3,7 @@ import { makeFolderSync } from '#libs/files';
 import { containerTable, describeError, EnxameError } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
 import { partsOf, twinOn } from '../subnet-parts.js';
-import type { CallReport, ContainerInterface, NetworkItem, PortConflict, TaskNetwork } from '#libs/model';
+import type { CallReport, ContainerInterface, NetworkItem, PortConflict, ServiceId, TaskNetwork } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { NameService } from '../dns/name-service.js';
@@ -264,7 +264,7 @@ class KernelNodeNetwork implements NodeNetwork {
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
-  interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {
+  interfacesFor(request: { containerId: string; serviceId?: ServiceId; networks: readonly TaskNetwork[] }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
       if (!item)
@@ -277,6 +277,7 @@ class KernelNodeNetwork implements NodeNetwork {
     });
     const networkIds = request.networks.map((network) => network.networkId as string);
     for (const { address } of request.networks) this.#names.remember(address, networkIds);
+    if (request.serviceId) this.#names.rememberService(request.containerId, request.serviceId);
     const { tag, linkLocalGateway: gateway } = this.#options;
     return taskInterfaces(items, { ...request, tag, gateway, mtu: this.#wanted.overlayMtu() });
   }
