@@ -215,6 +215,23 @@ describe('rollouts', function () {
     expect((await reaches('news', 'in-progress')).currentStep?.new.errors).to.equal(0);
   });
 
+  it('wait when the new version hangs and no request has timed out yet', async () => {
+    const settings = { steps: '50', 'step-time': '1h' };
+    const blog = await new CanaryService(cluster, 'blog', { replicas: 1, settings }).create();
+    await blog.update('DEMO_DELAY_MS=50000');
+    const stop = blog.load(10);
+    await eventually('the open requests are counted', 25_000, async () =>
+      (await reaches('blog', 'in-progress')).currentStep?.reason.includes('have had no response'),
+    );
+    const stopped = stop();
+    await update('-d', ...labels('--label-add', 'rollout.step-time=1s'), 'blog');
+    const { message, currentStep } = await reaches('blog', 'waiting');
+    expect(message).to.include('hangs');
+    expect(currentStep?.new.errors).to.equal(0);
+    await cluster.docker(['service', 'rm', 'blog']);
+    await stopped;
+  });
+
   it("keep each version's port, wait on errors without a verdict, and outlast a restart of the cluster", async () => {
     const gateway = new GatewayClient(cluster);
     const url = 'http://wiki.localhost/json';

@@ -25,6 +25,8 @@ export const features = {
   'cron-control': '0.5.0',
   placement: '0.4.0',
   rollouts: '0.4.0',
+  // Waiting, streaming and abandoned requests, in the request counts of `rollouts`.
+  'unanswered-requests': '0.5.0',
   autoscaling: '0.4.0',
   'depends-on': '0.4.0',
   sites: '0.5.0',

@@ -56,7 +56,7 @@ export interface RolloutProgress {
   promotedBy?: string | undefined;
 }
 
-/** True while a step waits beyond its time, because the new version had errors and there is no verdict on them. */
+/** True while a step waits beyond its time, because the new version had errors or seems to hang, and there is no verdict. */
 export function isUndecided({ phase, step, results }: RolloutProgress): boolean {
   return phase === 'waiting' && results.length <= step;
 }

@@ -16,6 +16,11 @@ export interface RevisionTraffic {
   latency: HistogramState;
   /** Requests that are open now. Absent: none. */
   open?: number;
+  /** Of a revision's open requests: those without response headers yet, and those with them. Gateways before 0.5.0 report neither. */
+  waiting?: number;
+  streaming?: number;
+  /** Of a revision's `requests`: those whose client left before the response headers. */
+  abandoned?: number;
 }
 
 export interface ServiceTraffic {

@@ -12,7 +12,8 @@ import type {
   PeerItem,
   PortConflict,
   SettingsItem,
-  ServiceId, TaskNetwork,
+  ServiceId,
+  TaskNetwork,
 } from '#libs/model';
 
 /** Everything a node needs to know to build its network: the same data makes the same kernel state. */
@@ -273,7 +274,11 @@ export interface NodeNetwork {
   /** Brings the kernel to this program, atomically for the balancer. Resolves when the kernel has it. Calls queue; only the newest runs. */
   apply(program: NetworkProgram): Promise<void>;
   /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
-  interfacesFor(options: { containerId: string; serviceId?: ServiceId; networks: readonly TaskNetwork[] }): ContainerInterface[];
+  interfacesFor(options: {
+    containerId: string;
+    serviceId?: ServiceId;
+    networks: readonly TaskNetwork[];
+  }): ContainerInterface[];
   /** As `apply`, for the node's own networks; before the first cluster program it only takes note. */
   applyLocal(program: LocalProgram): Promise<void>;
   /** The node's own network, for containers outside services; absent until the first program is in place. */

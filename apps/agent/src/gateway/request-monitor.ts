@@ -106,11 +106,11 @@ export class RequestMonitor {
     const startedAtMs = performance.now();
     if (this.#open !== undefined && startedAtMs < this.#open.freshUntilMs) return this.#open.requests;
     const counts = new Map<string, OpenRequests>();
-    for (const { route, serviceId, revisionId } of await readRequests(haproxy)) {
+    for (const { route, serviceId, revisionId, isWaiting } of await readRequests(haproxy)) {
       const service = serviceId && endpointsOf(serviceId);
       if (service === undefined) continue;
       const key = `${route} ${revisionId}`;
-      const entry = counts.get(key) ?? {
+      const entry: OpenRequests = counts.get(key) ?? {
         serviceId: service.id,
         serviceName: service.name,
         revisionId,
@@ -118,6 +118,7 @@ export class RequestMonitor {
         open: 0,
       };
       entry.open++;
+      if (isWaiting) entry.waiting = (entry.waiting ?? 0) + 1;
       counts.set(key, entry);
     }
     const requests = [...counts.values()];

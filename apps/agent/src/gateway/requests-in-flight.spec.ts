@@ -2,6 +2,20 @@ import { expect } from 'chai';
 import { BusyTasks, parseSessions, type RequestInFlight } from './requests-in-flight.js';
 import { endpointsOf } from './testing/example-items.js';
 
+describe("HAProxy's list of requests", () => {
+  it('tells a request without a response from a stream and a WebSocket', () => {
+    const lines = ['31400000', '24000000', '00'].map(
+      (analysers) =>
+        `0x1: be=route.web.web:enxame srv=a.old rq[f=21840000h,i=0,an=48000h,ax=] rp[f=a0000000h,i=0,an=${analysers}h,ax=] exp=7s`,
+    );
+    expect(parseSessions(lines.join('\n'), 1, false).map(({ isWaiting }) => isWaiting)).to.deep.equal([
+      true,
+      undefined,
+      undefined,
+    ]);
+  });
+});
+
 describe('busy tasks', () => {
   const requestTo = (server: string, isInOldWorker = false): RequestInFlight[] =>
     parseSessions(

@@ -12,13 +12,22 @@ export interface RequestInFlight {
   /** Absent: no task has been chosen yet. */
   taskId?: TaskId;
   revisionId?: RevisionId;
+  /** The task has sent no response headers yet. */
+  isWaiting?: true;
 }
+
+/** HAProxy's `AN_RES_WAIT_HTTP`, which stays among a response's analysers until its headers have arrived. */
+const awaitsHeaders = 0x400000;
 
 /** Pure: the output of `show sess`, which has a line for each request. Unlike `show stat`, it does not grow with the routes. */
 export function parseSessions(output: string, worker: number, isInOldWorker: boolean): RequestInFlight[] {
-  return Array.from(output.matchAll(/ be=(\S+) srv=(\S+)/g)).flatMap(([, backend = '', server = '']) => {
+  const lines = output.matchAll(/ be=(\S+) srv=(\S+)(?:.* rp\[[^\]]*an=([\da-f]+)h)?/g);
+  return Array.from(lines).flatMap(([, backend = '', server = '', analysers = '0']) => {
+    const isWaiting = (Number.parseInt(analysers, 16) & awaitsHeaders) !== 0;
     const route = routeOfBackend(backend);
-    return route === undefined ? [] : { worker, isInOldWorker, ...route, ...taskOfServer(server) };
+    return route === undefined
+      ? []
+      : { worker, isInOldWorker, ...route, ...taskOfServer(server), ...(isWaiting && { isWaiting }) };
   });
 }
 

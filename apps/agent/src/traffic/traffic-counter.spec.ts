@@ -60,12 +60,13 @@ describe('the traffic counter', () => {
     counter.record({ ...request, status: 0 });
     counter.record({ ...request, status: 503, revisionId: undefined });
     counter.record({ ...request, status: 404, route: '', serviceId: undefined });
-    readOpen = () => Promise.resolve([{ ...web, revisionId: old, route: 'shop', open: 7 }]);
+    readOpen = () => Promise.resolve([{ ...web, revisionId: old, route: 'shop', open: 7, waiting: 2 }]);
     const [report] = await pass(1);
     const { routes, revisions, ...totals } = report!.services[web.serviceId]!;
     const counts = Object.entries<RevisionTraffic>({ ...routes, ...revisions }).map(
       ([name, { requests, errors, open }]) => [name, requests, errors, open],
     );
+    expect(revisions[old]).to.include({ waiting: 2, streaming: 5, abandoned: 1 });
     expect(totals).to.deep.equal({ open: 7, held: 0, busyMs: 1_090 });
     expect(counts).to.deep.equal([
       ['shop', 4, 2, 7],

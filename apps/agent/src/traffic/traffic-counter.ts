@@ -47,6 +47,8 @@ export interface OpenRequests {
   revisionId?: RevisionId | undefined;
   route?: string | undefined;
   open: number;
+  /** How many of them have no response headers yet. */
+  waiting?: number;
 }
 
 /** Gets everything that the counter gets, to keep totals for Prometheus. */
@@ -116,8 +118,10 @@ export class TrafficCounter {
     // The earlier part of a long request was reported as an open request.
     counts.busyMs += request.count * Math.min(request.durationMs, trafficPeriodsMs.busy);
     count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
-    if (revisionId !== undefined)
-      count(entryOf(counts.revisions, revisionId), isError, latencyMs, request.count);
+    if (revisionId === undefined) return;
+    const revision = entryOf(counts.revisions, revisionId);
+    count(revision, isError, latencyMs, request.count);
+    if (status === 499) add(revision, 'abandoned', request.count);
   }
 
   /** Counts against the revision, but not against the route: the client saw no error. */
@@ -154,11 +158,15 @@ export class TrafficCounter {
 
   /** Reports now. Call it when a session begins: a new leader must learn whether this node has a gateway. */
   report(): void {
-    for (const { serviceId, revisionId, route, open } of this.#open) {
+    for (const { serviceId, revisionId, route, open, waiting = 0 } of this.#open) {
       const counts = this.#countsOf(serviceId);
       counts.open += open;
-      if (route !== undefined) addOpen(entryOf(counts.routes, route), open);
-      if (revisionId !== undefined) addOpen(entryOf(counts.revisions, revisionId), open);
+      if (route !== undefined) add(entryOf(counts.routes, route), 'open', open);
+      if (revisionId === undefined) continue;
+      const revision = entryOf(counts.revisions, revisionId);
+      add(revision, 'open', open);
+      add(revision, 'waiting', waiting);
+      add(revision, 'streaming', open - waiting);
     }
     for (const serviceId of this.#held.keys()) this.#countsOf(serviceId);
     const services: Record<ServiceId, ServiceTraffic> = {};
@@ -208,6 +216,10 @@ function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, ti
   observe(traffic.latency, Math.max(0, latencyMs) / 1000, times);
 }
 
-function addOpen(traffic: RevisionTraffic, open: number): void {
-  traffic.open = (traffic.open ?? 0) + open;
+function add(
+  traffic: RevisionTraffic,
+  field: 'open' | 'waiting' | 'streaming' | 'abandoned',
+  amount: number,
+): void {
+  if (amount > 0) traffic[field] = (traffic[field] ?? 0) + amount;
 }

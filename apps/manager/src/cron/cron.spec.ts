@@ -79,7 +79,13 @@ describe('the cron API', () => {
   });
 
   it('warns about days that crontab reads differently', async () => {
-    const cases = { '*/2 * mon': true, '1 * */2': true, '1-31/2 * mon': false, '*/2 * *': false, '*/1 * mon': false };
+    const cases = {
+      '*/2 * mon': true,
+      '1 * */2': true,
+      '1-31/2 * mon': false,
+      '*/2 * *': false,
+      '*/1 * mon': false,
+    };
     for (const [at, [days, warns]] of Object.entries(cases).entries()) {
       const { status, body } = await create(`days-${at}`, { 'enxame.cron': `0 0 ${days}` });
       expect([status, JSON.stringify(body).includes('crontab would')], days).to.deep.equal([201, warns]);

@@ -80,7 +80,12 @@ class Stage {
       case 'requests':
         reportRequests(this.world, first as ServiceId, {
           old: requestsOf(options.get('old')),
-          new: requestsOf(options.get('new')),
+          new: {
+            ...requestsOf(options.get('new')),
+            waiting: Number(options.get('waiting')?.[0] ?? 0),
+            streaming: Number(options.get('streaming')?.[0] ?? 0),
+            abandoned: Number(options.get('abandoned')?.[0] ?? 0),
+          },
         });
         break;
       case 'promote':

@@ -121,10 +121,15 @@ function decodeParts(parts: unknown): Record<string, RevisionTraffic> {
       const { latency } = emptyTraffic();
       latency.counts = latency.counts.map((_, at) => amountOf(fieldsOf(counts)[at]));
       latency.sum = amountOf(sum);
-      return [
-        name,
-        { requests: amountOf(requests), errors: amountOf(errors), open: amountOf(open), latency },
-      ];
+      const traffic: RevisionTraffic = {
+        requests: amountOf(requests),
+        errors: amountOf(errors),
+        open: amountOf(open),
+        latency,
+      };
+      for (const field of ['waiting', 'streaming', 'abandoned'] as const)
+        if (field in fieldsOf(part)) traffic[field] = amountOf(fieldsOf(part)[field]);
+      return [name, traffic];
     }),
   );
 }

@@ -14,7 +14,7 @@ export function rolloutWaitCause(name: string, { awaits, figures }: RolloutWait)
     });
   return cause(
     'rollout',
-    'The update is waiting: the new version has errors, and there is no verdict on it yet.',
+    'The update is waiting: the new version has errors or hangs, and there is no verdict on it yet.',
     {
       details,
       suggestions: [

@@ -17,7 +17,14 @@ describe('a lookup of a service without a running task', () => {
         return false;
       },
     });
-    const api = { id: 'api', name: 'api', sleepsAfterMs, aliases: { net: [] }, endpoint: { virtualIps: [] }, endpoints: [] };
+    const api = {
+      id: 'api',
+      name: 'api',
+      sleepsAfterMs,
+      aliases: { net: [] },
+      endpoint: { virtualIps: [] },
+      endpoints: [],
+    };
     const networks = [{ id: 'net', subnet: '10.0.0.0/16', blocks: {} }];
     responder.setZone(() => new Zone({ networks, balance: [api] } as never));
     const query = dnsPacket.encode({ type: 'query', questions: [{ type: 'A', name: 'tasks.api' }] });

@@ -3,7 +3,14 @@ import { makeFolderSync } from '#libs/files';
 import { containerTable, describeError, EnxameError } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
 import { partsOf, twinOn } from '../subnet-parts.js';
-import type { CallReport, ContainerInterface, NetworkItem, PortConflict, ServiceId, TaskNetwork } from '#libs/model';
+import type {
+  CallReport,
+  ContainerInterface,
+  NetworkItem,
+  PortConflict,
+  ServiceId,
+  TaskNetwork,
+} from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { NameService } from '../dns/name-service.js';
@@ -264,7 +271,11 @@ class KernelNodeNetwork implements NodeNetwork {
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
-  interfacesFor(request: { containerId: string; serviceId?: ServiceId; networks: readonly TaskNetwork[] }): ContainerInterface[] {
+  interfacesFor(request: {
+    containerId: string;
+    serviceId?: ServiceId;
+    networks: readonly TaskNetwork[];
+  }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
       if (!item)

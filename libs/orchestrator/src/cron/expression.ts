@@ -102,7 +102,8 @@ function parseCalendar(words: readonly string[]): Calendar {
     weekdays: values(5),
     eitherDay: !isStar(3) && !isStar(5),
   };
-  if (calendar.eitherDay && [3, 5].some((index) => texts[index]!.startsWith('*'))) calendar.differsFromCrontab = true;
+  if (calendar.eitherDay && [3, 5].some((index) => texts[index]!.startsWith('*')))
+    calendar.differsFromCrontab = true;
   if (nextWallTime(calendar, 0) === undefined)
     throw invalidArgument('the day of month does not exist in any of the selected months');
   return calendar;

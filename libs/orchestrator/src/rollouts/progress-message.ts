@@ -22,7 +22,7 @@ export function phaseText(rollout: RolloutProgress): string {
       return `${name}: ${share}`;
     case 'waiting':
       if (isUndecided(rollout))
-        return `${strategy}: waiting at ${percent}%: the new version has errors, no verdict yet`;
+        return `${strategy}: waiting at ${percent}%: the new version has errors or hangs`;
       return `${strategy}: ${percent}% of traffic, waiting for "enxame rollout promote"`;
     case 'replacing':
       return `${strategy}: replacing the old tasks`;

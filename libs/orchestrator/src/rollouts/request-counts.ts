@@ -6,6 +6,7 @@ import {
   addTraffic,
   emptyTraffic,
   FeatureTable,
+  managersWithout,
   type Change,
   type ClusterView,
   type ObjectMeta,
@@ -37,9 +38,11 @@ export function countRequests(
   const { id, rollout } = service;
   if (rollout === undefined) return [];
   const counts = countsOf(view, service);
+  const keepsUnanswered = managersWithout(view, 'unanswered-requests').length === 0;
   for (const [revisionId, traffic] of reports.flatMap((report) => Object.entries(report))) {
     const side = revisionId === rollout.revisionId ? 'new' : 'old';
-    counts[side] = added(counts[side], traffic);
+    const { requests, errors, latency } = traffic;
+    counts[side] = added(counts[side], keepsUnanswered ? traffic : { requests, errors, latency });
   }
   const fields = { ...counts, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);
@@ -69,6 +72,12 @@ function countsOf(view: ClusterView, service: Readonly<Service>): Comparison & {
 
 function added(...parts: readonly RevisionTraffic[]): RevisionTraffic {
   const sum = emptyTraffic();
-  for (const part of parts) addTraffic(sum, part);
+  for (const part of parts) {
+    addTraffic(sum, part);
+    if (part.abandoned) sum.abandoned = (sum.abandoned ?? 0) + part.abandoned;
+    // An open request is in every report until it ends, so only the highest number is kept.
+    if (part.waiting) sum.waiting = Math.max(sum.waiting ?? 0, part.waiting);
+    if (part.streaming) sum.streaming = Math.max(sum.streaming ?? 0, part.streaming);
+  }
   return sum;
 }

@@ -23,7 +23,7 @@ import { endSplit, rollBack } from './roll-back.js';
 import { rolloutSettings, sideBySideRefusal } from './settings.js';
 import { planSides } from './sides.js';
 import { isUntried } from './sleeping.js';
-import { hasOpenErrors, judge } from './verdict.js';
+import { hasOpenErrors, judge, seemsToHang } from './verdict.js';
 
 /** Nobody counts requests without a leader, so a new leader listens to the gateways for this long before it ends a step. */
 const listeningMs = 10_000;
@@ -112,16 +112,16 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
       traffic: { revisionId: rollout.revisionId, percent: rollout.steps[rollout.step]! },
     });
     // A new window would forget the errors that came while the step's tasks started.
-    const windowMs = hasOpenErrors(result) ? rollout.windowMs : nowMs;
+    const windowMs = isInDoubt(board, result) ? rollout.windowMs : nowMs;
     return enter(board, { ...rollout, phase: 'testing', windowMs });
   }
   if (isUndecided(rollout)) {
     // Only the stricter test in `planTrial` may fail the step now: repeated often, this one would fail good versions by chance.
-    if (!hasOpenErrors(judgeStep(board, 'end'))) finishStep(board, rollout);
+    if (!isInDoubt(board, judgeStep(board, 'end'))) finishStep(board, rollout);
     return;
   }
   if (rollout.phase === 'waiting' && !needsPromotion(board, rollout))
-    return hasOpenErrors(result)
+    return isInDoubt(board, result)
       ? enter(board, { ...rollout, results: rollout.results.slice(0, -1) })
       : leaveStep(board, rollout);
   const endMs = Math.max(
@@ -138,10 +138,14 @@ function finishStep(board: ServiceBoard, rollout: RolloutProgress): void {
   const result = judgeStep(board, 'end');
   const judged = { ...rollout, results: [...rollout.results, result] };
   if (result.verdict === 'fail') fail(board, result);
-  else if (hasOpenErrors(result)) enter(board, { ...rollout, phase: 'waiting' });
+  else if (isInDoubt(board, result)) enter(board, { ...rollout, phase: 'waiting' });
   else if (needsPromotion(board, rollout))
     enter(board, { ...judged, phase: 'waiting', windowMs: board.input.nowMs });
   else leaveStep(board, judged);
+}
+
+function isInDoubt({ input, service }: ServiceBoard, result: StepResult): boolean {
+  return hasOpenErrors(result) || seemsToHang(comparisonOf(input.view, service).new);
 }
 
 function needsPromotion(board: ServiceBoard, { strategy, step, steps }: RolloutProgress): boolean {

@@ -71,6 +71,11 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
         );
   if (failed !== undefined)
     return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
+  if (seemsToHang(traffic.new)) {
+    const { answered, unanswered } = answersOf(traffic.new);
+    const reason = `${unanswered} of ${answered + unanswered} requests have had no response from the new version`;
+    return { verdict: 'too-little-traffic', reason, ...figures };
+  }
   const doubtful = tests.find((test) => shareOf(test.new) - shareOf(test.old) > test.margin);
   // The rule of three: 3/m requests without an error show that the share of errors is below m.
   const needed = Math.min(Math.max(3 / maxErrors, requestsToPass.min), requestsToPass.max);
@@ -86,6 +91,17 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
 /** True if the new version had errors and has not passed. Healthy tasks are then no reason to go on. */
 export function hasOpenErrors({ verdict, new: { errors } }: Judgement): boolean {
   return verdict !== 'pass' && errors > 0;
+}
+
+/** True if most requests have had no response. That fails no version: they may be long polls, or their clients impatient. */
+export function seemsToHang(traffic: RevisionTraffic): boolean {
+  const { answered, unanswered } = answersOf(traffic);
+  return unanswered > answered;
+}
+
+function answersOf({ requests, waiting = 0, streaming = 0, abandoned = 0 }: RevisionTraffic) {
+  // An abandoned request may have been counted as waiting before.
+  return { answered: requests - abandoned + streaming, unanswered: Math.max(waiting, abandoned) };
 }
 
 /** Twice the log of how much likelier the samples are as seen than with the new share exactly `margin` above the old one. */

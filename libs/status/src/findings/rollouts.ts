@@ -12,7 +12,7 @@ export function waitingRollouts({ services }: ClusterFacts): Found[] {
       awaits === 'promotion'
         ? advice(`The update of service ${name} is waiting for you to promote it.`, promote, abort)
         : problem(
-            `The update of service ${name} is waiting: the new version has errors, and there is no verdict on it yet.`,
+            `The update of service ${name} is waiting: the new version has errors or hangs, and there is no verdict on it yet.`,
             `docker service logs --tail 20 ${name}`,
             abort,
             promote,

@@ -4,10 +4,7 @@ import { countRequests } from '#libs/orchestrator';
 import { promotion } from '../../rollouts/rollout-commands.js';
 import type { World } from './world.js';
 
-export interface Requests {
-  requests: number;
-  errors: number;
-}
+export type Requests = Omit<RevisionTraffic, 'latency'>;
 
 /** Fast responses. Does nothing to a service without a canary or blue-green rollout. */
 export function reportRequests(world: World, id: ServiceId, sides: { old: Requests; new: Requests }): void {
