@@ -63,7 +63,8 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
   const all = Options.of(labels).below('traefik');
   const declaration: Declaration = { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
   const { warnings } = declaration;
-  const isImplied = setup.isExposedByDefault && !all.below('http').isEmpty;
+  const isImplied =
+    setup.isExposedByDefault && ['http', 'tcp', 'udp'].some((each) => !all.below(each).isEmpty);
   if (attempt(() => all.get('enable', flag) ?? isImplied).value !== true) {
     if (!/^false$/i.test(all.get('enable', String) ?? '') && !all.below('http').isEmpty)
       warnings.push(
@@ -99,14 +100,17 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
       name,
       read(options, () => parseService(name, options, serviceName)),
     );
-  const routers = all.below('http.routers').groups();
+  const routerLabels = all.below('http.routers');
+  // A label such as `routers.service=web` lacks the router's name. As a router of its own, it would have no password.
+  const routers = routerLabels.groups().filter(([, options]) => options.groups().length > 0);
+  const nameless = attempt(() => requireNoUnreadGuard(routerLabels.matching(/^[^.]+$/), routerGuards));
   const isForHttp = declaration.services.size > 0 || (all.below('tcp').isEmpty && all.below('udp').isEmpty);
   const context: RouterContext = {
     setup,
     defaultRule: () => defaultRuleOf(setup, serviceName, labels),
     services: [...declaration.services.keys()],
     warnings,
-    guardError: selection.error,
+    guardError: selection.error ?? nameless.error,
   };
   if (routers.length === 0 && isForHttp && declaration.services.size <= 1) {
     routers.push([normalizedName(serviceName), Options.of({})]);
@@ -119,9 +123,22 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
     );
   }
   warnings.push(
+    ...skipTcpAndUdp(all),
     ...all.unreadLabels().map((label) => `label ${label} is ignored: the gateway does not support it`),
   );
   return declaration;
+}
+
+/** Returns one warning for each router, in place of one for each label. */
+function skipTcpAndUdp(all: Options): string[] {
+  return ['TCP', 'UDP'].flatMap((protocol) => {
+    const routers = all.below(`${protocol}.routers`).groups();
+    if (routers.length > 0) all.ignore(protocol);
+    return routers.map(
+      ([name]) =>
+        `${protocol} router ${quoted(name)} is not served, because the gateway handles only HTTP. Publish the service's port instead`,
+    );
+  });
 }
 
 function brokenRoute(name: string, error: string): DeclaredRoute {

@@ -2,6 +2,8 @@ import type { ServiceId } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { ownRoutes } from '../labels/own-labels.js';
+import { traefikDeclaration } from '../labels/traefik-labels.js';
+import { unknownSetup } from '../labels/traefik-setup.js';
 import { tableOf, type Labels } from '../testing/test-gateway.js';
 import { routed } from '../testing/traefik-cases.js';
 import { RouteTable } from './route-table.js';
@@ -73,18 +75,42 @@ describe('the route table', () => {
     const web = {
       ...labelsOf('web', a, { 'm.retry.attempts': '2' }, { 'tls.certresolver': 'le', prioriti: '1' }),
       'traefik.docker.network': 'proxy',
-      'traefik.tcp.routers.db.rule': 'HostSNI(`*`)',
     };
     const table = tableOf({ web, off: { 'traefik.http.routers.off.rule': a } });
     expect(table.get('web')?.statuses[0]?.state).to.equal('open');
     expect(table.factsOf('web')?.warnings.map((warning) => warning.split(' ')[1])).to.deep.equal([
       'traefik.http.middlewares.m.retry.attempts',
       'traefik.http.routers.web.prioriti',
-      'traefik.tcp.routers.db.rule',
     ]);
     expect(table.factsOf('off')?.warnings).to.deep.equal([
       'the Traefik labels are ignored because the service does not have the label traefik.enable=true',
     ]);
+  });
+
+  it('names each TCP and UDP router, also if Traefik needed no traefik.enable', () => {
+    const labels = {
+      'traefik.tcp.routers.db.rule': 'HostSNI(`*`)',
+      'traefik.tcp.services.db.loadbalancer.server.port': '5432',
+      'traefik.udp.routers.dns.entrypoints': 'dns',
+    };
+    const { routes, warnings } = traefikDeclaration('db', labels, {
+      ...unknownSetup,
+      isExposedByDefault: true,
+    });
+    expect(routes).to.deep.equal([]);
+    expect(warnings.map((warning) => warning.split(',')[0])).to.deep.equal([
+      'TCP router "db" is not served',
+      'UDP router "dns" is not served',
+    ]);
+  });
+
+  it("makes no router from a label that lacks the router's name, and closes the others if it may be a guard", () => {
+    const statesWith = (option: string) =>
+      tableOf({ web: { ...labelsOf('web', a), [`traefik.http.routers.${option}`]: 'x' } })
+        .get('web')
+        ?.statuses.map(({ name, state }) => `${name} ${state}`);
+    expect(statesWith('service')).to.deep.equal(['web@swarm open']);
+    expect(statesWith('middlewares')).to.deep.equal(['web@swarm closed']);
   });
 
   it("takes a middleware from the router's own stack first, and closes the route where that leaves a choice", () => {
