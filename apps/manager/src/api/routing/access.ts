@@ -43,6 +43,8 @@ export interface WritePolicy {
   admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec;
   /** Returns the spec that a rollback from `current` stores. */
   admitRestore(view: ClusterView, spec: ServiceSpec, current: ServiceSpec): ServiceSpec;
+  /** Why the caller could not create a stored service, which it may still scale, restart and send unchanged. */
+  storedWarnings(view: ClusterView, stored: ServiceSpec): string[];
   checkNetwork(view: ClusterView, spec: NetworkSpec): void;
   /** The name and stack of a new object. */
   checkNew(view: ClusterView, noun: string, spec: Named): void;

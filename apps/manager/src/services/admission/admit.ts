@@ -44,7 +44,10 @@ export function admit(
     if (before !== undefined) requireSameIdentity(before.spec, spec);
     checkServiceSpec(view, spec, before?.id);
     if (before === undefined) requireFreeName(view, spec.Name);
-    return { spec, settings: settingsOf(spec), ...applyRules({ view, spec, before }, { isRollback }) };
+    const verdict = applyRules({ view, spec, before }, { isRollback });
+    if (access.policy && before && isOnlyScaled(before.spec, spec))
+      verdict.warnings.push(...access.policy.storedWarnings(view, before.spec));
+    return { spec, settings: settingsOf(spec), ...verdict };
   } catch (error) {
     if (!isEnxameError(error)) throw error;
     return { spec: sent, settings: settingsOf(sent), refusals: [error], warnings: [] };

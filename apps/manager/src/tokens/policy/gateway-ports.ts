@@ -1,15 +1,15 @@
 /** A service that publishes a port of the gateway takes it over, and with it the visitors of every stack. Pure. */
-import { shownEndpointSpec, type ClusterView, type ServiceSpec } from '#libs/model';
-import { gatewaySettings } from '../../gateway/gateway-settings.js';
+import { shownEndpointSpec, type ServiceSpec } from '#libs/model';
 import { gatewayPorts } from '../../gateway/route-warnings.js';
 
-/** A port that `spec` would take from the gateway. A service keeps what it has, so an admin can give it the port once. */
+/**
+ * A port that `spec` would take from the gateway, which may also be enabled later. A service keeps what it has, so an admin can give
+ * it the port once.
+ */
 export function takenGatewayPort(
-  view: ClusterView,
   spec: ServiceSpec,
   stored: ServiceSpec | undefined,
 ): number | undefined {
-  if (!gatewaySettings(view).isEnabled) return undefined;
   const claimsOf = (each: ServiceSpec | undefined) =>
     (shownEndpointSpec(each?.EndpointSpec ?? {}).Ports ?? []).filter(
       ({ Protocol, PublishedPort = 0 }) =>

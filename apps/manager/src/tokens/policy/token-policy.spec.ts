@@ -124,6 +124,42 @@ describe('what a token may write', function () {
     expect(stored().TaskTemplate.ContainerSpec).to.include({ Hostname, Image: 'demo:2' });
   });
 
+  it("refuses a stack's token the hostname of another stack on the ingress network", async () => {
+    for (const [at, Hostname] of ['db', 'mq-{{.Task.Slot}}', 'kv1', '{{.Service.Name}}', '{{.Task.ID}}'].entries())
+      await asRoot('/services/create', spec({ Hostname }, {}, { Name: `blog_${at}` }));
+    await asRoot('/services/create', spec({ Hostname: 'ours' }, {}, { Name: 'shop_db' }));
+    await create(ofShop, spec());
+    for (const Hostname of ['db', 'DB', 'mq-2', 'mq-{{ .Task.Slot }}', 'kv{{.Task.Slot}}', 'blog_3'])
+      expectRefusal(await update(ofShop, spec({ Hostname })), "outside the token's stacks has it");
+    for (const Hostname of ['ours', 'kv2', '{{.Service.Name}}', '{{.Task.ID}}'])
+      expect((await update(ofShop, spec({ Hostname }))).status, Hostname).to.equal(200);
+    await asRoot(updatePath(), spec({ Hostname: 'db' }));
+    expect((await update(ofShop, spec({ Hostname: 'db', Image: 'demo:2' }))).status).to.equal(200);
+  });
+
+  const onPort80 = spec({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] } });
+
+  it("keeps the ports of a disabled gateway from a stack's token", async () => {
+    expect((await api.local.call('PATCH', '/enxame/v1/gateway', { enabled: false })).status).to.equal(200);
+    expectRefusal(await create(ofShop, onPort80), 'may not publish port 80');
+  });
+
+  it('warns a deployer that scales or resends a stored spec which it could not create', async () => {
+    await create(ofShop, spec());
+    for (const [body, answer] of [
+      [spec(), '"Warnings":null'],
+      [spec(bindMounts), 'could not create it again: it may not use a bind mount'],
+      [onPort80, 'could not create it again: it may not publish port 80'],
+    ] as const) {
+      await asRoot(updatePath(), body);
+      for (const Replicas of [1, 0]) {
+        const { status, text } = await update(ofShop, { ...body, Mode: { Replicated: { Replicas } } });
+        expect(status, text).to.equal(200);
+        expect(text).to.include(answer);
+      }
+    }
+  });
+
   it('lets only an admin set, change or remove a label that is declared for admins', async () => {
     // No label needs an admin yet.
     const label = serviceLabels.compose.aliases;

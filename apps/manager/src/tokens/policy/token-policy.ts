@@ -1,21 +1,12 @@
 /** What a token below `admin` may write. Pure. */
-import {
-  declaredLabels,
-  plainVolumeLabel,
-  serviceLabels,
-  settingsOf,
-  shownServiceSpec,
-  type ClusterView,
-  type Mount,
-  type NetworkSpec,
-  type ServiceSpec,
-} from '#libs/model';
+import { declaredLabels, isEnxameError, plainVolumeLabel, serviceLabels, settingsOf, shownServiceSpec, type ClusterView, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import { placementRules } from '#libs/scheduler';
 import { isDeepStrictEqual } from 'node:util';
 import {
   forbidden,
   hasRole,
+  inScope,
   requireInScope,
   shownTo,
   type Access,
@@ -28,7 +19,7 @@ import { routeRefusal, withLimitedMiddlewares } from '../../gateway/route-policy
 import type { Token } from '../token-table.js';
 import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
-import { takenDomainName } from './shared-hostname.js';
+import { takenDomainName, takenHostname } from './shared-hostname.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
 /** For one request. */
@@ -87,20 +78,36 @@ class TokenPolicy implements WritePolicy {
     return this.#limited(isMounted ? spec : withPlainVolumes(spec), current);
   }
 
+  storedWarnings(view: ClusterView, stored: ServiceSpec): string[] {
+    // An operator deploys nothing, and the reason could name what is hidden from that role.
+    if (!hasRole(this.#access, 'deployer')) return [];
+    // The request succeeds, so its own audit entry must not record a refusal.
+    const trial: Access = { ...this.#access, audit: {} };
+    try {
+      new TokenPolicy(trial).#checkService(view, stored, { asNew: true });
+      return [];
+    } catch (error) {
+      if (!isEnxameError(error)) throw error;
+      const reason = trial.audit.refusal === undefined ? error.message : `it ${trial.audit.refusal}`;
+      return [`the service keeps its settings, but this token could not create it again: ${reason}`];
+    }
+  }
+
   #limited(spec: ServiceSpec, before?: ServiceSpec): ServiceSpec {
     return this.#access.stacks ? withLimitedMiddlewares(spec, before) : spec;
   }
 
-  #checkService(view: ClusterView, spec: ServiceSpec): void {
+  /** `asNew`: without the exceptions for what the stored service already has. */
+  #checkService(view: ClusterView, spec: ServiceSpec, { asNew = false } = {}): void {
     const access = this.#access;
     requireInScope(access, 'service', spec);
     this.#refuse(serviceRefusal(view, spec));
-    const stored = view.serviceByName(spec.Name)?.spec;
+    const stored = asNew ? undefined : view.serviceByName(spec.Name)?.spec;
     const reserved = declaredLabels.find(
       ({ role, textIn }) => role === 'admin' && textIn(spec) !== textIn(stored ?? {}),
     );
     this.#refuse(reserved && `the label ${reserved.name}`);
-    const port = access.stacks && takenGatewayPort(view, spec, stored);
+    const port = access.stacks && takenGatewayPort(spec, stored);
     if (port !== undefined)
       throw forbidden(
         access,
@@ -111,6 +118,12 @@ class TokenPolicy implements WritePolicy {
       throw forbidden(
         access,
         `may not use the hostname ${hostname} on the ingress network, where it could answer other stacks' lookups of a domain. Attach the service to a network of its stack, or use a hostname without a dot`,
+      );
+    const taken = access.stacks && takenHostname(view, spec, stored, (other) => inScope(access, other));
+    if (taken !== undefined)
+      throw forbidden(
+        access,
+        `may not use the hostname ${taken} on the ingress network, where a service outside the token's stacks has it. Attach the service to a network of its stack, or use another hostname`,
       );
     const { Networks = [], ContainerSpec: container } = spec.TaskTemplate;
     const labelSecrets = certificateSecretsOf(spec).concat(settingsOf(spec).http.auth ?? []);
