@@ -5,6 +5,7 @@ import { socketClient } from './api.js';
 import { readEngine } from './dev/engine-client.js';
 import type { DevLayout } from './dev/layout.js';
 import { readyMark } from './dev/up.js';
+import { columns } from './output.js';
 import { createLoginLink } from './tokens/dashboard.js';
 
 interface TaskAnswer {
@@ -22,12 +23,12 @@ export async function printScreen(
   const nodes = await readEngine<DockerNode[]>(socketPath, '/nodes');
   nodes.sort((a, b) => a.Description.Hostname.localeCompare(b.Description.Hostname, 'en', { numeric: true }));
   console.log(`\nCluster "${layout.name}" is up.\n\nNodes`);
-  for (const node of nodes) {
-    const role = node.ManagerStatus ? (node.ManagerStatus.Leader ? 'manager, leader' : 'manager') : 'worker';
-    console.log(
-      `  ${node.Description.Hostname.padEnd(10)} ${node.Status.State.padEnd(6)} ${node.Status.Addr.padEnd(14)} ${role}`,
-    );
-  }
+  printTable(
+    nodes.map(({ Description, Status, ManagerStatus }) => {
+      const role = ManagerStatus ? (ManagerStatus.Leader ? 'manager, leader' : 'manager') : 'worker';
+      return [Description.Hostname, Status.State, Status.Addr, role];
+    }),
+  );
   if (options.demo) await printDemo(layout, nodes);
   if (options.dashboard) {
     const { url } = await createLoginLink(socketClient(socketPath), 'admin');
@@ -48,7 +49,7 @@ export async function printScreen(
         ['docker service create --name web --publish 8080:80 IMAGE', 'create a service'],
       ];
   console.log('Try next');
-  for (const [command, meaning] of tries) console.log(`  ${command!.padEnd(58)} # ${meaning}`);
+  printTable(tries.map(([command, meaning]) => [command!, `# ${meaning}`]));
   const stop = layout.name === 'dev' ? 'npm stop' : `npx enxame dev down --name ${layout.name}`;
   console.log(`\n${readyMark} ${options.foreground ? 'Ctrl-C, or ' : ''}${stop}`);
 }
@@ -56,9 +57,7 @@ export async function printScreen(
 /** Nodes that belong to no cluster yet. */
 export function printBareScreen(layout: DevLayout): void {
   console.log(`\nThe nodes of "${layout.name}" are up and not yet in a cluster.\n\nNodes`);
-  for (const { name, address, config } of layout.nodes) {
-    console.log(`  ${name.padEnd(10)} ${address.padEnd(14)} unix://${config.apiSocket}`);
-  }
+  printTable(layout.nodes.map(({ name, address, config }) => [name, address, `unix://${config.apiSocket}`]));
   // The first nodes of all clusters share this machine's namespace, and can not share their port there.
   const apart = ` --data-path-port ${layout.dataPathPort}`;
   const init = `docker swarm init${layout.index === 0 ? '' : apart}`;
@@ -73,11 +72,14 @@ async function printDemo(layout: DevLayout, nodes: DockerNode[]): Promise<void> 
   const tasks = await readEngine<TaskAnswer[]>(socketPath, `/tasks?filters=${filters}`);
   const names = new Map(nodes.map((node) => [node.ID, node.Description.Hostname]));
   console.log(`\nService demo: http://localhost:${demoPort}`);
-  for (const task of tasks.sort((a, b) => a.Slot - b.Slot)) {
-    console.log(
-      `  ${`demo.${task.Slot}`.padEnd(10)} ${task.Status.State.padEnd(8)} on ${names.get(task.NodeID) ?? 'no node yet'}`,
-    );
-  }
+  tasks.sort((a, b) => a.Slot - b.Slot);
+  printTable(
+    tasks.map(({ Slot, Status, NodeID }) => [
+      `demo.${Slot}`,
+      Status.State,
+      `on ${names.get(NodeID) ?? 'no node yet'}`,
+    ]),
+  );
   const problem = await demoGatewayProblem(first);
   const url = `https://${demoHost}`;
   if (problem !== undefined) return console.log(`  ${url} is not available: ${problem}`);
@@ -86,4 +88,8 @@ async function printDemo(layout: DevLayout, nodes: DockerNode[]): Promise<void> 
     `\nThe demo over HTTPS: ${isOnLocalhost ? url : `curl -k --connect-to ::${first.address}: ${url}`}`,
   );
   console.log("  The certificate is signed by the cluster's own CA. To print the CA: npx enxame gateway ca");
+}
+
+function printTable(rows: string[][]): void {
+  for (const line of columns(rows)) console.log(line);
 }

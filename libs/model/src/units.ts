@@ -42,3 +42,17 @@ export function formatBytes(bytes: number): string {
 export function formatMemory(bytes: number): string {
   return `${Math.max(Math.floor(bytes / 2 ** 20), 0)} MiB`;
 }
+
+const spokenUnits = [
+  [86_400_000, 'day'],
+  [3_600_000, 'hour'],
+  [60_000, 'minute'],
+  [1_000, 'second'],
+] as const;
+
+/** `47 hours` or `2 days`: a duration for a sentence, in the largest unit that it has at least two of. Rounds down. */
+export function formatSpan(ms: number): string {
+  const [unitMs, name] = spokenUnits.find(([unit]) => ms >= 2 * unit) ?? spokenUnits[3];
+  const count = Math.floor(ms / unitMs);
+  return `${count} ${name}${count === 1 ? '' : 's'}`;
+}

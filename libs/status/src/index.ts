@@ -1,5 +1,4 @@
 /** Finds a cluster's problems and suggests fixes, for `enxame status` and the dashboard. */
-export * from './amounts.js';
 export * from './blocked-ways.js';
 export type * from './facts.js';
 export * from './findings.js';

@@ -1,6 +1,6 @@
 /** `enxame migrate`: what dockerd runs on this machine comes to Enxame. Run again, it goes on where it stopped. */
+import { formatSpan } from '#libs/model';
 import { nodeSocket } from '#libs/configuration';
-import { span } from '#libs/status';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { askWhetherToGoOn } from '../machines/prompts.js';
@@ -147,7 +147,7 @@ async function carryOut(
     reach('moved');
   }
   const late = await begin(to, await newWorkload(preparation));
-  const pause = span(performance.now() - startedMs);
+  const pause = formatSpan(performance.now() - startedMs);
   reach('done');
   for (const name of readdirSync(file.folder).filter((one) => /\.copied(\.\w+)?$/.test(one)))
     rmSync(join(file.folder, name));

@@ -1,7 +1,6 @@
 /** `enxame debug loops`: what the loops of the cluster's leader did last. */
 import type { ReconcilerReport } from '#libs/concurrency';
-import { managerLoops } from '#libs/model';
-import { span } from '#libs/status';
+import { formatSpan, managerLoops } from '#libs/model';
 import { aligned } from '../output.js';
 import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
@@ -32,7 +31,7 @@ export function loopsScreen(loops: readonly ReconcilerReport[]): string[] {
     state,
     String(runs),
     String(failures),
-    last === undefined ? '-' : `${span(last.agoMs)} ago`,
+    last === undefined ? '-' : `${formatSpan(last.agoMs)} ago`,
     last === undefined ? '-' : `${last.tookMs.toFixed(0)} ms`,
     last?.cause ?? '-',
     last?.error ?? '-',

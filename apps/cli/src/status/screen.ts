@@ -1,8 +1,7 @@
 /** The output of `enxame status` and `enxame check`. Pure. */
-import { formatBytes } from '#libs/model';
+import { formatBytes, formatSpan } from '#libs/model';
 import {
   connectivityFindings,
-  span,
   sshCommand,
   statusOnManager,
   type ClusterFacts,
@@ -89,13 +88,13 @@ function table({ nodes, nowMs }: ClusterFacts): string[] {
 }
 
 function left(ms: number): string {
-  return ms > 0 ? `${span(ms)}, auto-renews` : 'expired';
+  return ms > 0 ? `${formatSpan(ms)}, auto-renews` : 'expired';
 }
 
 function backupLine({ backup, nowMs }: ClusterFacts): string {
   if (backup?.lastAtMs === undefined) return 'Last backup: none.';
   const repeated = backup.daily ? ', repeated daily' : '';
-  return `Last backup: ${span(Math.max(nowMs - backup.lastAtMs, 0))} ago, to ${backup.to}${repeated}.`;
+  return `Last backup: ${formatSpan(Math.max(nowMs - backup.lastAtMs, 0))} ago, to ${backup.to}${repeated}.`;
 }
 
 function trafficLines({ nodes, encryption }: ClusterFacts): string[] {

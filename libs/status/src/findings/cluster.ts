@@ -1,5 +1,5 @@
 /** Checks of the cluster's root certificate, backups and Redis. */
-import { span } from '../amounts.js';
+import { formatSpan } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
 import { advice, problem, type Found } from './finding.js';
 
@@ -10,7 +10,7 @@ const backupAgeMsMax = 2 * dayMs;
 export function rootCertificate({ nowMs, rootEndsAtMs }: ClusterFacts): Found[] {
   const leftMs = rootEndsAtMs - nowMs;
   if (leftMs > rootWarningMs) return [];
-  const expiry = leftMs > 0 ? `expires in ${span(leftMs)}` : 'has expired';
+  const expiry = leftMs > 0 ? `expires in ${formatSpan(leftMs)}` : 'has expired';
   return [problem(`The cluster's root certificate ${expiry}.`, 'docker swarm ca --rotate')];
 }
 
@@ -27,7 +27,7 @@ export function backupAge({ backup: plan, nowMs }: ClusterFacts): Found[] {
   if (plan.lastError !== undefined) return [problem(`The last backup failed: ${plan.lastError}`, again)];
   const ageMs = nowMs - (plan.lastAtMs ?? 0);
   if (ageMs < backupAgeMsMax) return [];
-  const old = `The last backup is ${span(ageMs)} old`;
+  const old = `The last backup is ${formatSpan(ageMs)} old`;
   return [
     plan.daily
       ? problem(`${old}, although daily backups are enabled.`, again)

@@ -1,6 +1,5 @@
 /** Checks of each node. */
-import { formatBytes, type NodeHealth } from '#libs/model';
-import { span } from '../amounts.js';
+import { formatBytes, formatSpan, type NodeHealth } from '#libs/model';
 import type { ClusterFacts, NodeFacts } from '../facts.js';
 import {
   aboutNode,
@@ -107,7 +106,7 @@ export function diskAndCertificate(node: {
   const leftMs = (health.certificateEndsAtMs ?? Number.POSITIVE_INFINITY) - nowMs;
   if (leftMs < certificateLifeMs * certificateShareMin) {
     const expiry =
-      leftMs > 0 ? `expires in ${span(leftMs)} and its automatic renewal is overdue` : 'has expired';
+      leftMs > 0 ? `expires in ${formatSpan(leftMs)} and its automatic renewal is overdue` : 'has expired';
     found.push(problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame')));
   }
   return found;
@@ -129,7 +128,7 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
     }
     const aheadMs = node.health?.clockAheadMs ?? 0;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
-    const skew = `${span(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
+    const skew = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
     return aboutNode(node, [
       problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true')),
     ]);

@@ -1,6 +1,5 @@
 /** Checks of services and jobs. */
-import { failureOf, withoutExitCode, type TaskTrouble } from '#libs/model';
-import { span } from '../amounts.js';
+import { failureOf, formatSpan, withoutExitCode, type TaskTrouble } from '#libs/model';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
 import { advice, because, problem, type Found } from './finding.js';
 
@@ -104,12 +103,12 @@ function taskLines(task: TaskTrouble): string[] {
 
 export function taskState({ state, node, sinceMs, error = '', failure }: TaskTrouble): string {
   const where = node === undefined ? '' : ` on ${node.hostname}`;
-  const when = `${where} ${span(sinceMs)} ago`;
+  const when = `${where} ${formatSpan(sinceMs)} ago`;
   if (state === 'complete') return `exited with code 0${when}. A service's command must keep running.`;
   if (state === 'rejected') return `could not start${when}${because(error)}`;
   if (state === 'pending' && error) return `cannot be scheduled: ${error}`;
   if ((state === 'ready' || state === 'preparing') && error) return `is ${error}`;
-  if (state !== 'failed') return `has been in state "${state}"${where} for ${span(sinceMs)}.`;
+  if (state !== 'failed') return `has been in state "${state}"${where} for ${formatSpan(sinceMs)}.`;
   const { kind, exitCode: code } = failureOf({ state, error, failure }) ?? {};
   if (kind === 'unhealthy') return `was stopped${when} because it was unhealthy.`;
   return code === undefined

@@ -6,10 +6,7 @@ import { gatewayPorts } from '../../gateway/route-warnings.js';
  * A port that `spec` would take from the gateway, which may also be enabled later. A service keeps what it has, so an admin can give
  * it the port once.
  */
-export function takenGatewayPort(
-  spec: ServiceSpec,
-  stored: ServiceSpec | undefined,
-): number | undefined {
+export function takenGatewayPort(spec: ServiceSpec, stored: ServiceSpec | undefined): number | undefined {
   const claimsOf = (each: ServiceSpec | undefined) =>
     (shownEndpointSpec(each?.EndpointSpec ?? {}).Ports ?? []).filter(
       ({ Protocol, PublishedPort = 0 }) =>

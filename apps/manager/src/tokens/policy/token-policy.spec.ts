@@ -125,7 +125,13 @@ describe('what a token may write', function () {
   });
 
   it("refuses a stack's token the hostname of another stack on the ingress network", async () => {
-    for (const [at, Hostname] of ['db', 'mq-{{.Task.Slot}}', 'kv1', '{{.Service.Name}}', '{{.Task.ID}}'].entries())
+    for (const [at, Hostname] of [
+      'db',
+      'mq-{{.Task.Slot}}',
+      'kv1',
+      '{{.Service.Name}}',
+      '{{.Task.ID}}',
+    ].entries())
       await asRoot('/services/create', spec({ Hostname }, {}, { Name: `blog_${at}` }));
     await asRoot('/services/create', spec({ Hostname: 'ours' }, {}, { Name: 'shop_db' }));
     await create(ofShop, spec());

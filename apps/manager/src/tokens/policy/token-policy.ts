@@ -1,5 +1,16 @@
 /** What a token below `admin` may write. Pure. */
-import { declaredLabels, isEnxameError, plainVolumeLabel, serviceLabels, settingsOf, shownServiceSpec, type ClusterView, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
+import {
+  declaredLabels,
+  isEnxameError,
+  plainVolumeLabel,
+  serviceLabels,
+  settingsOf,
+  shownServiceSpec,
+  type ClusterView,
+  type Mount,
+  type NetworkSpec,
+  type ServiceSpec,
+} from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import { placementRules } from '#libs/scheduler';
 import { isDeepStrictEqual } from 'node:util';
