@@ -6,19 +6,26 @@ export function dataLines(data: readonly DataPlan[]): string[] {
   return data.length === 0 ? [] : ['Data:', ...columns(data.map((each) => [each.name, describe(each)]))];
 }
 
-function describe({ kind, state, nodes, isPerNode, hasFirstFiles }: DataPlan): string {
+function describe({ kind, state, nodes, isPerNode, hasFirstFiles, isUnchecked }: DataPlan): string {
   const where = nodes.length === 0 ? '' : ` on ${nodes.join(', ')}`;
   if (state === 'unmounted')
     return kind === 'anonymous'
       ? 'no longer mounted; the data of an anonymous volume is lost'
       : `no longer mounted; its data stays${where || ' where it is'}`;
+  if (state === 'missing') return `missing${where}; its tasks wait, see "enxame status"`;
+  if (state === 'node-removed') return `was${where}, which is no longer in the cluster; see "enxame status"`;
+  if (state === 'found')
+    return isPerNode
+      ? `already has files${where}; each node has its own copy`
+      : `already has files${where}; a first task on another node starts without them, so its services need node.hostname==${nodes.length === 1 ? nodes[0] : 'NODE'} in deploy.placement.constraints`;
+  const doubt = isUnchecked ? ' (not all nodes could be checked for existing files)' : '';
   const fate =
     state === 'kept' ? `kept${where}` : hasFirstFiles ? 'starts with files from the project' : 'starts empty';
   switch (kind) {
     case 'volume':
-      if (isPerNode) return `${fate}; each node has its own copy`;
+      if (isPerNode) return `${fate}; each node has its own copy${doubt}`;
       if (nodes.length > 1) return `${fate}; these copies differ, see "enxame status"`;
-      return state === 'new' ? `${fate}, on the node of its first task` : fate;
+      return state === 'new' ? `${fate}, on the node of its first task${doubt}` : fate;
     case 'template':
       return 'one volume for each name that the template gives; not pinned to a node';
     case 'shared':

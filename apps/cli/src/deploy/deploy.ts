@@ -9,6 +9,7 @@ import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
+import { checkData } from './check-data.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
@@ -60,7 +61,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   const { fit, refusals, warnings } = await askForAdmission(client.api, plan, options.prune);
   const report: Report = {
     stack,
-    plan,
+    plan: { ...plan, data: await checkData(client.api, plan.data, cluster) },
     buildCount: images.pending(plan).length,
     prunes: options.prune,
     warnings: [...stack.warnings, ...images.warnings, ...plan.warnings, ...warnings],

@@ -14,9 +14,13 @@ async function readVolumes(
 ): Promise<{ volumes: LiveVolume[]; withAnonymousVolumes?: string[] }> {
   const current = await unless(404, api.call('listVolumeHomes'));
   if (current !== undefined) {
-    const volumes = current.homes.flatMap(({ volume, node, hasData, copies }) =>
+    const volumes = current.homes.flatMap(({ volume, node, hasData, copies, fault }) =>
       hasData && node
-        ? { name: volume, nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node] }
+        ? {
+            name: volume,
+            nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node],
+            missingOn: fault?.node,
+          }
         : [],
     );
     return { volumes, withAnonymousVolumes: current.withAnonymousVolumes };

@@ -1,8 +1,9 @@
 /** Sends the services to the cluster in the order of their dependencies, and watches them until the result is known. */
 import { ComposeError, ProgressJudge, unexpectedWarnings } from '#libs/compose';
 import type { ClusterState, LiveService, Plan, Progress, ServicePlan } from '#libs/compose';
-import { settingsOf } from '#libs/model';
+import { isJob, settingsOf } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { columns } from '../output.js';
 import { throughOutage } from '../through-outage.js';
 import { inComposeTerms } from './compose-advice.js';
@@ -64,6 +65,8 @@ export class Rollout {
       const { plan } = watched;
       const service = live.get(plan.spec.Name);
       const tasks = snapshot.tasks.filter(({ ServiceID }) => ServiceID === service?.ID);
+      if (service && (watched.phase !== 'queued' || plan.action === 'unchanged'))
+        this.#warnOfReruns(plan, service, tasks);
       if (watched.phase === 'queued') {
         const awaited = this.#awaitedBy(watched);
         watched.text = `waiting for ${awaited.join(', ')}`;
@@ -85,6 +88,23 @@ export class Rollout {
       this.#forgiveOthers(watched);
     }
     return hasSubmitted;
+  }
+
+  /** Compose would leave such a service stopped, and its file does not show that the program ends. */
+  #warnOfReruns(
+    { service: { at, key, spec } }: ServicePlan,
+    live: LiveService,
+    tasks: Snapshot['tasks'],
+  ): void {
+    if (spec.TaskTemplate.RestartPolicy !== undefined || isJob(spec) || live.isScheduled) return;
+    if (
+      tasks.some(
+        ({ Status, Spec }) => Status.State === 'complete' && isDeepStrictEqual(Spec, live.Spec.TaskTemplate),
+      )
+    )
+      this.#terminal.warn(
+        `${at.file}:${at.line}: service ${key} exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm`,
+      );
   }
 
   #isUnderWay(watched: Watched): boolean {

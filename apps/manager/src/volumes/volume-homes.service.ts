@@ -52,7 +52,7 @@ export class VolumeHomesService {
       return [
         {
           volume,
-          ...(node && { node: node.hostname }),
+          ...(node && { node: (resolveNode(view, node)?.description ?? node).hostname }),
           isPinned: home !== undefined,
           hasData: home === undefined || home.hasData === true,
           services: services.map(({ spec }) => spec.Name),

@@ -319,6 +319,22 @@ describe('the home of data', () => {
     expect(warnings({ UpdateConfig: { Order: 'start-first' } })).to.equal('');
   });
 
+  it('in anonymous volumes causes a warning when a start-first update replaces tasks', () => {
+    const warnings = (more: Partial<ServiceSpec>): string => {
+      const before = world.view.serviceByName('db')!;
+      return [...volumeRule({ view: world.view, spec: { ...before.spec, ...more }, before })].join();
+    };
+    const TaskTemplate = { ContainerSpec: { Image: 'demo:2' } };
+    deploy('db', [], { more: { UpdateConfig: { Order: 'start-first' } } });
+    expect(warnings({ TaskTemplate })).to.equal('');
+    report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
+    expect(warnings({ TaskTemplate })).to.contain('enxame.volumes.exclusive=true');
+    expect(warnings({ Mode: { Replicated: { Replicas: 2 } } })).to.equal('');
+    expect(warnings({ TaskTemplate, UpdateConfig: { Order: 'stop-first' } })).to.equal('');
+    for (const value of ['true', 'false'])
+      expect(warnings({ TaskTemplate, Labels: { 'enxame.volumes.exclusive': value } })).to.equal('');
+  });
+
   it('in anonymous volumes attracts the next task, but does not hold it', () => {
     deploy('db', [], { labels: {} });
     report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });

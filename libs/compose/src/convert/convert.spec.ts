@@ -198,6 +198,19 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     expect(template.RestartPolicy).to.deep.equal({ Condition: 'none' });
   });
 
+  it('runs an awaited service once, also without "restart" and with a port', () => {
+    const { services } = stackOf(
+      withWeb(
+        'depends_on: {seed: {condition: service_completed_successfully}}',
+        '  seed: {image: a, expose: [80], deploy: {replicas: 1}}',
+      ),
+    );
+    expect(services[0]?.spec).to.nested.include({
+      'Mode.ReplicatedJob.TotalCompletions': 1,
+      'TaskTemplate.RestartPolicy.Condition': 'none',
+    });
+  });
+
   it('warns that a service which may be meant to run once is restarted', () => {
     const stack = stackOf(withWeb('ports: [80:80]', '  seed: {image: a}\n  once: {image: a, restart: "no"}'));
     expect(warningsOf(stack).join()).to.include('starts again whenever it exits: seed. Set restart: "no"');

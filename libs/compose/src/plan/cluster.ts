@@ -50,6 +50,8 @@ export interface LiveVolume {
   name: string;
   /** Host names. */
   nodes: string[];
+  /** The node on which a task waits because the volume is gone, or is only an old copy. */
+  missingOn?: string;
 }
 
 export interface ClusterState {

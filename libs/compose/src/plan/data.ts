@@ -14,8 +14,13 @@ import { isActive, type ClusterState, type LiveService } from './cluster.js';
 import type { ServicePlan } from './service-plan.js';
 
 export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
-  /** `new`: no service has used it yet. `unmounted`: no service of the project mounts it any more. */
-  state: 'kept' | 'new' | 'unmounted';
+  /**
+   * `new`: no service has used it yet. `found`: the same, but `nodes` already have files in it. `missing`: its node no longer has it.
+   * `node-removed`: its node has left the cluster. `unmounted`: no service of the project mounts it any more.
+   */
+  state: 'kept' | 'new' | 'found' | 'missing' | 'node-removed' | 'unmounted';
+  /** A node that could not be asked may have files in this new volume. */
+  isUnchecked?: boolean;
   /** Host names, where they are known. */
   nodes: string[];
   /** Tasks on different nodes see different files. */

@@ -7,6 +7,7 @@ import {
   type Objections,
   type RuleInput,
 } from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
 import { fixedVolumesOf } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import {
@@ -22,6 +23,7 @@ import { servicesMounting } from './volume-users.js';
 
 export function* volumeRule({ view, spec, before }: RuleInput): Objections {
   yield* trialWarning({ view, spec, before });
+  yield* overlapWarning({ view, spec, before });
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
   for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
@@ -64,4 +66,17 @@ function* trialWarning({ view, spec, before }: RuleInput): Objections {
   if (strategy === undefined || before === undefined || allowsOverlap(spec)) return;
   if (usesAnonymousVolumes(view, before.id))
     yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or set --update-order start-first if that is safe`;
+}
+
+/** Swarm gives each task new anonymous volumes, so a user who chose start-first may not expect two writers. */
+function* overlapWarning({ view, spec, before }: RuleInput): Objections {
+  const { isExclusive } = serviceLabels.volumes;
+  if (before === undefined || !allowsOverlap(spec) || isExclusive.isSetOn(spec)) return;
+  // The label does not help a canary or blue-green rollout. There, start-first is the answer to `trialWarning`.
+  if (settingsOf(spec).rollout.strategy !== undefined) return;
+  if (
+    usesAnonymousVolumes(view, before.id) &&
+    !isDeepStrictEqual(spec.TaskTemplate, before.spec.TaskTemplate)
+  )
+    yield `with the order start-first, the old and the new task write to the same anonymous volumes (or the image's VOLUME) at the same time. Add the label ${isExclusive.name}=true to stop the old task first, or ${isExclusive.name}=false if sharing is safe`;
 }

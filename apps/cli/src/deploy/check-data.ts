@@ -1,0 +1,37 @@
+/** The plan's data comes from the cluster's records. This corrects it where the nodes have something else. */
+import type { ApiClient } from '#libs/api-client';
+import type { ClusterState, DataPlan } from '#libs/compose';
+
+type Places = Pick<ClusterState, 'volumes' | 'hostnames'>;
+
+/** The list makes every node measure its volumes, and a deployment must not depend on that. */
+const listWaitMs = 10_000;
+
+const isNewVolume = ({ kind, state }: DataPlan): boolean => kind === 'volume' && state === 'new';
+
+export async function checkData(
+  api: ApiClient,
+  data: readonly DataPlan[],
+  places: Places,
+): Promise<DataPlan[]> {
+  const list = data.some(isNewVolume)
+    ? await api.call('listVolumes', { signal: AbortSignal.timeout(listWaitMs) }).catch(() => undefined)
+    : undefined;
+  return data.map((each) => {
+    if (!isNewVolume(each)) return withLoss(each, places);
+    const copies = list?.volumes.filter(({ name, sizeBytes }) => name === each.name && sizeBytes !== 0) ?? [];
+    if (copies.length > 0) return { ...each, state: 'found', nodes: copies.map(({ node }) => node) };
+    return list?.unreachable.length === 0 ? each : { ...each, isUnchecked: true };
+  });
+}
+
+function withLoss(data: DataPlan, { volumes, hostnames }: Places): DataPlan {
+  if (data.kind !== 'volume' || data.state !== 'kept' || data.isPerNode) return data;
+  const missingOn = volumes?.find(({ name }) => name === data.name)?.missingOn;
+  if (missingOn !== undefined) return { ...data, state: 'missing', nodes: [missingOn] };
+  // Empty for a token that may not list nodes.
+  const members = new Set(hostnames?.values());
+  const isRemoved =
+    members.size > 0 && data.nodes.length > 0 && !data.nodes.some((node) => members.has(node));
+  return isRemoved ? { ...data, state: 'node-removed' } : data;
+}
