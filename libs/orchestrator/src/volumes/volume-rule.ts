@@ -4,6 +4,7 @@ import {
   secondWriterWarning,
   serviceLabels,
   settingsOf,
+  shownTaskSpec,
   type Objections,
   type RuleInput,
 } from '#libs/model';
@@ -76,7 +77,7 @@ function* overlapWarning({ view, spec, before }: RuleInput): Objections {
   if (settingsOf(spec).rollout.strategy !== undefined) return;
   if (
     usesAnonymousVolumes(view, before.id) &&
-    !isDeepStrictEqual(spec.TaskTemplate, before.spec.TaskTemplate)
+    !isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate))
   )
     yield `with the order start-first, the old and the new task write to the same anonymous volumes (or the image's VOLUME) at the same time. Add the label ${isExclusive.name}=true to stop the old task first, or ${isExclusive.name}=false if sharing is safe`;
 }
