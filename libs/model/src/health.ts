@@ -137,3 +137,9 @@ export interface TaskTrouble {
   /** For a task that no node accepts: the reasons of the first few nodes. */
   refusals?: { hostname: string; reason: string }[];
 }
+
+/** Docker's /info has warnings only as text, so these endings identify them. Older nodes send them too: never change one. */
+export const warningEndings = {
+  blockedLink: 'see "enxame check"',
+  noWireGuard: 'no WireGuard (install wireguard-tools and the kernel module)',
+} as const;

@@ -24,6 +24,9 @@ export const machineRestarted = 'the container stopped because the machine resta
 export const shimKilled = 'the container stopped because its shim process was killed';
 export const containerGone = 'the container no longer exists';
 
+/** The status message of a failed task whose program never ran. Docker and agents of every version send it: never change it. */
+export const failedAtStart = 'starting';
+
 export interface TaskFailure {
   kind: FailureKind;
   /** Absent if the program never ran, or if nobody saw it end. */
@@ -47,6 +50,15 @@ export function failureOf({
   return failure ?? failureInText(state, error);
 }
 
+/** Marks an error with the kind of failure that it means for a task. Its class, code and message stay as they are. */
+export function withFailureKind(failureKind: FailureKind, error: unknown): unknown {
+  return error instanceof Error ? Object.assign(error, { failureKind }) : error;
+}
+
+export function failureKindOf(error: unknown): FailureKind | undefined {
+  return error instanceof Error ? (error as { failureKind?: FailureKind }).failureKind : undefined;
+}
+
 /** What a task's error says besides the exit code. */
 export function withoutExitCode(error: string): string {
   return error.replace(exitPrefix, '');
@@ -57,7 +69,7 @@ export function isBadCommand(exitCode: number | undefined): boolean {
   return exitCode === 126 || exitCode === 127;
 }
 
-/** Agents before 0.5.0 report only a text. So do newer ones for a refused mount or another step of a start that has no kind of its own. */
+/** Agents before 0.5.0 report only a text. So do newer ones for a step of a start that has no kind of its own, such as the launcher's. */
 function failureInText(state: TaskState, error: string): TaskFailure {
   const code = exitPrefix.exec(error)?.[1];
   const exit = code === undefined ? {} : { exitCode: Number(code) };

@@ -1,12 +1,6 @@
 /** Collects the facts about a cluster from a manager's API. The caller supplies the connection. */
 import type { DockerNode } from '#libs/api-client';
-import {
-  clusterHealth,
-  isPublicAddress,
-  type ClusterHealth,
-  type GatheredHealth,
-  type ServiceHealth,
-} from '#libs/model';
+import { clusterHealth, isPublicAddress, warningEndings, type ClusterHealth, type GatheredHealth, type ServiceHealth } from '#libs/model';
 import { blockedWays } from './blocked-ways.js';
 import type {
   BlockedWay,
@@ -97,7 +91,7 @@ export async function readCluster(
     encryption,
     warnings: (info.Warnings ?? []).filter(
       // Warnings that `enxame status` already shows as findings of its own.
-      (words) => !words.endsWith('see "enxame check"') && !words.includes('WireGuard'),
+      (words) => !Object.values(warningEndings).some((ending) => words.endsWith(ending)),
     ),
   };
 }

@@ -2,7 +2,7 @@
  * Whether this node reaches the others: their ports, and their end of the overlay with packets of full size. A closed port
  * between two nodes breaks some connections of some services, and nothing else tells why.
  */
-import { splitHostPort, type LinkFault, type LinkReport, type NodeId } from '#libs/model';
+import { splitHostPort, warningEndings, type LinkFault, type LinkReport, type NodeId } from '#libs/model';
 import { heardByOverlay, tryOverlay, type PeerLink } from '#libs/network';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -74,8 +74,8 @@ export class LinkCheck {
   warnings(): string[] {
     return (this.#report?.faults ?? []).map(({ hostname, port, how, packetBytes }) =>
       how === 'narrow'
-        ? `WARNING: packets of ${packetBytes} bytes do not reach ${hostname} through the overlay; see "enxame check"`
-        : `WARNING: ${hostname} does not answer this node at ${port}; see "enxame check"`,
+        ? `WARNING: packets of ${packetBytes} bytes do not reach ${hostname} through the overlay; ${warningEndings.blockedLink}`
+        : `WARNING: ${hostname} does not answer this node at ${port}; ${warningEndings.blockedLink}`,
     );
   }
 

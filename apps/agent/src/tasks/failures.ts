@@ -1,34 +1,19 @@
 /** Tells which kind of failure ended a task. */
-import {
-  describeError,
-  EnxameError,
-  errorCodeOf,
-  isBadCommand,
-  type FailureKind,
-  type TaskFailure,
-} from '#libs/model';
+import { failureKindOf, isBadCommand, withFailureKind, type FailureKind, type TaskFailure } from '#libs/model';
 import type { ContainerExit } from '#libs/runtime';
-
-class StepError extends EnxameError {
-  readonly kind: FailureKind;
-
-  constructor(kind: FailureKind, cause: unknown) {
-    super(errorCodeOf(cause), describeError(cause));
-    this.kind = kind;
-  }
-}
 
 /** Awaits one step of a task's start. If the step fails, `failureOfStart` reports this kind. */
 export async function failingAs(kind: FailureKind, step: Promise<unknown>): Promise<void> {
   try {
     await step;
   } catch (error) {
-    throw new StepError(kind, error);
+    throw withFailureKind(kind, error);
   }
 }
 
 export function failureOfStart(error: unknown, exit?: ContainerExit): TaskFailure | undefined {
-  if (error instanceof StepError) return { kind: error.kind };
+  const kind = failureKindOf(error);
+  if (kind !== undefined) return { kind };
   return isBadCommand(exit?.exitCode) ? { kind: 'command' } : undefined;
 }
 

@@ -5,21 +5,7 @@
  * facts.
  */
 import { Reconciler, untilAborted } from '#libs/concurrency';
-import {
-  containerGone,
-  describeError,
-  isTerminal,
-  mayFollow,
-  taskStateOrder,
-  type ContainerId,
-  type FaultDomain,
-  type RevisionItem,
-  type TaskItem,
-  type TaskState,
-  type TaskStatus,
-  type TaskStatusReport,
-  type VolumeFault,
-} from '#libs/model';
+import { containerGone, describeError, failedAtStart, isTerminal, mayFollow, taskStateOrder, type ContainerId, type FaultDomain, type RevisionItem, type TaskItem, type TaskState, type TaskStatus, type TaskStatusReport, type VolumeFault } from '#libs/model';
 import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
 import { containerIdOf } from '#libs/rpc';
@@ -225,7 +211,7 @@ export class TaskController {
 
   async #start(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
-    if (!container) return this.#report('failed', 'starting', gone);
+    if (!container) return this.#report('failed', failedAtStart, gone);
     if (container.phase === 'created') {
       if (this.#deps.hasEarlierWriter(container)) return 'wait';
       // The container's first connection must find its routes and names; a stop does not wait for them.
@@ -246,7 +232,7 @@ export class TaskController {
       } catch (error) {
         this.#deps.startFailed();
         const failure = failureOfStart(error, this.#deps.runtime.get(this.#containerId)?.exit);
-        return this.#report('failed', 'starting', { error: describeError(error), failure });
+        return this.#report('failed', failedAtStart, { error: describeError(error), failure });
       }
     }
     if (container.phase === 'exited') return this.#ended(container);

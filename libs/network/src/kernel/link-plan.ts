@@ -1,12 +1,5 @@
 /** What of a node's traffic with the others goes by encrypted links, and their configuration for `wg`. Pure. */
-import {
-  areApart,
-  canLink,
-  isLinkEncrypted,
-  isPublicAddress,
-  joinHostPort,
-  type PeerItem,
-} from '#libs/model';
+import { areApart, canLink, isLinkEncrypted, isPublicAddress, joinHostPort, warningEndings, type PeerItem } from '#libs/model';
 import type { EncryptedTraffic, NetworkProgram, NodePort } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
 import { encryptionOverheadBytes } from '../underlay.js';
@@ -164,7 +157,7 @@ export function udpPorts(program: NetworkProgram): NodePort[] {
   ].map((port) => ({ protocol: 'udp', port }));
 }
 
-const lacking = 'no WireGuard (install wireguard-tools and the kernel module)';
+const lacking = warningEndings.noWireGuard;
 
 /** For the program as the managers sent it. */
 export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {

@@ -2,15 +2,7 @@
  * Records which node has each slot's local volumes, from the tasks that have started. It reads tasks instead of placements, so tasks from
  * before an upgrade are recorded too, and a node on which a task never started is not.
  */
-import {
-  compareTaskStates,
-  isWanted,
-  managersWithout,
-  type Change,
-  type ClusterView,
-  type ServiceId,
-  type Task,
-} from '#libs/model';
+import { compareTaskStates, failedAtStart, isWanted, managersWithout, type Change, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import { mayHaveData } from '../task-data.js';
 import { hasEnded } from '../task-predicates.js';
 import {
@@ -84,6 +76,6 @@ function oldestOfEachSlot(tasks: readonly Readonly<Task>[]): Iterable<Readonly<T
 function hasStarted(task: Readonly<Task>): boolean {
   if (!isWanted(task) || task.desiredState === 'ready') return false;
   const { state, message } = task.status;
-  if (state === 'failed') return message !== 'starting';
+  if (state === 'failed') return message !== failedAtStart;
   return state !== 'rejected' && compareTaskStates(state, 'ready') >= 0;
 }

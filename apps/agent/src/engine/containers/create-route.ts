@@ -1,6 +1,6 @@
 /** `POST /containers/create`. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, isEnxameError, withFailureKind, type ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerMount, ContainerNetwork } from '#libs/runtime';
 import { randomBytes } from 'node:crypto';
 import { availableParallelism, hostname } from 'node:os';
@@ -86,7 +86,11 @@ export function checkedRequest(places: EnginePlaces, raw: unknown): ContainerCre
     throw new EnxameError('invalid-argument', 'config cannot be empty in order to create a container');
   const body = checkedBody(raw);
   checkRequest(body);
+  try {
   for (const mount of body.HostConfig?.Mounts ?? []) checkMount(mount, places);
+} catch (error) {
+throw withFailureKind('volume', error);
+}
   return body;
 }
 
@@ -131,7 +135,9 @@ export async function createContainer(
     images,
     places: deps,
     find,
-  });
+  }).catch((error: unknown) => {
+throw withFailureKind('volume', error);
+});
   try {
     const base = {
       body,
