@@ -1,34 +1,15 @@
 /** Numbers, times and names as the screens show them. Pure. */
-const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+import { formatNumber as number, formatShortSpan as duration } from '#libs/model/units';
 
-/** Whole from 100 up, and with three digits at most below. */
-export function number(value: number): string {
-  return Math.abs(value) >= 100 ? whole.format(value) : String(Number(value.toFixed(value >= 1 ? 1 : 2)));
-}
+export { formatBinaryBytes as bytes } from '#libs/model/units';
+export { duration, number };
 
 export function counted(count: number, noun: string): string {
-  return `${whole.format(count)} ${noun}${count === 1 ? '' : 's'}`;
-}
-
-export function bytes(value: number): string {
-  const power = Math.min(4, Math.max(0, Math.floor(Math.log2(value || 1) / 10)));
-  return `${number(value / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+  return `${number(Math.round(count))} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 export const percent = (share: number): string => `${number(share * 100)}%`;
 export const latency = (ms: number): string => (ms >= 1_000 ? `${number(ms / 1_000)} s` : `${number(ms)} ms`);
-
-const units = [
-  [86_400_000, 'd'],
-  [3_600_000, 'h'],
-  [60_000, 'min'],
-  [1_000, 's'],
-] as const;
-
-export function duration(ms: number): string {
-  const [unitMs, name] = units.find(([unit]) => ms >= unit) ?? units[3];
-  return `${Math.floor(ms / unitMs)} ${name}`;
-}
 
 export function relativeTime(atMs: number, nowMs: number): string {
   if (Math.abs(atMs - nowMs) < 5_000) return 'now';

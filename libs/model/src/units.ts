@@ -56,3 +56,28 @@ export function formatSpan(ms: number): string {
   const count = Math.floor(ms / unitMs);
   return `${count} ${name}${count === 1 ? '' : 's'}`;
 }
+
+const shortUnits = [
+  [86_400_000, 'd'],
+  [3_600_000, 'h'],
+  [60_000, 'min'],
+  [1_000, 's'],
+] as const;
+
+/** `5 min`: a duration for a table cell, in its largest unit. Rounds down. */
+export function formatShortSpan(ms: number): string {
+  const [unitMs, name] = shortUnits.find(([unit]) => ms >= unit) ?? shortUnits[3];
+  return `${Math.floor(ms / unitMs)} ${name}`;
+}
+
+/** Whole from 100 up, and with three digits at most below. */
+export function formatNumber(value: number): string {
+  if (Math.abs(value) >= 100) return Number(value.toFixed(0)).toLocaleString('en-US');
+  return String(Number(value.toFixed(value >= 1 ? 1 : 2)));
+}
+
+/** `1.5 GiB`: a measured size in powers of 1024. */
+export function formatBinaryBytes(bytes: number): string {
+  const power = Math.min(4, Math.max(0, Math.floor(Math.log2(bytes || 1) / 10)));
+  return `${formatNumber(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}

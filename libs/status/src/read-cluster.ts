@@ -1,6 +1,13 @@
 /** Collects the facts about a cluster from a manager's API. The caller supplies the connection. */
 import type { DockerNode } from '#libs/api-client';
-import { clusterHealth, isPublicAddress, warningEndings, type ClusterHealth, type GatheredHealth, type ServiceHealth } from '#libs/model';
+import {
+  clusterHealth,
+  isPublicAddress,
+  warningEndings,
+  type ClusterHealth,
+  type GatheredHealth,
+  type ServiceHealth,
+} from '#libs/model';
 import { blockedWays } from './blocked-ways.js';
 import type {
   BlockedWay,

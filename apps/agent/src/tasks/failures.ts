@@ -1,5 +1,11 @@
 /** Tells which kind of failure ended a task. */
-import { failureKindOf, isBadCommand, withFailureKind, type FailureKind, type TaskFailure } from '#libs/model';
+import {
+  failureKindOf,
+  isBadCommand,
+  withFailureKind,
+  type FailureKind,
+  type TaskFailure,
+} from '#libs/model';
 import type { ContainerExit } from '#libs/runtime';
 
 /** Awaits one step of a task's start. If the step fails, `failureOfStart` reports this kind. */

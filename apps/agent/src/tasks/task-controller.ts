@@ -5,7 +5,22 @@
  * facts.
  */
 import { Reconciler, untilAborted } from '#libs/concurrency';
-import { containerGone, describeError, failedAtStart, isTerminal, mayFollow, taskStateOrder, type ContainerId, type FaultDomain, type RevisionItem, type TaskItem, type TaskState, type TaskStatus, type TaskStatusReport, type VolumeFault } from '#libs/model';
+import {
+  containerGone,
+  describeError,
+  failedAtStart,
+  isTerminal,
+  mayFollow,
+  taskStateOrder,
+  type ContainerId,
+  type FaultDomain,
+  type RevisionItem,
+  type TaskItem,
+  type TaskState,
+  type TaskStatus,
+  type TaskStatusReport,
+  type VolumeFault,
+} from '#libs/model';
 import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
 import { containerIdOf } from '#libs/rpc';

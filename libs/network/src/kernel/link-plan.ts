@@ -1,5 +1,13 @@
 /** What of a node's traffic with the others goes by encrypted links, and their configuration for `wg`. Pure. */
-import { areApart, canLink, isLinkEncrypted, isPublicAddress, joinHostPort, warningEndings, type PeerItem } from '#libs/model';
+import {
+  areApart,
+  canLink,
+  isLinkEncrypted,
+  isPublicAddress,
+  joinHostPort,
+  warningEndings,
+  type PeerItem,
+} from '#libs/model';
 import type { EncryptedTraffic, NetworkProgram, NodePort } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
 import { encryptionOverheadBytes } from '../underlay.js';

@@ -2,7 +2,16 @@
  * Records which node has each slot's local volumes, from the tasks that have started. It reads tasks instead of placements, so tasks from
  * before an upgrade are recorded too, and a node on which a task never started is not.
  */
-import { compareTaskStates, failedAtStart, isWanted, managersWithout, type Change, type ClusterView, type ServiceId, type Task } from '#libs/model';
+import {
+  compareTaskStates,
+  failedAtStart,
+  isWanted,
+  managersWithout,
+  type Change,
+  type ClusterView,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
 import { mayHaveData } from '../task-data.js';
 import { hasEnded } from '../task-predicates.js';
 import {

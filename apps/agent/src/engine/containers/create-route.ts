@@ -87,10 +87,10 @@ export function checkedRequest(places: EnginePlaces, raw: unknown): ContainerCre
   const body = checkedBody(raw);
   checkRequest(body);
   try {
-  for (const mount of body.HostConfig?.Mounts ?? []) checkMount(mount, places);
-} catch (error) {
-throw withFailureKind('volume', error);
-}
+    for (const mount of body.HostConfig?.Mounts ?? []) checkMount(mount, places);
+  } catch (error) {
+    throw withFailureKind('volume', error);
+  }
   return body;
 }
 
@@ -136,8 +136,8 @@ export async function createContainer(
     places: deps,
     find,
   }).catch((error: unknown) => {
-throw withFailureKind('volume', error);
-});
+    throw withFailureKind('volume', error);
+  });
   try {
     const base = {
       body,
