@@ -19,7 +19,7 @@ function runFile(name: string, output: Output): Promise<Results> {
   return mocha({ files: [pathOf(name)], timeoutMs: 120_000, output, environment });
 }
 
-/** Until `earlierLanes` have finished, only one file runs at a time, so that each lane keeps about one processor. */
+/** Until `earlierLanes` have finished, one file fewer runs at a time, because they take a processor. */
 export async function endToEnd(
   names: readonly string[],
   output: Output,
@@ -35,7 +35,7 @@ export async function endToEnd(
   );
   await Promise.all(
     Array.from({ length: filesInParallel }, async (_, place) => {
-      if (place > 0) await earlierLanes;
+      if (place === filesInParallel - 1) await earlierLanes;
       await take(together, names.length === 1 ? output : 'shown at the end');
     }),
   );

@@ -64,6 +64,8 @@ export class StockServer {
       'virtio-net-pci,netdev=lan,romfile=',
     ];
     const network = `ip link set lo up; ip tuntap add lan mode tap; ip addr add ${clientAddress}/24 dev lan; ip link set lan up`;
+    // With less than a whole processor, the server's own timeouts expire. Linux may share processors by session ("autogroup").
+    const priority = '{ echo -15 > /proc/self/autogroup; renice -n -15 $$; } > /dev/null 2>&1 || true';
     // The emulator dies with this process, and the namespace with the emulator.
     const wrappers = [
       '--pdeathsig',
@@ -72,10 +74,13 @@ export class StockServer {
       '--net',
       'sh',
       '-ec',
-      `${network}; echo; exec "$@"`,
+      `${network}; ${priority}; echo; exec "$@"`,
       'sh',
     ];
-    const emulator = spawn('setpriv', [...wrappers, ...qemu], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const emulator = spawn('setpriv', [...wrappers, ...qemu], {
+      detached: true,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     this.#emulator = emulator;
     // The client may enter the namespace once it exists.
     await once(emulator.stdout, 'readable');
