@@ -68,7 +68,9 @@ export class Haproxy {
    */
   async load(): Promise<void> {
     // A master reloads by executing the path that it was started with, which may be that of another installation.
-    if (this.isRunning && this.#argumentsOf(this.#pid!)?.[0] === this.#binary) return this.#reload();
+    // In a clone that path is not the first argument, because HAProxy runs through a dynamic loader.
+    if (this.isRunning && this.#argumentsOf(this.#pid!)?.some((word) => word === this.#binary))
+      return this.#reload();
     await this.kill();
     await this.#start();
   }
