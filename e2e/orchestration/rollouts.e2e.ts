@@ -217,18 +217,18 @@ describe('rollouts', function () {
 
   it('wait when the new version hangs and no request has timed out yet', async () => {
     const settings = { steps: '50', 'step-time': '1h' };
-    const blog = await new CanaryService(cluster, 'blog', { replicas: 1, settings }).create();
-    await blog.update('DEMO_DELAY_MS=50000');
-    const stop = blog.load(10);
+    const forum = await new CanaryService(cluster, 'forum', { replicas: 1, settings }).create();
+    await forum.update('DEMO_DELAY_MS=50000');
+    const stop = forum.load(10);
     await eventually('the open requests are counted', 25_000, async () =>
-      (await reaches('blog', 'in-progress')).currentStep?.reason.includes('have had no response'),
+      (await reaches('forum', 'in-progress')).currentStep?.reason.includes('have had no response'),
     );
     const stopped = stop();
-    await update('-d', ...labels('--label-add', 'rollout.step-time=1s'), 'blog');
-    const { message, currentStep } = await reaches('blog', 'waiting');
+    await update('-d', ...labels('--label-add', 'rollout.step-time=1s'), 'forum');
+    const { message, currentStep } = await reaches('forum', 'waiting');
     expect(message).to.include('hangs');
     expect(currentStep?.new.errors).to.equal(0);
-    await cluster.docker(['service', 'rm', 'blog']);
+    await cluster.docker(['service', 'rm', 'forum']);
     await stopped;
   });
 

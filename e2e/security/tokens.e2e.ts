@@ -59,7 +59,7 @@ describe('API tokens', function () {
   const viewer = new Client('guest');
 
   function succeeded({ code, stdout, stderr }: CommandResult): string {
-    expect(code, stdout + stderr).to.equal(0);
+    if (code !== 0) throw new Error(`exited with code ${code}: ${stdout}${stderr}`);
     return stdout.trim();
   }
   const asRoot = async (...args: string[]): Promise<string> =>
