@@ -113,16 +113,18 @@ function pack(tree: string, file: string): string {
 
 /** An npm package and all it depends on, as files of `node_modules`. */
 export function npmPackageFiles(root: string, names: readonly string[]): { from: string; to: string }[] {
-  const found = new Map<string, string>();
-  const visit = (name: string): void => {
-    if (found.has(name)) return;
-    const folder = join(root, 'node_modules', name);
-    found.set(name, folder);
-    const { dependencies = {} } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
+  const found = new Set<string>();
+  // As in Node.js, the nearest `node_modules` that has the package counts.
+  const visit = (name: string, parent: string): void => {
+    const path = join(parent, 'node_modules', name);
+    if (parent !== '.' && !existsSync(join(root, path))) return visit(name, dirname(parent));
+    if (found.has(path)) return;
+    found.add(path);
+    const { dependencies = {} } = JSON.parse(readFileSync(join(root, path, 'package.json'), 'utf8')) as {
       dependencies?: Record<string, string>;
     };
-    for (const dependency of Object.keys(dependencies)) visit(dependency);
+    for (const dependency of Object.keys(dependencies)) visit(dependency, path);
   };
-  for (const name of names) visit(name);
-  return [...found].map(([name, from]) => ({ from, to: join('/enxame/node_modules', name) }));
+  for (const name of names) visit(name, '.');
+  return [...found].map((path) => ({ from: join(root, path), to: join('/enxame', path) }));
 }
