@@ -98,7 +98,7 @@ export function createEngine(options: EngineOptions): Engine {
     nowMs,
     log: logWarning,
   });
-  const containerNetworks = new ContainerNetworks({
+  const containerNetworks: ContainerNetworks = new ContainerNetworks({
     predefined: options.predefined,
     hasNoBridge: options.node.network.own?.hasNoBridge === true,
     runtime,

@@ -97,7 +97,7 @@ export class ShimQuestions {
   }
 
   #serveDatagrams(socket: Socket, asker: ResolverAsker, first: Buffer): void {
-    const channel = new DatagramChannel(socket, (message) =>
+    const channel: DatagramChannel = new DatagramChannel(socket, (message) =>
       this.#responder.reply(message, whoIs(asker, channel), 'udp'),
     );
     this.#channels.set(asker.container, channel);
