@@ -4,7 +4,7 @@ export { convertProject } from './convert/convert.js';
 export { imageNameOf } from './convert/image.js';
 export * from './convert/stack.js';
 export { hasRoute } from './convert/update-order.js';
-export { loadProject, type LoadOptions, type Project } from './load/project.js';
+export { loadProject, outlineProject, type LoadOptions, type Project } from './load/project.js';
 export type * from './plan/cluster.js';
 export { unexpectedWarnings, type DataPlan } from './plan/data.js';
 export type { Difference } from './plan/differences.js';

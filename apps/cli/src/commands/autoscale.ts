@@ -1,5 +1,6 @@
 /** The command that shows what the autoscaler sees and does. */
 import { showAutoscaling } from '../autoscaling/autoscale.js';
+import { withFullName } from '../service-name.js';
 import type { CliCommand } from './command.js';
 
 export function addAutoscaleCommand(program: CliCommand): void {
@@ -12,5 +13,5 @@ export function addAutoscaleCommand(program: CliCommand): void {
     .option('--json', 'Print JSON', false)
     .example('enxame autoscale')
     .example('enxame autoscale shop_web')
-    .action(showAutoscaling);
+    .action(withFullName(showAutoscaling));
 }

@@ -1,5 +1,6 @@
 /** Commands for services that run on a schedule. */
 import { Argument } from 'commander';
+import { withFullName } from '../service-name.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
@@ -26,7 +27,7 @@ export function addCronCommands(program: CliCommand): void {
     .option('--wait', 'Wait until the run ends. Exits 1 unless it succeeds', false)
     .option('--json', 'Print JSON', false)
     .example('enxame cron run --wait backup')
-    .action(runJob);
+    .action(withFullName(runJob));
 
   for (const [name, description, action] of [
     ['pause', "Pause a service's schedule. A run in progress continues", pauseJob],
@@ -39,7 +40,7 @@ export function addCronCommands(program: CliCommand): void {
       .argument('<service>', 'Service name or ID')
       .option('--json', 'Print JSON', false)
       .example(`enxame cron ${name} backup`)
-      .action(action);
+      .action(withFullName(action));
 
   cron
     .command('history')
@@ -47,7 +48,7 @@ export function addCronCommands(program: CliCommand): void {
     .argument('<service>', 'Service name or ID')
     .option('--json', 'Print JSON', false)
     .example('enxame cron history backup')
-    .action(listRuns);
+    .action(withFullName(listRuns));
 
   cron
     .command('next')

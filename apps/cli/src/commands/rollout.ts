@@ -1,5 +1,6 @@
 /** Commands for rollouts and a service's history. */
 import { abort, promote, showHistory, showRollout, undo } from '../rollouts/rollouts.js';
+import { withFullName } from '../service-name.js';
 import { wholeNumber, type CliCommand } from './command.js';
 
 export function addRolloutCommands(program: CliCommand): void {
@@ -19,22 +20,22 @@ export function addRolloutCommands(program: CliCommand): void {
       false,
     )
     .example('enxame rollout status --watch shop')
-    .action(showRollout);
+    .action(withFullName(showRollout));
 
   command(
     'promote',
     'Accept the new version: a canary skips its remaining steps, and a blue-green rollout switches traffic',
-  ).action(promote);
+  ).action(withFullName(promote));
 
-  command('abort', 'Stop an unfinished update and roll it back').action(abort);
+  command('abort', 'Stop an unfinished update and roll it back').action(withFullName(abort));
 
   command(
     'history',
     "List the service's last ten revisions, with what each one changed and whether it succeeded",
-  ).action(showHistory);
+  ).action(withFullName(showHistory));
 
   command('undo', 'Roll back to the last revision that succeeded')
     .option('--to <number>', 'Revision to roll back to, as listed by "enxame rollout history"', wholeNumber)
     .example('enxame rollout undo shop --to 7')
-    .action(undo);
+    .action(withFullName(undo));
 }

@@ -1,6 +1,7 @@
 /** Commands that report on the health of a cluster. */
 import { check, status } from '../status/status.js';
 import { why } from '../why/why.js';
+import { withFullName } from '../service-name.js';
 import type { CliCommand } from './command.js';
 
 export function addStatusCommands(program: CliCommand): void {
@@ -18,7 +19,7 @@ export function addStatusCommands(program: CliCommand): void {
     .argument('<service>', 'Service name or ID')
     .option('--json', 'Print JSON', false)
     .example('enxame why shop_web')
-    .action(why);
+    .action(withFullName(why));
 
   program
     .command('check')

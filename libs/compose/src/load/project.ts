@@ -37,8 +37,8 @@ const overrideNames = ['compose', 'docker-compose'].flatMap((name) => [
   `${name}.override.yaml`,
 ]);
 
-/** Throws `ComposeError`. */
-export function loadProject(files: ProjectFiles, options: LoadOptions): Project {
+/** Finds and parses the project's files, and names the project. */
+function openProject(files: ProjectFiles, options: LoadOptions) {
   const { workingDirectory, projectDirectory } = options;
   const sources = new SourceFiles(files, workingDirectory);
   const reader = new ModelReader(sources);
@@ -70,6 +70,22 @@ export function loadProject(files: ProjectFiles, options: LoadOptions): Project 
     return written && textOf(interpolateValue(written, sources.variables(environment)));
   });
   environment.set('COMPOSE_PROJECT_NAME', name);
+  return { name, directory, environment, sources, reader, documents, first };
+}
+
+/** The project's name and the services in its own files. Unlike `loadProject`, it works without the variables that services require. */
+export function outlineProject(
+  files: ProjectFiles,
+  options: LoadOptions,
+): { name: string; services: string[] } {
+  const { name, documents } = openProject(files, options);
+  const keys = documents.flatMap((document) => [...(entriesOf(childOf(document, 'services'))?.keys() ?? [])]);
+  return { name, services: [...new Set(keys)] };
+}
+
+/** Throws `ComposeError`. */
+export function loadProject(files: ProjectFiles, options: LoadOptions): Project {
+  const { name, directory, environment, sources, reader, documents, first } = openProject(files, options);
   const merged = reader.model(documents, environment);
   const services = childOf(merged, 'services');
   const all = [...(entriesOf(services) ?? [])];
