@@ -20,6 +20,8 @@ export const features = {
   waking: '0.5.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
+  // Locks on volumes, and the fields of a move that copies while its tasks run.
+  'volume-transfers': '0.6.0',
   stats: '0.3.0',
   cron: '0.4.0',
   'cron-control': '0.5.0',

@@ -28,6 +28,7 @@ import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
+import { VolumeStaging } from './volumes/volume-staging.js';
 
 export interface EngineOptions extends EnginePlaces {
   node: NodeDefaults & Pick<NodeConfig, 'buildCache' | 'network' | 'stateDir' | 'imageCleanupThreshold'>;
@@ -186,6 +187,7 @@ export function createEngine(options: EngineOptions): Engine {
     },
     nowMs,
   };
+  const staging = new VolumeStaging(volumes);
   const buildkit = buildkitRoutes(building);
   return {
     routes: [
@@ -205,7 +207,7 @@ export function createEngine(options: EngineOptions): Engine {
     ],
     peerRoutes: [
       ...distributionRoutes({ images, cluster: options.cluster }),
-      ...transferRoutes({ volumes, runtime, log }),
+      ...transferRoutes({ volumes, staging, runtime, log }),
     ],
     local: containers.local,
     networks: { list: networks, configs, maker, containers: containerNetworks, ofCluster: clusterNetworks },

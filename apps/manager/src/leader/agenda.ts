@@ -19,12 +19,13 @@ import {
   cronPauses,
   cronRuns,
   cronSettings,
-  isActiveMove,
   requestCounts,
   servicesAffectedBy,
   StoppingWriters,
   volumeHomes,
   volumeLocations,
+  stopsTasks,
+  volumeLocks,
   volumeMoves,
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
@@ -208,7 +209,9 @@ export class Agenda {
     for (const { before, after } of volumeHomes.changesIn({ changes }))
       for (const id of servicesAffectedBy(view, (after ?? before)!.id)) this.#changed.add(id);
     for (const { before, after } of volumeMoves.changesIn({ changes }))
-      if (isActiveMove(before) !== isActiveMove(after)) this.#noteAll(view);
+      if (stopsTasks(before) !== stopsTasks(after)) this.#noteAll(view);
+    for (const { before, after } of volumeLocks.changesIn({ changes }))
+      if (before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join()) this.#noteAll(view);
   }
 
   #noteNetwork(view: ClusterView, network: Readonly<Network> | undefined): void {

@@ -5,10 +5,12 @@ import {
   isActiveMove,
   isPerNode,
   locationsOfVolume,
+  operationOn,
   servicesMounting,
   volumeHomes,
   volumeLocations,
   volumeMoves,
+  volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
 
@@ -57,5 +59,12 @@ function forgetMove(view: ClusterView, volume: string): Change[] {
   const move = volumeMoves.rows(view).get(volume);
   if (isActiveMove(move))
     throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
+  const operation = operationOn(view, volume);
+  // A backup or an export only reads, and may be waiting for the very node that the user is giving up.
+  if (operation === 'restore' || operation === 'import')
+    throw new EnxameError(
+      'conflict',
+      `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
+    );
   return move === undefined ? [] : [volumeMoves.delete(volume, move.version)];
 }

@@ -6,6 +6,7 @@ import {
   satisfiesConstraints,
   type Change,
   type ClusterView,
+  type Draft,
   type Node,
   type TransferFacts,
 } from '#libs/model';
@@ -20,7 +21,11 @@ import {
   locationId,
   locationsOfVolume,
   volumeLocations,
+  volumeMoves,
   volumesFeature,
+  referenceTo,
+  resolveNode,
+  type NodeReference,
   type VolumeMove,
 } from '#libs/orchestrator';
 
@@ -136,4 +141,23 @@ export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   // Both nodes have the volume now. The first service that uses it must get the new one.
   const key = { volume: move.id, slot: 1, service: '' };
   return [volumeLocations.put({ id: locationId(key), ...key, node: move.to })];
+}
+
+/** The nodes on which the cluster remembers the volume, its home first. */
+export function recordedNodesOf(view: ClusterView, volume: string): NodeReference[] {
+  const nodes = [homeOf(view, volume), ...locationsOfVolume(view, volume)]
+    .flatMap((row) => row?.node ?? [])
+    .map((node) => {
+      const known = resolveNode(view, node);
+      return known === undefined ? node : referenceTo(known);
+    });
+  return [...new Map(nodes.map((node) => [node.id, node])).values()];
+}
+
+/** Replaces the volume's last move. Fails if that move has changed since `view`. */
+export function storeMove(view: ClusterView, row: Draft<VolumeMove>): Change {
+  const last = volumeMoves.rows(view).get(row.id);
+  if (last === undefined) return volumeMoves.put(row);
+  const { error, replacedVolume, isLive, together, sourceCreatedByMs } = row;
+  return volumeMoves.patch(last, { ...row, error, replacedVolume, isLive, together, sourceCreatedByMs });
 }

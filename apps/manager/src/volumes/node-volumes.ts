@@ -24,7 +24,9 @@ interface Call {
   method: string;
   path: string;
   signal: AbortSignal;
-  /** Writes and ends the request's body. Absent: it has none. */
+  /** Sent as JSON. */
+  body?: unknown;
+  /** Writes and ends a body that is not JSON. */
   send?(call: ClientRequest): void;
 }
 
@@ -42,20 +44,20 @@ export class NodeVolumes {
   constructor(@Inject(EngineClient) private readonly client: EngineClient) {}
 
   list(node: NodeReference, signal: AbortSignal): Promise<NodeVolume[]> {
-    return this.#ask({ node, method: 'GET', path: '', signal });
+    return this.ask({ node, method: 'GET', path: '', signal });
   }
 
   facts(node: NodeReference, volume: string, signal: AbortSignal): Promise<TransferFacts> {
-    return this.#ask({ node, method: 'GET', path: `/${volume}`, signal });
+    return this.ask({ node, method: 'GET', path: `/${volume}`, signal });
   }
 
   digest(node: NodeReference, volume: string, signal: AbortSignal): Promise<string> {
-    return this.#ask({ node, method: 'GET', path: `/${volume}/digest`, signal });
+    return this.ask({ node, method: 'GET', path: `/${volume}/digest`, signal });
   }
 
   /** Streams a volume into the target's staging directory, through this manager: workers may not call each other. Returns the copy's checksum. */
   async copy({ volume, from, to, progress, signal }: CopyRequest): Promise<string> {
-    const archive = await this.#open({ node: from, method: 'GET', path: `/${volume}/archive`, signal });
+    const archive = await this.open({ node: from, method: 'GET', path: `/${volume}/archive`, signal });
     let sourceError: unknown;
     const send = (call: ClientRequest): void => {
       let bytes = 0;
@@ -75,7 +77,7 @@ export class NodeVolumes {
       archive.pipe(call, { end: false });
     };
     try {
-      return await this.#ask<string>({ node: to, method: 'PUT', path: `/${volume}/copy`, signal, send });
+      return await this.ask<string>({ node: to, method: 'PUT', path: `/${volume}/copy`, signal, send });
     } catch (error) {
       throw sourceError ?? error;
     } finally {
@@ -87,25 +89,24 @@ export class NodeVolumes {
   commit(
     node: NodeReference,
     volume: string,
-    body: { moveId: string; digest: string; labels: Record<string, string> },
+    body: { moveId: string; digest: string; labels: Record<string, string>; keepsLabels?: boolean },
     signal: AbortSignal,
   ): Promise<string | null> {
-    const send = (call: ClientRequest): void =>
-      void call.setHeader('content-type', 'application/json').end(JSON.stringify(body));
-    return this.#ask({ node, method: 'POST', path: `/${volume}/commit`, signal, send });
+    return this.ask({ node, method: 'POST', path: `/${volume}/commit`, signal, body });
   }
 
   /** Lets tasks use the copy that a move has left behind. */
   reinstate(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
-    return this.#ask({ node, method: 'POST', path: `/${volume}/reinstate`, signal });
+    return this.ask({ node, method: 'POST', path: `/${volume}/reinstate`, signal });
   }
 
   discardCopy(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
-    return this.#ask({ node, method: 'DELETE', path: `/${volume}/copy`, signal });
+    return this.ask({ node, method: 'DELETE', path: `/${volume}/copy`, signal });
   }
 
-  async #ask<T>(call: Call): Promise<T> {
-    const response = await this.#open(call);
+  /** Calls a route that sends a `SlowAnswer`. */
+  async ask<T>(call: Call): Promise<T> {
+    const response = await this.open(call);
     try {
       const answer = JSON.parse(await readLine(response)) as SlowAnswer<T>;
       if ('error' in answer) throw new Error(answer.error);
@@ -117,7 +118,7 @@ export class NodeVolumes {
     }
   }
 
-  async #open({ node, method, path, signal, send }: Call): Promise<IncomingMessage> {
+  async open({ node, method, path, signal, body, send }: Call): Promise<IncomingMessage> {
     try {
       const connection = await connectTo(this.client.target(node.id), connectWaitMs);
       connection.setTimeout(silenceMsMax, () =>
@@ -128,7 +129,9 @@ export class NodeVolumes {
         method,
         path: nodeVolumes + path,
         signal,
-        body: send,
+        ...(body === undefined
+          ? { body: send }
+          : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
       });
       if (response.statusCode === 200) return response;
       throw new Error((JSON.parse(await readLine(response)) as { message: string }).message);

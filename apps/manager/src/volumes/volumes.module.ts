@@ -3,12 +3,22 @@ import { Module } from '@nestjs/common';
 import { NodeVolumes } from './node-volumes.js';
 import { RemovedVolumes } from './removed-volumes.js';
 import { VolumeHomesService } from './volume-homes.service.js';
+import { AbandonedLocks, VolumeLocks } from './volume-locks.js';
 import { VolumeMover } from './volume-mover.js';
 import { VolumesController } from './volumes.controller.js';
 import { VolumesService } from './volumes.service.js';
 
 @Module({
   controllers: [VolumesController],
-  providers: [NodeVolumes, RemovedVolumes, VolumeHomesService, VolumeMover, VolumesService],
+  providers: [
+    AbandonedLocks,
+    VolumeLocks,
+    NodeVolumes,
+    RemovedVolumes,
+    VolumeHomesService,
+    VolumeMover,
+    VolumesService,
+  ],
+  exports: [NodeVolumes, VolumeLocks],
 })
 export class VolumesModule {}

@@ -9,11 +9,8 @@ import {
   type Node,
 } from '#libs/model';
 import {
-  homeOf,
   isActiveMove,
-  locationsOfVolume,
   referenceTo,
-  resolveNode,
   volumeMoves,
   type NodeReference,
   type VolumeMove,
@@ -22,8 +19,9 @@ import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { planForgetting, planNewHome } from './home-changes.js';
-import { checkNodes, checkTarget, checkVolumes, whyUnreachable } from './move-rules.js';
+import { checkNodes, checkTarget, checkVolumes, recordedNodesOf, whyUnreachable } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
+import { checkName } from './volume-access.js';
 import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
 import { presentMove, presentVolumes } from './volumes.presenter.js';
 
@@ -142,13 +140,7 @@ export class VolumesService {
   /** The node that the cluster remembers, or else the only one that has the volume. */
   async #findSource(volume: string): Promise<NodeReference> {
     const view = this.store.view();
-    const recorded = [homeOf(view, volume), ...locationsOfVolume(view, volume)].flatMap(
-      (row) => row?.node ?? [],
-    );
-    let candidates = recorded.map((node) => {
-      const known = resolveNode(view, node);
-      return known === undefined ? node : referenceTo(known);
-    });
+    let candidates = recordedNodesOf(view, volume);
     if (candidates.length === 0) {
       const found = (await this.list()).volumes.filter(({ name }) => name === volume);
       candidates = found.map(({ node }) => referenceTo(findNode(view, node)));
@@ -168,11 +160,6 @@ export class VolumesService {
   }
 }
 
-function checkName(volume: string): string {
-  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,199}$/.test(volume)) return volume;
-  throw new EnxameError('invalid-argument', `${JSON.stringify(volume)} is not a valid volume name`);
-}
-
 function findMove(view: ClusterView, volume: string): Readonly<VolumeMove> {
   const move = volumeMoves.rows(view).get(volume);
   if (move === undefined) throw new EnxameError('not-found', `no move is recorded for volume ${volume}`);
@@ -180,7 +167,7 @@ function findMove(view: ClusterView, volume: string): Readonly<VolumeMove> {
 }
 
 /** A machine that has rejoined leaves a node of the same hostname behind, which is down. */
-function findNode(view: ClusterView, reference: string): Readonly<Node> {
+export function findNode(view: ClusterView, reference: string): Readonly<Node> {
   const named = [...view.nodes.all()].filter(
     ({ id, description }) => id === reference || description.hostname === reference,
   );

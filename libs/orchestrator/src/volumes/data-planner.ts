@@ -16,6 +16,7 @@ import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasEnded, isAssigned } from '../task-predicates.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
+import { lockHolding, volumeOperations } from './locks.js';
 import { hasPinLabel, isPerNode } from './pins.js';
 import {
   hasHomes,
@@ -80,6 +81,15 @@ export class DataPlanner {
         nodeIds: [],
         waitsFor,
         wayOut: 'The task starts when the volume move has ended',
+        endsByItself: true,
+      };
+    }
+    const lock = lockHolding(view, task);
+    if (lock !== undefined) {
+      return {
+        nodeIds: [],
+        waitsFor: `volume ${lock.id} is being ${volumeOperations[lock.operation]}`,
+        wayOut: `The task starts when the ${lock.operation} has ended`,
         endsByItself: true,
       };
     }

@@ -9,3 +9,4 @@ export { isPerNode, needsSeveralNodes } from './pins.js';
 export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';
 export { fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
+export * from './locks.js';

@@ -129,6 +129,12 @@ export interface VolumeMove extends ObjectMeta {
   error?: string | undefined;
   /** New name of the volume that the target had. */
   replacedVolume?: string | undefined;
+  /** The tasks still run, while most of the data is copied. */
+  isLive?: true | undefined;
+  /** Volumes that move at the same time. The tasks stop when all of them are nearly copied. */
+  together?: string[] | undefined;
+  /** A volume of this name that the source node creates after this time is not the copy that the move left behind. */
+  sourceCreatedByMs?: number | undefined;
 }
 
 export const volumeMoves = new FeatureTable<VolumeMove>({ name: `${volumesFeature}/move` });
@@ -137,6 +143,10 @@ type ActiveMove = Readonly<VolumeMove> & { state: 'stopping' | 'copying' | 'veri
 
 export function isActiveMove(move: Readonly<VolumeMove> | undefined): move is ActiveMove {
   return move !== undefined && move.state !== 'done' && move.state !== 'failed';
+}
+
+export function stopsTasks(move: Readonly<VolumeMove> | undefined): move is ActiveMove {
+  return isActiveMove(move) && !move.isLive;
 }
 
 export function referenceTo({ id, description }: Readonly<Node>): NodeReference {

@@ -9,13 +9,14 @@ import {
 } from '#libs/model';
 import { dataMountsOf, mayHaveData } from '../task-data.js';
 import { hasEnded, isAssigned, isLive, wasPrepared } from '../task-predicates.js';
+import { lockHolding } from './locks.js';
 import { isPerNode } from './pins.js';
 import {
   homeOf,
-  isActiveMove,
   isNode,
   locationId,
   resolveNode,
+  stopsTasks,
   volumeLocations,
   volumeMoves,
   volumeHomes,
@@ -116,7 +117,7 @@ export function moveHolding(view: ClusterView, task: Readonly<Task>): Readonly<V
   if (moves.size === 0) return undefined;
   return localVolumesOf(view, task)
     .map(({ key }) => moves.get(key.volume))
-    .find((move) => isActiveMove(move) && isHeldBy(view, task, move));
+    .find((move) => stopsTasks(move) && isHeldBy(view, task, move));
 }
 
 /** True if the task shows that its node has the volume. History from before the last change of the home shows nothing. */
@@ -148,10 +149,10 @@ export function guardedVolumesOf(view: ClusterView, task: Readonly<Task>): Guard
   });
 }
 
-/** True if the task must be replaced because a volume is moving, or because the user has given a volume another home. */
+/** True if the task must be replaced because a volume is moving or getting other data, or because the user has given a volume another home. */
 export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boolean {
   if (!isAssigned(task)) return false;
-  if (moveHolding(view, task) !== undefined) return true;
+  if ((moveHolding(view, task) ?? lockHolding(view, task)) !== undefined) return true;
   const { volumeFault: fault } = task.status;
   if (fault !== undefined) {
     const guard = guardedVolumesOf(view, task).find(({ name }) => name === fault.volume);

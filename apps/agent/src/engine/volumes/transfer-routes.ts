@@ -2,7 +2,6 @@
  * The node's part in `enxame volume ls` and `enxame volume move`. A copy arrives in a staging directory and becomes the volume by
  * one rename, after the leader has compared both checksums. The source is only read.
  */
-import { Turns } from '#libs/concurrency';
 import { stringsOf, validateBody, type ApiRequest, type Route } from '#libs/docker-api';
 import type { Log } from '#libs/log';
 import {
@@ -10,21 +9,22 @@ import {
   EnxameError,
   nodeVolumes,
   type NodeVolume,
-  type SlowAnswer,
   type TransferFacts,
   type VolumeUser,
 } from '#libs/model';
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
-import { IsObject, IsString } from 'class-validator';
-import { mkdir, readdir, rm, statfs } from 'node:fs/promises';
+import { IsBoolean, IsObject, IsOptional, IsString } from 'class-validator';
+import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { finished } from 'node:stream/promises';
+import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
+import type { VolumeStaging } from './volume-staging.js';
 
 export interface TransferDependencies {
   volumes: VolumeStore;
   runtime: Pick<ContainerRuntime, 'list'>;
+  staging: VolumeStaging;
   log: Log;
 }
 
@@ -32,47 +32,20 @@ class CommitDto {
   @IsString() moveId!: string;
   @IsString() digest!: string;
   @IsObject() labels!: Record<string, unknown>;
+  @IsOptional() @IsBoolean() keepsLabels?: boolean;
 }
 
-const keepAliveMs = 5_000;
-
 export function transferRoutes(deps: TransferDependencies): Route[] {
-  const { volumes, log } = deps;
-  const turns = new Map<string, Turns>();
-  const inTurn = <T>(name: string, work: () => Promise<T>): Promise<T> => {
-    if (!turns.has(name)) turns.set(name, new Turns());
-    return turns.get(name)!.take(work);
-  };
-  /** Checksums of the complete copies in staging, by volume. */
-  const staged = new Map<string, string>();
-  const discard = async (name: string): Promise<void> => {
-    staged.delete(name);
-    await rm(dirname(volumes.stagingOf(name)), { recursive: true, force: true });
-  };
-  const receive = async (name: string, { raw, signal }: ApiRequest): Promise<string> => {
-    const directory = volumes.stagingOf(name);
-    await discard(name);
-    try {
-      await mkdir(directory, { recursive: true });
+  const { volumes, staging, log } = deps;
+  const receive = (name: string, { raw, signal }: ApiRequest): Promise<string> =>
+    staging.fillDurably(name, async (directory) => {
       await unpackTree(directory, raw, signal);
-      staged.set(name, await treeDigest(directory, signal));
-      return staged.get(name)!;
-    } catch (error) {
-      raw.resume();
-      await discard(name);
-      throw error;
-    }
-  };
-  const commit = async (name: string, { moveId, digest, labels }: CommitDto): Promise<string | null> => {
-    if (staged.get(name) !== digest)
-      throw new EnxameError(
-        'conflict',
-        `cannot finish moving volume ${name}: the copy sent to the target node no longer exists`,
-      );
-    const existing = volumes.get(name);
-    if (existing !== undefined) requireIdle(deps, name);
-    staged.delete(name);
-    return (await volumes.adoptStaged({ name, moveId, labels: stringsOf(labels, 'labels') })) ?? null;
+      return treeDigest(directory, signal);
+    });
+  const commit = async (name: string, body: CommitDto): Promise<string | null> => {
+    const existing = volumes.get(name) && requireIdle(deps, name);
+    const labels = { ...(body.keepsLabels && existing?.labels), ...stringsOf(body.labels, 'labels') };
+    return (await staging.adopt({ name, moveId: body.moveId, labels }, body.digest)) ?? null;
   };
   return [
     slowRoute('GET', '', () => listVolumes(deps)),
@@ -80,14 +53,14 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     slowRoute('GET', '/:name/digest', (name, { signal }) =>
       treeDigest(requireIdle(deps, name).source, signal),
     ),
-    slowRoute('PUT', '/:name/copy', (name, request) => inTurn(name, () => receive(name, request))),
-    slowRoute('DELETE', '/:name/copy', (name) => inTurn(name, () => discard(name).then(() => null))),
+    slowRoute('PUT', '/:name/copy', receive),
+    slowRoute('DELETE', '/:name/copy', (name) => staging.discard(name).then(() => null)),
     slowRoute('POST', '/:name/reinstate', (name) =>
       volumes.note(name, { movedTo: undefined }).then(() => null),
     ),
     slowRoute('POST', '/:name/commit', async (name, request) => {
       const body = validateBody(CommitDto, await request.json());
-      return inTurn(name, () => commit(name, body));
+      return commit(name, body);
     }),
     {
       method: 'GET',
@@ -105,35 +78,6 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
       },
     },
   ];
-}
-
-/** A route that may work for hours. See `SlowAnswer`. */
-function slowRoute(
-  method: Route['method'],
-  path: string,
-  work: (name: string, request: ApiRequest) => Promise<unknown>,
-): Route {
-  return {
-    method,
-    path: nodeVolumes + path,
-    async handler(request, response) {
-      const output = response.stream(200, { 'Content-Type': 'application/json' });
-      // While a request body arrives, its bytes are the sign of life.
-      const keepAlive = setInterval(
-        () => (method !== 'PUT' || request.raw.readableEnded) && output.write('\n'),
-        keepAliveMs,
-      );
-      const answer: SlowAnswer<unknown> = await work(request.params['name'] ?? '', request).then(
-        (result) => ({ result }),
-        (error: unknown) => ({ error: describeError(error) }),
-      );
-      clearInterval(keepAlive);
-      output.write(`${JSON.stringify(answer)}\n`);
-      // Closing a connection with unread input resets it, and the sender would lose the answer.
-      await finished(request.raw.resume(), { signal: request.signal }).catch(() => undefined);
-      output.end();
-    },
-  };
 }
 
 function describe({ runtime }: TransferDependencies, volume: LocalVolume): NodeVolume {
@@ -198,12 +142,9 @@ function requireIdle(deps: TransferDependencies, name: string): LocalVolume {
   if (volume === undefined) throw new EnxameError('not-found', `no such volume: ${name}`);
   const { isLocal, users } = describe(deps, volume);
   if (!isLocal)
-    throw new EnxameError(
-      'conflict',
-      `cannot move volume ${name}: it uses a volume plugin or the "device" option`,
-    );
+    throw new EnxameError('conflict', `volume ${name} uses a volume plugin or the "device" option`);
   const user = users.find(({ isRunning }) => isRunning);
   if (user !== undefined)
-    throw new EnxameError('conflict', `cannot move volume ${name}: it is in use by container ${user.name}`);
+    throw new EnxameError('conflict', `volume ${name} is in use by container ${user.name}`);
   return volume;
 }

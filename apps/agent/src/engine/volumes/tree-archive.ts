@@ -30,6 +30,10 @@ export async function unpackTree(directory: string, input: Readable, signal: Abo
     // The sender can read the response only if its request is not stuck.
     input.unpipe(tar.stdin).resume();
   }
+  await syncTree(directory);
+}
+
+export async function syncTree(directory: string): Promise<void> {
   await promisify(execFile)('sync', ['--file-system', directory], { env });
 }
 

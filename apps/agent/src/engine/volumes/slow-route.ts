@@ -1,0 +1,34 @@
+import type { ApiRequest, Route } from '#libs/docker-api';
+import { describeError, nodeVolumes, type SlowAnswer } from '#libs/model';
+import { finished } from 'node:stream/promises';
+
+const keepAliveMs = 5_000;
+
+/** A route that may work for hours. See `SlowAnswer`. */
+export function slowRoute(
+  method: Route['method'],
+  path: string,
+  work: (name: string, request: ApiRequest) => Promise<unknown>,
+): Route {
+  return {
+    method,
+    path: nodeVolumes + path,
+    async handler(request, response) {
+      const output = response.stream(200, { 'Content-Type': 'application/json' });
+      // While a request body arrives, its bytes are the sign of life.
+      const keepAlive = setInterval(
+        () => (method !== 'PUT' || request.raw.readableEnded) && output.write('\n'),
+        keepAliveMs,
+      );
+      const answer: SlowAnswer<unknown> = await work(request.params['name'] ?? '', request).then(
+        (result) => ({ result }),
+        (error: unknown) => ({ error: describeError(error) }),
+      );
+      clearInterval(keepAlive);
+      output.write(`${JSON.stringify(answer)}\n`);
+      // Closing a connection with unread input resets it, and the sender would lose the answer.
+      await finished(request.raw.resume(), { signal: request.signal }).catch(() => undefined);
+      output.end();
+    },
+  };
+}

@@ -1,0 +1,233 @@
+/**
+ * Runs one operation on a volume at a time, on any manager. The holder of a lock renews it, and the leader deletes a lock whose holder
+ * has died, so a crash never leaves tasks stopped.
+ */
+import type { Log } from '#libs/log';
+import {
+  EnxameError,
+  isEnxameError,
+  isTerminal,
+  managersWithout,
+  type Change,
+  type ClusterStore,
+  type IdSource,
+} from '#libs/model';
+import {
+  lockHolding,
+  operationOn,
+  transfersFeature,
+  volumeLocks,
+  volumeOperations,
+  type NodeReference,
+  type VolumeLock,
+  type VolumeOperation,
+} from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { proposeInSequence } from '../api/edge/in-sequence.js';
+import { clockToken, idSourceToken, leaderStoreToken, logToken, storeToken } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { isTold } from '../sessions/assignment-items.js';
+import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
+import { NodeVolumes } from './node-volumes.js';
+
+const renewEveryMs = 10_000;
+const abandonedAfterMs = 30_000;
+const pollMs = 100;
+
+export interface LockRequest {
+  volumes: readonly string[];
+  operation: VolumeOperation;
+  signal: AbortSignal;
+}
+
+export interface Swap {
+  volume: string;
+  node: NodeReference;
+  /** The receipt for the directory that the node has staged. */
+  digest: string;
+  /** Added to the labels of the volume that the node has. */
+  labels?: Record<string, string>;
+}
+
+export interface HeldLock {
+  /** Also aborts when the lock is lost. */
+  signal: AbortSignal;
+  /**
+   * Stops the volume's tasks, makes the staged directory the volume, and records that the volume is on that node. Earlier files there
+   * are kept as `replacedVolume`. The tasks start again when the lock is released.
+   */
+  swapIn(swap: Swap): Promise<{ replacedVolume: string | undefined }>;
+}
+
+@Injectable()
+export class VolumeLocks {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(clockToken) private readonly clock: Clock,
+  ) {}
+
+  /** Throws `conflict` if another operation has one of the volumes. */
+  async hold<T>(request: LockRequest, work: (lock: HeldLock) => Promise<T>): Promise<T> {
+    const { operation } = request;
+    const volumes = [...new Set(request.volumes)];
+    const holderId: string = this.newId();
+    const own = (): Readonly<VolumeLock>[] =>
+      volumes
+        .flatMap((id) => volumeLocks.rows(this.store.view()).get(id) ?? [])
+        .filter((row) => row.holderId === holderId);
+    // A failure is harmless: the next renewal follows, or the leader deletes the rows.
+    const change = async (plan: (row: Readonly<VolumeLock>) => Change): Promise<void> => {
+      if (own().length > 0) await proposeInSequence(this.store, () => own().map(plan)).catch(() => undefined);
+    };
+    await this.#take(volumes, { operation, holderId });
+    const lost = new AbortController();
+    const signal = AbortSignal.any([request.signal, lost.signal]);
+    const check = (): void => {
+      if (own().length < volumes.length)
+        lost.abort(
+          new EnxameError(
+            'unavailable',
+            `the ${operation} was given up, because its manager lost contact with the leader`,
+          ),
+        );
+    };
+    const unwatch = this.store.watch(check);
+    const renewal = setInterval(
+      () => void change((row) => volumeLocks.patch(row, { renewals: row.renewals + 1 })),
+      renewEveryMs,
+    );
+    try {
+      // Another manager may have started a move just before the rows were stored.
+      this.#requireFree(volumes, operation);
+      return await work({ signal, swapIn: (swap) => this.#swapIn(swap, signal) });
+    } catch (error) {
+      throw lost.signal.aborted ? lost.signal.reason : error;
+    } finally {
+      clearInterval(renewal);
+      unwatch();
+      await change(({ id, version }) => volumeLocks.delete(id, version));
+    }
+  }
+
+  async #take(volumes: string[], holder: Pick<VolumeLock, 'operation' | 'holderId'>): Promise<void> {
+    const [old] = managersWithout(this.store.view(), transfersFeature);
+    if (old !== undefined)
+      throw new EnxameError(
+        'conflict',
+        `a volume ${holder.operation} needs Enxame 0.6.0 or newer on all managers. Upgrade ${old.description.hostname} first`,
+      );
+    this.#requireFree(volumes);
+    try {
+      await this.store.propose(volumes.map((id) => volumeLocks.put({ id, ...holder, renewals: 0 })));
+    } catch (error) {
+      if (isEnxameError(error) && error.code === 'conflict') this.#requireFree(volumes);
+      throw error;
+    }
+  }
+
+  #requireFree(volumes: string[], except?: VolumeOperation): void {
+    for (const volume of volumes) {
+      const other = operationOn(this.store.view(), volume);
+      if (other !== undefined && other !== except)
+        throw new EnxameError(
+          'conflict',
+          `volume ${volume} is being ${volumeOperations[other]}. Try again when the ${other} has ended`,
+        );
+    }
+  }
+
+  async #swapIn(
+    { volume, node, digest, labels = {} }: Swap,
+    signal: AbortSignal,
+  ): ReturnType<HeldLock['swapIn']> {
+    const recorded = recordedNodesOf(this.store.view(), volume);
+    const from = recorded.find(({ id }) => id === node.id) ?? recorded[0] ?? node;
+    const move = { id: volume, moveId: this.newId(), from, to: node, replace: true };
+    const stopsTasksOn = [...new Set([from.id, node.id])];
+    // Each write patches the lock, so it fails once the lock is lost.
+    const write = (plan: () => Change[]): Promise<void> =>
+      proposeInSequence(this.store, () => {
+        const lock = volumeLocks.rows(this.store.view()).get(volume);
+        if (lock?.holderId !== holderId)
+          throw new EnxameError('conflict', `volume ${volume} is no longer locked`);
+        return [volumeLocks.patch(lock, { stopsTasksOn }), ...plan()];
+      });
+    signal.throwIfAborted();
+    const { holderId } = volumeLocks.rows(this.store.view()).get(volume)!;
+    await write(() => []);
+    while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
+    signal.throwIfAborted();
+    // From here on, a caller that leaves must not keep the swap from being recorded.
+    const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
+    const replacedVolume =
+      (await this.nodes.commit(node, volume, body, new AbortController().signal)) ?? undefined;
+    await write(() => {
+      const view = this.store.view();
+      // The record of a move makes the former node mark its copy as old, whenever that node comes back.
+      const done = {
+        ...move,
+        state: 'done',
+        copiedBytes: 0,
+        totalBytes: 0,
+        sourceCreatedByMs: this.clock.nowMs(),
+      } as const;
+      return [...relocate(view, move), ...(from.id === node.id ? [] : [storeMove(view, done)])];
+    });
+    return { replacedVolume };
+  }
+
+  #hasTasksToStop(volume: string, nodeIds: NodeReference['id'][]): boolean {
+    const view = this.store.view();
+    return nodeIds
+      .filter((id) => (view.nodes.get(id)?.status.state ?? 'down') !== 'down')
+      .flatMap((id) => view.tasksOfNode(id))
+      .some(
+        (task) =>
+          isTold(task) && !isTerminal(task.status.state) && lockHolding(view, task, volume) !== undefined,
+      );
+  }
+}
+
+/** Goes by the leader's own clock, because the clocks of managers may differ. */
+@Injectable()
+export class AbandonedLocks extends LeaderLoop {
+  /** By volume and version of the row: when the lock expires. */
+  #expiries = new Map<string, number>();
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume locks',
+      failure: 'cannot release the lock of a volume',
+      runsAfter: ({ table }) => table === volumeLocks.name,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    return [() => this.#expiries.clear()];
+  }
+
+  protected async run(): Promise<void> {
+    const nowMs = this.clock.nowMs();
+    const known = this.#expiries;
+    this.#expiries = new Map();
+    const changes: Change[] = [];
+    for (const { id, version } of volumeLocks.rows(this.store.view()).all()) {
+      const atMs = known.get(`${id} ${version}`) ?? nowMs + abandonedAfterMs;
+      this.#expiries.set(`${id} ${version}`, atMs);
+      if (atMs <= nowMs) changes.push(volumeLocks.delete(id, version));
+    }
+    if (changes.length > 0) await this.store.propose(changes);
+    else this.wakeAt(this.#expiries.size === 0 ? undefined : Math.min(...this.#expiries.values()));
+  }
+}

@@ -1,0 +1,50 @@
+/** Only one operation runs on a volume at a time. An operation that replaces the data also keeps the volume's tasks stopped. */
+import { FeatureTable, type ClusterView, type NodeId, type ObjectMeta, type Task } from '#libs/model';
+import { dataMountsOf } from '../task-data.js';
+import { isActiveMove, volumeMoves } from './tables.js';
+
+export const transfersFeature = 'volume-transfers';
+
+/** Each operation with the word that completes "the volume is being ...". */
+export const volumeOperations = {
+  backup: 'backed up',
+  restore: 'restored',
+  import: 'imported',
+  export: 'exported',
+  move: 'moved',
+} as const;
+
+export type VolumeOperation = keyof typeof volumeOperations;
+
+export interface VolumeLock extends ObjectMeta {
+  /** The volume's name. */
+  id: string;
+  operation: VolumeOperation;
+  holderId: string;
+  /** The holder counts this up to show that it is alive. */
+  renewals: number;
+  /** No task may use the volume on these nodes, and no new task with the volume is placed. */
+  stopsTasksOn?: NodeId[];
+}
+
+export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock` });
+
+/** A move outlives the manager that started it, so its own row serves as its lock. */
+export function operationOn(view: ClusterView, volume: string): VolumeOperation | undefined {
+  if (isActiveMove(volumeMoves.rows(view).get(volume))) return 'move';
+  return volumeLocks.rows(view).get(volume)?.operation;
+}
+
+/** The lock during which this task must not run, if there is one. `volume` limits the search to that volume. */
+export function lockHolding(
+  view: ClusterView,
+  task: Readonly<Task>,
+  volume?: string,
+): Readonly<VolumeLock> | undefined {
+  const locks = volumeLocks.rows(view);
+  if (locks.size === 0) return undefined;
+  return dataMountsOf(view, task)
+    .filter(({ localVolume }) => volume === undefined || localVolume === volume)
+    .map(({ localVolume }) => locks.get(localVolume ?? ''))
+    .find((lock) => lock?.stopsTasksOn?.some((id) => task.nodeId === undefined || id === task.nodeId));
+}
