@@ -15,6 +15,8 @@ export const features = {
   certificates: '0.4.0',
   // Imported certificates, the addresses at which an order failed, and `ordersPrivateNames`. All are in the tables of `certificates`.
   'certificate-moves': '0.5.0',
+  // `enxame exec`, `run` and `forward`. It has no table.
+  commands: '0.6.0',
   gateway: '0.4.0',
   // Stores nothing. It tells the leader which nodes can wake a service.
   waking: '0.5.0',

@@ -7,6 +7,7 @@ export * from './self-test.js';
 export * from './histogram.js';
 export * from './certificate-items.js';
 export * from './changes.js';
+export * from './commands.js';
 export * from './constraint.js';
 export * from './container-interface.js';
 export * from './defaults.js';

@@ -1,0 +1,28 @@
+/** What the manager, the agent and the CLI share about `enxame exec`, `run` and `forward`. */
+import type { Labelled } from './labels/index.js';
+
+/** Marks the temporary job of an `enxame run`, and its container. The value is the name of the service that it was copied from. */
+export const runLabel = 'com.enxame.run';
+
+/** A run's result concerns only its client: it is no problem or alert, and no part of a deployment. */
+export function isCommandRun(spec: Labelled | undefined): boolean {
+  return spec?.Labels?.[runLabel] !== undefined;
+}
+
+export interface TerminalSize {
+  rows: number;
+  columns: number;
+}
+
+/** What a manager asks of a task's node, in the body of `POST /containers/:id/channel`. */
+export type ChannelRequest = {
+  /** The ID of a service that must not fall asleep while the channel is open. */
+  keepsAwake?: string;
+} & (
+  | { kind: 'exec'; command: string[]; env?: string[]; user?: string; terminal?: TerminalSize }
+  | { kind: 'run'; terminal?: TerminalSize }
+  | { kind: 'forward'; port: number }
+);
+
+/** Followed by a service's ID. The agent reports to the leader that somebody is waiting for the service. */
+export const wakePath = '/_enxame/wake';
