@@ -12,7 +12,7 @@ import { run } from './run.mjs';
 const here = dirname(fileURLToPath(import.meta.url));
 
 /** The programs find each other by relative paths, so /usr/lib/enxame has the layout of the repository. */
-export function layOutFiles({ root, files, native, node, dockerCli, haproxy, demo, version }) {
+export function layOutFiles({ root, files, native, node, dockerCli, haproxy, restic, demo, version }) {
   const home = 'usr/lib/enxame';
   const put = (from, to, mode = 0o644) => {
     const target = join(files, to);
@@ -29,6 +29,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, dem
       put(join(node.files, path), `${home}/${path}`, path === 'bin/node' ? 0o755 : 0o644);
   put(join(dockerCli, 'usr/bin/docker'), `${home}/bin/docker`, 0o755);
   put(join(haproxy, 'haproxy'), `${home}/bin/haproxy`, 0o755);
+  put(restic.program, `${home}/bin/restic`, 0o755);
   put(join(here, 'docker-setup'), `${home}/bin/docker-setup`, 0o755);
   const manifest = { name: 'enxame', version, type: 'module' };
   write(`${home}/package.json`, `${JSON.stringify(manifest, null, 2)}\n`);
@@ -55,6 +56,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, dem
     ...node.components,
     ...haproxyComponents(haproxy),
     dockerCliComponent(dockerCli),
+    restic.component,
     ...nativeLibraries(),
     ...bundledPackages(root),
   ]);

@@ -13,9 +13,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { ownArchitecture } from './architectures.mjs';
 import { bundledPackages, haproxyComponents, nativeLibraries } from './components.mjs';
 import { buildHaproxy } from './haproxy-build.mjs';
 import { writeNotices } from './notices.mjs';
+import { provideRestic } from './restic.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -62,6 +64,15 @@ function build() {
     // Everything else works without it, also on machines without apt.
     console.error(
       `Warning: cannot build HAProxy, so this package has no HTTP gateway. It needs: apt install debian-archive-keyring patch xz-utils\n${error.message}`,
+    );
+  }
+  try {
+    const { program, component } = provideRestic(ownArchitecture);
+    components.push(component);
+    cpSync(program, join(root, 'dist/package/restic/restic'));
+  } catch (error) {
+    console.error(
+      `Warning: cannot download restic, so this package cannot use a backup target. It needs: apt install curl unzip zstd\n${error.message}`,
     );
   }
   const { name, version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));

@@ -14,6 +14,7 @@ import { layOutFiles } from './files.mjs';
 import { buildHaproxy } from './haproxy-build.mjs';
 import { buildNativePrograms } from './native-programs.mjs';
 import { provideNode } from './node-runtime.mjs';
+import { provideRestic } from './restic.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -41,12 +42,23 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   });
   const node = provideNode(architecture);
   const dockerCli = provideDockerCli(join(output, 'docker-cli'), architecture);
+  const restic = provideRestic(architecture);
   const haproxy = buildHaproxy(architecture);
   // The GPL requires that this is published wherever the package is.
   copyFileSync(join(haproxy, 'source.tar'), join(output, `haproxy-source_${version}_${name}.tar`));
   const files = join(folder, 'files');
   rmSync(files, { recursive: true, force: true });
-  layOutFiles({ root, files, native: join(folder, 'native'), node, dockerCli, haproxy, demo, version });
+  layOutFiles({
+    root,
+    files,
+    native: join(folder, 'native'),
+    node,
+    dockerCli,
+    haproxy,
+    restic,
+    demo,
+    version,
+  });
   copyFileSync(
     join(files, 'usr/lib/enxame/sbom.cdx.json'),
     join(output, `enxame_${version}_${name}.cdx.json`),

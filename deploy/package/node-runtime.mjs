@@ -2,7 +2,6 @@
  * The Node.js that packages ship, pinned by checksum in node-runtime.json. For amd64 it is conda-forge's build with its shared
  * libraries. For arm64 it is the official build as a third party has repackaged it on npm.
  */
-import { createHash } from 'node:crypto';
 import {
   copyFileSync,
   existsSync,
@@ -14,10 +13,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { cachedDirectory } from '../setup/cache.mjs';
+import { requireChecksum, unpackConda } from '../setup/conda.mjs';
 import { run } from './run.mjs';
 
 const pins = JSON.parse(readFileSync(new URL('node-runtime.json', import.meta.url), 'utf8'));
-const channel = 'https://conda.anaconda.org/conda-forge/linux-64';
 const installedPrefix = '/usr/lib/enxame';
 
 /** Returns the directory whose contents belong in /usr/lib/enxame, and the components in it. */
@@ -32,12 +31,6 @@ export function provideNode({ debian, triplet }) {
   });
   const components = JSON.parse(readFileSync(join(directory, 'components.json'), 'utf8'));
   return { files: join(directory, 'files'), components };
-}
-
-function requireChecksum(file, expected) {
-  const actual = createHash('sha256').update(readFileSync(file)).digest('hex');
-  if (actual !== expected)
-    throw new Error(`${file} has the SHA-256 checksum ${actual} instead of ${expected}`);
 }
 
 function fromNpm(work, files) {
@@ -66,16 +59,11 @@ function fromCondaForge(work, files, triplet) {
   return components;
 }
 
-/** A .conda file is a zip archive of two tar archives: the package's files, and `info/`. */
-function unpackCondaPackage({ name, version, build, license, sha256 }, cwd) {
-  const id = `${name}-${version}-${build}`;
-  run('curl', ['-fsSLO', '--retry', '5', '--speed-time', '60', `${channel}/${id}.conda`], { cwd });
-  requireChecksum(join(cwd, `${id}.conda`), sha256);
-  run('unzip', ['-qo', `${id}.conda`], { cwd });
+function unpackCondaPackage(pin, cwd) {
+  const { name, version, license } = pin;
   const licenseDirectories = ['info/licenses', 'share/licenses'].map((path) => join(cwd, path));
   for (const directory of licenseDirectories) rmSync(directory, { recursive: true, force: true });
-  for (const part of ['pkg', 'info'])
-    run('tar', ['--exclude=include', '--exclude=node_modules', '-xf', `${part}-${id}.tar.zst`], { cwd });
+  const purl = unpackConda(pin, cwd);
   for (const file of JSON.parse(readFileSync(join(cwd, 'info/paths.json'), 'utf8')).paths)
     if (file.file_mode === 'binary') replacePrefix(join(cwd, file['_path']), file.prefix_placeholder);
   const texts = licenseDirectories
@@ -88,7 +76,6 @@ function unpackCondaPackage({ name, version, build, license, sha256 }, cwd) {
       `Source: https://ftp.gnu.org/gnu/gcc/gcc-${version}/`,
       'Licence: /usr/share/common-licenses/GPL-3',
     );
-  const purl = `pkg:conda/${name}@${version}?build=${build}&channel=conda-forge&subdir=linux-64`;
   return { name, version, license, purl, notice: texts.join('\n') };
 }
 

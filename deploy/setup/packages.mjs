@@ -49,7 +49,10 @@ export const debianKeyring = {
 export const bundledProgramPackages = [
   { name: 'patch', commands: ['patch'], why: "applies Debian's patches to HAProxy" },
   { name: 'xz-utils', commands: ['xz'], why: "unpacks Debian's patches" },
-  { name: 'curl', commands: ['curl'], why: 'downloads Node.js from conda-forge' },
+];
+
+export const condaPackages = [
+  { name: 'curl', commands: ['curl'], why: 'downloads restic and Node.js from conda-forge' },
   {
     name: 'ca-certificates',
     commands: [],
@@ -143,6 +146,28 @@ export const machinePackages = [
  * package whose first dependency is the one to unpack: the current kernel has its version in its name.
  */
 export const testTools = [
+  {
+    // SeaweedFS, an S3 server to back up to.
+    command: 'weed',
+    conda: {
+      name: 'seaweedfs',
+      version: '4.18',
+      build: 'hfc2019e_0',
+      sha256: '9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288',
+    },
+  },
+  {
+    command: 'sshd',
+    preferPath: false,
+    ownLibraries: true,
+    // Debian 12's sshd is one program. Later ones look for their other parts at fixed paths.
+    otherRelease: {
+      name: 'bookworm',
+      packages: ['openssh-server/bookworm', 'libwrap0/bookworm', 'libnsl2/bookworm'],
+    },
+    debianPackages: [],
+    programs: ['usr/sbin/sshd'],
+  },
   {
     command: 'docker',
     preferPath: true,

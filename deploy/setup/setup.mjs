@@ -10,11 +10,13 @@ import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   appendFileSync,
+  copyFileSync,
   existsSync,
   lstatSync,
   mkdirSync,
   readFileSync,
   readdirSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -23,7 +25,11 @@ import {
 import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { ownArchitecture } from '../package/architectures.mjs';
+import { provideRestic } from '../package/restic.mjs';
+import { cachedDirectory } from './cache.mjs';
 import { provideClients } from './clients.mjs';
+import { unpackConda } from './conda.mjs';
 import { provideMachineRoot } from './machine-root.mjs';
 import { provideOciValidation } from './oci-validation.mjs';
 import { aptOptionsOf } from './other-release.mjs';
@@ -31,6 +37,7 @@ import {
   benchPackages,
   benchTools,
   browserPackage,
+  condaPackages,
   debianKeyring,
   bundledProgramPackages,
   packagingPackages,
@@ -52,7 +59,7 @@ const forTests = forBench || forRelease || process.argv.includes('--for-tests');
 const forQuickTests = forTests || process.argv.includes('--for-quick-tests');
 const packages = [
   ...runtimePackages,
-  ...(inPath('apt-get') ? [debianKeyring] : []),
+  ...(inPath('apt-get') ? [debianKeyring, ...condaPackages] : []),
   ...(forTests || forPackage ? bundledProgramPackages : []),
   ...(forQuickTests ? testPackages : []),
   ...(forTests ? [browserPackage] : []),
@@ -172,6 +179,13 @@ function provideTool(tool) {
   mkdirSync(toolsBin, { recursive: true });
   const link = join(toolsBin, tool.command);
   if (existsSync(link) && !(tool.ownLibraries && lstatSync(link).isSymbolicLink())) return;
+  if (tool.conda) {
+    const directory = cachedDirectory(tool.conda.name, tool.conda, (result) =>
+      unpackConda(tool.conda, result),
+    );
+    installProgram(join(directory, 'bin', tool.command));
+    return;
+  }
   const present = tool.preferPath ? inPath(tool.command) : undefined;
   if (present) {
     rmSync(link, { force: true });
@@ -208,6 +222,26 @@ function provideTool(tool) {
   rmSync(link, { force: true });
   if (tool.ownLibraries) writeFileSync(link, wrapperOf(program, folder), { mode: 0o755 });
   else symlinkSync(program, link);
+}
+
+/** By renaming, because a local cluster may be running the old one. */
+function installProgram(program) {
+  const target = join(toolsBin, basename(program));
+  if (existsSync(target) && readFileSync(target).equals(readFileSync(program))) return 'present';
+  mkdirSync(toolsBin, { recursive: true });
+  copyFileSync(program, `${target}.new`);
+  renameSync(`${target}.new`, target);
+  return 'unpacked';
+}
+
+function installRestic() {
+  try {
+    return installProgram(provideRestic(ownArchitecture).program);
+  } catch (error) {
+    if (forQuickTests) throw error;
+    appendFileSync(logFile, `${error.message}\n`);
+    return `not available, so backups to a target will not work: see ${logFile}`;
+  }
 }
 
 /** For a program whose libraries were unpacked beside it, and are not where the system looks. */
@@ -290,6 +324,7 @@ const steps = [
         ['OCI validation', () => provideOciValidation(join(buildDir, 'tools', 'oci-validation'), aptUpdate)],
       ]
     : []),
+  ['restic', installRestic],
   ['npm packages', installNpmPackages],
   ['C programs', buildNative],
   ['TypeScript', buildTypeScript],

@@ -30,6 +30,7 @@ export function layOutPrograms(layer: string, source = repository): string {
   };
   copyFileSync(process.execPath, file('/usr/bin/node'));
   copyFileSync(join(repository, 'build/tools/bin/haproxy'), file(`${target}/bin/haproxy`));
+  copyFileSync(join(repository, 'build/tools/bin/restic'), file(`${target}/bin/restic`));
   // As the package does it: dpkg replaces the link on a machine that installs docker.io.
   copyFileSync(join(repository, 'build/tools/bin/docker'), file(`${target}/bin/docker`));
   symlinkSync(`${target}/bin/docker`, file('/usr/bin/docker'));

@@ -46,7 +46,7 @@ describe('package on a machine', function () {
     const versions = await machine.sh('enxame --version --verbose');
     const node = await machine.sh('/usr/lib/enxame/bin/node -p process.versions.node');
     expect(node).to.match(/^24\./);
-    for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'libisal2 '])
+    for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'restic 0.18.', 'libisal2 '])
       expect(versions).to.contain(`\n${line}`);
     const notices = await machine.sh('cat /usr/lib/enxame/NOTICES');
     for (const name of ['nodejs', 'openssl', 'libisal2', '@grpc/grpc-js', '@nestjs/core', 'preact'])

@@ -11,6 +11,7 @@ import type { Node } from './objects.js';
  */
 export const features = {
   'api-tokens': '0.3.0',
+  'backup-target': '0.6.0',
   'built-images': '0.5.0',
   certificates: '0.4.0',
   // Imported certificates, the addresses at which an order failed, and `ordersPrivateNames`. All are in the tables of `certificates`.

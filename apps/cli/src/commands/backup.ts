@@ -1,22 +1,27 @@
 /** Commands that back up and restore the state of a cluster. */
 import { Option } from 'commander';
+import type { TargetOptions } from '../cluster/backup-target.js';
 import type { BackupOptions } from '../cluster/backup.js';
 import type { RestoreOptions } from '../cluster/restore.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
 const { backup } = lazy(() => import('../cluster/backup.js'));
+const { printKey, removeTarget, setTarget, showTarget } = lazy(() => import('../cluster/backup-target.js'));
 const { drill } = lazy(() => import('../cluster/drill.js'));
 const { restore } = lazy(() => import('../cluster/restore.js'));
 
 export function addBackupCommands(program: CliCommand): void {
-  addTo(program);
+  addTargetCommands(addBackup(program));
+  addRestore(program);
   // Scripts written for earlier versions call `enxame cluster backup` and `enxame cluster restore`.
-  addTo(program.command('cluster', { hidden: true }));
+  const cluster = program.command('cluster', { hidden: true });
+  addBackup(cluster);
+  addRestore(cluster);
 }
 
-function addTo(parent: CliCommand): void {
-  parent
+function addBackup(parent: CliCommand): CliCommand {
+  return parent
     .command('backup')
     .description("Back up the cluster's state, including its keys. Run this command on a manager")
     .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
@@ -36,7 +41,44 @@ function addTo(parent: CliCommand): void {
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')
     .action((options: BackupOptions) => backup(options));
+}
 
+const credentialsHelp =
+  'For S3, a file that sets AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For SFTP, a private SSH key';
+
+function addTargetCommands(parent: CliCommand): void {
+  const target = parent
+    .command('target')
+    .description('Manage where backups of the cluster and its volumes are stored')
+    .example('enxame backup target show');
+  target
+    .command('set')
+    .description('Test a target, store backups there from now on, and print the recovery key')
+    .argument('<target>', 's3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, or a directory that all nodes share')
+    .option('--credentials <file>', credentialsHelp)
+    .option('--key-file <file>', 'File with the recovery key of a target that already has backups')
+    .option('-q, --quiet', 'Print only the recovery key', false)
+    .example('enxame backup target set s3:https://s3.example.com/bucket --credentials s3.env')
+    .action((address: string, options: TargetOptions) => setTarget(address, options));
+  target
+    .command('show')
+    .description("Show the target and the last backup of the cluster's state")
+    .example('enxame backup target show')
+    .action(() => showTarget());
+  target
+    .command('rm')
+    .description('Stop backing up and forget the recovery key. No backup is deleted')
+    .example('enxame backup target rm')
+    .action(() => removeTarget());
+  parent
+    .command('key')
+    .description("Print the recovery key, or restic's password for one repository")
+    .argument('[repository]', '"cluster" or volumes/VOLUME')
+    .example('enxame backup key > recovery.key')
+    .action((repository?: string) => printKey(repository));
+}
+
+function addRestore(parent: CliCommand): void {
   parent
     .command('restore')
     .description('Restore a cluster from a backup. This machine becomes its only manager')

@@ -3,7 +3,10 @@ import type { Command } from 'commander';
 import { wordsOf, type CommandHelp } from './words.js';
 
 export function cliReference(program: Command): string {
-  const commands = wordsOf(program).filter((command) => command.commands.length === 0);
+  // A command with subcommands does something itself only if it has options besides --help.
+  const commands = wordsOf(program)
+    .slice(1)
+    .filter((command) => command.commands.length === 0 || command.options.length > 1);
   return [
     '# CLI reference',
     '<!-- Generated from apps/cli/src/commands by `npm run fix`. Do not edit. -->',

@@ -9,7 +9,6 @@ const nodeCommands = [
   'start',
   'dev',
   'migrate',
-  'backup',
   'restore',
   'cluster',
   'engine',

@@ -2,6 +2,7 @@
 import { Module } from '@nestjs/common';
 import { BackupController } from './backup.controller.js';
 import { DailyBackupLoop } from './daily-backup-loop.js';
+import { TargetController } from './target.controller.js';
 
-@Module({ controllers: [BackupController], providers: [DailyBackupLoop] })
+@Module({ controllers: [BackupController, TargetController], providers: [DailyBackupLoop] })
 export class BackupModule {}

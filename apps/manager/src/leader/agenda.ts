@@ -25,6 +25,7 @@ import {
   volumeHomes,
   volumeLocations,
   stopsTasks,
+  lostVolumes,
   volumeLocks,
   volumeMoves,
 } from '#libs/orchestrator';
@@ -210,6 +211,7 @@ export class Agenda {
       for (const id of servicesAffectedBy(view, (after ?? before)!.id)) this.#changed.add(id);
     for (const { before, after } of volumeMoves.changesIn({ changes }))
       if (stopsTasks(before) !== stopsTasks(after)) this.#noteAll(view);
+    if (lostVolumes.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { before, after } of volumeLocks.changesIn({ changes }))
       if (before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join()) this.#noteAll(view);
   }

@@ -3,9 +3,11 @@ import { EnxameError, serviceLabels, type Change, type ClusterView } from '#libs
 import {
   homeOf,
   isActiveMove,
+  isLostVolume,
   isPerNode,
   locationsOfVolume,
   operationOn,
+  planFound,
   servicesMounting,
   volumeHomes,
   volumeLocations,
@@ -18,13 +20,14 @@ import {
 export function planForgetting(view: ClusterView, volume: string): Change[] {
   const locations = locationsOfVolume(view, volume);
   const home = volumeHomes.rows(view).get(volume);
-  if (locations.length === 0 && home === undefined)
+  if (locations.length === 0 && home === undefined && !isLostVolume(view, volume))
     throw new EnxameError(
       'not-found',
       `nothing to forget: the cluster has no record of which node has volume ${volume}`,
     );
   const changes = [
     ...forgetMove(view, volume),
+    ...planFound(view, volume),
     ...locations.map(({ id, version }) => volumeLocations.delete(id, version)),
   ];
   if (home === undefined) return changes;
@@ -46,6 +49,7 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
     );
   return [
     ...forgetMove(view, volume),
+    ...planFound(view, volume),
     volumeHomes.patch(home, { node, hasData: true }),
     ...locationsOfVolume(view, volume)
       .filter(({ service }) => !isPerNode(view.serviceByName(service)?.spec))

@@ -15,6 +15,7 @@ import {
 import {
   lockHolding,
   operationOn,
+  planFound,
   transfersFeature,
   volumeLocks,
   volumeOperations,
@@ -175,7 +176,11 @@ export class VolumeLocks {
         totalBytes: 0,
         sourceCreatedByMs: this.clock.nowMs(),
       } as const;
-      return [...relocate(view, move), ...(from.id === node.id ? [] : [storeMove(view, done)])];
+      return [
+        ...relocate(view, move),
+        ...planFound(view, volume),
+        ...(from.id === node.id ? [] : [storeMove(view, done)]),
+      ];
     });
     return { replacedVolume };
   }

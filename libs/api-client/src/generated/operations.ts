@@ -59,6 +59,24 @@ export interface AutoscalingPage {
   items: Array<Autoscaling>;
 }
 
+export interface BackupTarget {
+  address: string;
+  /** The fingerprint of an SFTP server's host key */
+  hostKey?: string;
+  /** When the cluster's state was last backed up, in RFC 3339 format */
+  lastBackupAt?: string;
+  /** Why the latest attempt failed */
+  lastError?: string;
+  /** A requested backup of the state has not finished yet */
+  isPending: boolean;
+}
+
+export interface BackupTargetStatus {
+  target?: BackupTarget;
+  /** Volumes whose tasks wait for their data after a restore of the cluster */
+  lostVolumes: Array<string>;
+}
+
 export interface Cause {
   kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule';
   message: string;
@@ -374,6 +392,19 @@ export interface NamedRates {
   name: string;
 }
 
+export interface NewBackupTarget {
+  address: string;
+  /** The fingerprint of an SFTP server's host key */
+  hostKey?: string;
+  /** When the cluster's state was last backed up, in RFC 3339 format */
+  lastBackupAt?: string;
+  /** Why the latest attempt failed */
+  lastError?: string;
+  /** A requested backup of the state has not finished yet */
+  isPending: boolean;
+  recoveryKey: string;
+}
+
 export interface NodePage {
   /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
@@ -449,6 +480,10 @@ export interface RebalanceStatus {
   requestedAfter?: number;
   /** The last 100 moves, oldest first */
   moves: Array<TaskMove>;
+}
+
+export interface RecoveryKey {
+  recoveryKey: string;
 }
 
 export interface Refusal {
@@ -656,6 +691,15 @@ export interface SetAcme {
   eabHmacKey?: string;
   /** Allows a CA that browsers may not trust to replace valid certificates. Without it, such a change returns 409 */
   replaceCertificates?: boolean;
+}
+
+export interface SetBackupTarget {
+  /** s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, or a directory that all nodes share */
+  address: string;
+  /** For S3, lines of NAME=VALUE. For SFTP, a private SSH key */
+  credentials?: string;
+  /** The key of a target that already has backups */
+  recoveryKey?: string;
 }
 
 export interface SkippedService {
@@ -980,6 +1024,28 @@ export interface Operations {
       };
     };
     response: AutoscalingPage;
+  };
+  /** Show the recovery key */
+  revealRecoveryKey: {
+    request: object;
+    response: RecoveryKey;
+  };
+  /** Stop backing up, and forget the credentials and the recovery key. No backup is deleted */
+  removeBackupTarget: {
+    request: object;
+    response: void;
+  };
+  /** Show the backup target and the last backup of the cluster's state */
+  getBackupTarget: {
+    request: object;
+    response: BackupTargetStatus;
+  };
+  /** Test a backup target, and store backups there from now on */
+  setBackupTarget: {
+    request: {
+      body: SetBackupTarget;
+    };
+    response: NewBackupTarget;
   };
   /** Stream changes to services, tasks, nodes and rollouts */
   watchChanges: {
@@ -1443,6 +1509,10 @@ export interface Operations {
 export const routes = {
   listAudit: ['GET', '/enxame/v1/audit'],
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
+  revealRecoveryKey: ['POST', '/enxame/v1/backup-target/key'],
+  removeBackupTarget: ['DELETE', '/enxame/v1/backup-target'],
+  getBackupTarget: ['GET', '/enxame/v1/backup-target'],
+  setBackupTarget: ['PUT', '/enxame/v1/backup-target'],
   watchChanges: ['GET', '/enxame/v1/changes'],
   cancelCronRuns: ['POST', '/enxame/v1/cron/{service}/cancel'],
   pauseCronJob: ['POST', '/enxame/v1/cron/{service}/pause'],

@@ -17,6 +17,7 @@ import { hasEnded, isAssigned } from '../task-predicates.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
+import { isLostVolume } from './lost-volumes.js';
 import { hasPinLabel, isPerNode } from './pins.js';
 import {
   hasHomes,
@@ -94,6 +95,14 @@ export class DataPlanner {
       };
     }
     const volumes = localVolumesOf(view, task);
+    const lost = volumes.find(({ key }) => isLostVolume(view, key.volume))?.key.volume;
+    if (lost !== undefined) {
+      return {
+        nodeIds: [],
+        waitsFor: `volume ${lost} has not been restored yet`,
+        wayOut: `Restore it with "enxame volume restore ${lost}", or start without the data: enxame volume forget ${lost}`,
+      };
+    }
     const halfMoved = waitForOtherVolumes(view, volumes);
     if (halfMoved !== undefined) return halfMoved;
     const ties = this.#tiesOf(task, volumes);

@@ -6,6 +6,7 @@ export { carriesAnonymousVolumes, planReplicaNodes, usesAnonymousVolumes } from 
 export { dataPlacementOf, DataPlanner } from './data-planner.js';
 export { hostPathClaimsOf, planHostPaths } from './host-paths.js';
 export { isPerNode, needsSeveralNodes } from './pins.js';
+export { isLostVolume, lostVolumes, planFound } from './lost-volumes.js';
 export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';
 export { fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';

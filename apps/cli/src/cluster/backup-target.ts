@@ -1,0 +1,78 @@
+/** `enxame backup target` and `enxame backup key`. */
+import { formatSpan } from '#libs/model/units';
+import { passwordOf } from '#libs/restic';
+import { apiClient } from '../api.js';
+import { aligned } from '../output.js';
+import { readFileOf } from '../user-error.js';
+
+export interface TargetOptions {
+  credentials?: string;
+  keyFile?: string;
+  quiet?: boolean;
+}
+
+/** Longer than the manager waits for a silent target. */
+const testWaitMs = 180_000;
+
+/** PowerShell's `>` writes UTF-16. */
+export function readSecretFile(file: string | undefined): string | undefined {
+  if (file === undefined) return undefined;
+  const bytes = readFileOf(file);
+  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
+}
+
+export async function setTarget(
+  typed: string,
+  { credentials, keyFile, quiet }: TargetOptions,
+): Promise<void> {
+  const body = {
+    address: typed,
+    credentials: readSecretFile(credentials),
+    recoveryKey: readSecretFile(keyFile),
+  };
+  const { address, hostKey, recoveryKey } = await apiClient(undefined, testWaitMs).call('setBackupTarget', {
+    body,
+  });
+  if (quiet) return console.log(recoveryKey);
+  console.log(`Backups now go to ${address}.`);
+  if (hostKey !== undefined) console.log(`The server's host key is ${hostKey}. The nodes accept no other.`);
+  if (keyFile === undefined)
+    console.log(
+      `\nRecovery key: ${recoveryKey}\n\nKeep this key outside the cluster. Without it, nobody can restore the backups.`,
+    );
+  console.log(
+    "The cluster's state is backed up daily and after each deployment. To back up a service's volumes, run:",
+  );
+  console.log('  docker service update --label-add enxame.backup=@daily SERVICE');
+}
+
+export async function showTarget(): Promise<void> {
+  const { target } = await apiClient().call('getBackupTarget');
+  if (target === undefined)
+    return console.log('This cluster has no backup target. Set one with: enxame backup target set TARGET');
+  const { address, hostKey, lastBackupAt: at, lastError } = target;
+  const rows = [
+    ['Target:', address],
+    ...(hostKey === undefined ? [] : [['Host key:', hostKey]]),
+    ['Cluster state:', at === undefined ? 'not backed up yet' : `backed up ${ageOf(at)}`],
+    ...(lastError === undefined ? [] : [['Last error:', lastError]]),
+  ];
+  console.log(aligned(rows).join('\n'));
+}
+
+export function ageOf(time: string | number): string {
+  const date = new Date(time);
+  return `${formatSpan(Math.max(0, Date.now() - date.getTime()))} ago (${date.toISOString().replace(/\.\d+/, '')})`;
+}
+
+export async function removeTarget(): Promise<void> {
+  await apiClient().call('removeBackupTarget');
+  console.log(
+    'Removed the backup target, so nothing is backed up any more. The existing backups remain, and need the recovery key.',
+  );
+}
+
+export async function printKey(repository: string | undefined): Promise<void> {
+  const { recoveryKey } = await apiClient().call('revealRecoveryKey');
+  console.log(repository === undefined ? recoveryKey : passwordOf(recoveryKey, repository));
+}

@@ -1,0 +1,37 @@
+/** The cluster's backup target, with its credentials and the recovery key. */
+import { EnxameError, FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
+import { clusterRepository, isDirectory, passwordOf, type RepositoryAccess, type Target } from '#libs/restic';
+
+export interface StoredTarget extends ObjectMeta, Target {
+  id: string;
+  recoveryKey: string;
+}
+
+/** A cluster has at most one target. */
+export const targetId = 'target';
+
+export const backupTargets = new FeatureTable<StoredTarget>({ name: 'backup-target/target' });
+
+export function targetOf(view: ClusterView): Readonly<StoredTarget> | undefined {
+  return backupTargets.rows(view).get(targetId);
+}
+
+export function requireTarget(view: ClusterView): Readonly<StoredTarget> {
+  const target = targetOf(view);
+  if (target !== undefined) return target;
+  throw new EnxameError(
+    'failed-precondition',
+    'this cluster has no backup target. Set one with: enxame backup target set TARGET',
+  );
+}
+
+/** What a node needs for one repository, such as `volumes/NAME`. It decrypts no other repository. */
+export function repositoryAccess(view: ClusterView, name: string): RepositoryAccess {
+  const { address, variables, ssh, recoveryKey } = requireTarget(view);
+  return {
+    target: { address, variables, ...(ssh && { ssh }) },
+    name,
+    password: passwordOf(recoveryKey, name),
+    ...(isDirectory({ address }) && { marker: `${address}/${clusterRepository}/config` }),
+  };
+}

@@ -1,0 +1,148 @@
+import { EnxameError, managersWithout, type ClusterStore, type ClusterView } from '#libs/model';
+import { lostVolumes } from '#libs/orchestrator';
+import {
+  clusterRepository,
+  createRecoveryKey,
+  hostKeyFingerprint,
+  parseRecoveryKey,
+  parseTarget,
+  passwordOf,
+  Repository,
+  ResticError,
+  withHostKey,
+  type Target,
+} from '#libs/restic';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Post, Put } from '@nestjs/common';
+import { randomToken, storeToken, type RandomBytes } from '../api/edge/providers.js';
+import { Caller, Operation, Permission, type Access } from '../api/routing/index.js';
+import { stateBackupOf, stateBackups } from './state-backup-table.js';
+import { backupTargets, requireTarget, targetId, targetOf } from './target-table.js';
+import {
+  BackupTargetStatusDto,
+  NewBackupTargetDto,
+  RecoveryKeyDto,
+  SetBackupTargetDto,
+  type BackupTargetDto,
+} from './target.dto.js';
+
+@Controller('enxame/v1/backup-target')
+export class TargetController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(randomToken) private readonly randomBytes: RandomBytes,
+  ) {}
+
+  @Get()
+  @Permission('viewer')
+  @Operation({
+    summary: "Show the backup target and the last backup of the cluster's state",
+    response: BackupTargetStatusDto,
+  })
+  getBackupTarget(): BackupTargetStatusDto {
+    const view = this.store.view();
+    return {
+      target: targetOf(view) && present(view),
+      lostVolumes: Array.from(lostVolumes.rows(view).all(), ({ id }) => id),
+    };
+  }
+
+  @Put()
+  @Permission('admin')
+  @Operation({
+    summary: 'Test a backup target, and store backups there from now on',
+    response: NewBackupTargetDto,
+  })
+  async setBackupTarget(
+    @Caller() access: Access,
+    @Body() body: SetBackupTargetDto,
+  ): Promise<NewBackupTargetDto> {
+    const parsed = parseTarget(body.address, body.credentials);
+    access.audit.object = `backup target ${parsed.address}`;
+    const givenKey = typeof body.recoveryKey === 'string' ? parseRecoveryKey(body.recoveryKey) : undefined;
+    // Checked first, or the target would be left with a repository whose key nobody has.
+    const [old] = managersWithout(this.store.view(), 'backup-target');
+    if (old !== undefined)
+      throw new EnxameError(
+        'failed-precondition',
+        `cannot set a backup target until manager ${old.description.hostname} is upgraded`,
+      );
+    const before = targetOf(this.store.view());
+    const recoveryKey = givenKey ?? before?.recoveryKey ?? createRecoveryKey(this.randomBytes);
+    const target = await withHostKey(parsed);
+    await (givenKey === undefined ? prepare : testAccess)(target, recoveryKey);
+    const state = stateBackupOf(this.store.view());
+    await this.store.propose([
+      before === undefined
+        ? backupTargets.put({ id: targetId, ...target, recoveryKey })
+        : backupTargets.patch(before, { ssh: undefined, ...target, recoveryKey }),
+      state === undefined
+        ? stateBackups.put({ id: targetId, requested: 1, answered: 0 })
+        : stateBackups.patch(state, { requested: state.requested + 1, last: undefined, failure: undefined }),
+    ]);
+    return { ...present(this.store.view()), recoveryKey };
+  }
+
+  @Delete()
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({
+    summary: 'Stop backing up, and forget the credentials and the recovery key. No backup is deleted',
+  })
+  async removeBackupTarget(@Caller() access: Access): Promise<void> {
+    access.audit.object = `backup target ${requireTarget(this.store.view()).address}`;
+    await this.store.propose([backupTargets.delete(targetId), stateBackups.delete(targetId)]);
+  }
+
+  /** A POST, so that the audit log records it. */
+  @Post('key')
+  @HttpCode(200)
+  @Permission('admin')
+  @Operation({ summary: 'Show the recovery key', response: RecoveryKeyDto })
+  revealRecoveryKey(): RecoveryKeyDto {
+    return { recoveryKey: requireTarget(this.store.view()).recoveryKey };
+  }
+}
+
+function repositoryAt(target: Target, recoveryKey: string): Repository {
+  return new Repository({
+    target,
+    name: clusterRepository,
+    password: passwordOf(recoveryKey, clusterRepository),
+  });
+}
+
+/** The command writes and removes a lock, so it tests writing too. */
+async function testAccess(target: Target, recoveryKey: string): Promise<void> {
+  const repository = repositoryAt(target, recoveryKey);
+  await repository.run(['cat', 'config']).catch((error: unknown) => {
+    // The key is right, or restic could not have read the lock.
+    if (!(error instanceof ResticError && error.kind === 'locked')) throw error;
+  });
+}
+
+async function prepare(target: Target, recoveryKey: string): Promise<void> {
+  try {
+    await testAccess(target, recoveryKey);
+  } catch (error) {
+    const kind = error instanceof ResticError && error.kind;
+    if (kind === 'wrong-key')
+      throw new EnxameError(
+        'conflict',
+        `${target.address} already has backups with another recovery key. Pass that key with --key-file, or choose another path`,
+      );
+    if (kind !== 'no-repository') throw error;
+    await repositoryAt(target, recoveryKey).run(['init']);
+  }
+}
+
+function present(view: ClusterView): BackupTargetDto {
+  const target = requireTarget(view);
+  const { last, failure, requested = 0, answered = 0 } = stateBackupOf(view) ?? {};
+  return {
+    address: target.address,
+    hostKey: hostKeyFingerprint(target),
+    lastBackupAt: last && new Date(last.atMs).toISOString(),
+    lastError: failure?.error,
+    isPending: answered < requested,
+  };
+}

@@ -1,0 +1,158 @@
+/** The operations on one restic repository. Failures are `ResticError`s. */
+import type { Readable, Writable } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { ResticError } from './restic-error.js';
+import { runRestic, type RepositoryAccess, type ResticOptions, type RunOptions } from './run-restic.js';
+
+export interface Snapshot {
+  id: string;
+  atMs: number;
+  tags: string[];
+  files: number;
+  bytes: number;
+  /** What the snapshot added to the target, after compression. */
+  addedBytes: number;
+}
+
+export type BackupSource = ({ directory: string } | { stdin: Readable; filename: string }) & {
+  /** restic splits tags at commas. */
+  tags?: readonly string[];
+  atMs?: number;
+  onProgress?(bytes: number): void;
+};
+
+export type Retention = Partial<
+  Record<'last' | 'hourly' | 'daily' | 'weekly' | 'monthly' | 'yearly', number>
+>;
+
+interface Summary {
+  total_files_processed?: number;
+  total_bytes_processed?: number;
+  data_added_packed?: number;
+}
+
+type BackupMessage = Summary & { message_type?: string; snapshot_id?: string; bytes_done?: number };
+
+export class Repository {
+  readonly #access: RepositoryAccess;
+  readonly #options: ResticOptions;
+
+  constructor(access: RepositoryAccess, options: ResticOptions = {}) {
+    this.#access = access;
+    this.#options = options;
+  }
+
+  /** Runs any command of restic, and returns its output. */
+  run(args: readonly string[], options: RunOptions = {}): Promise<string> {
+    return runRestic(this.#access, args, { ...this.#options, ...options });
+  }
+
+  /** Creates the repository only if the target says that there is none. */
+  async ensure(): Promise<void> {
+    if ((await this.#read(['cat', 'config'])) === undefined) await this.run(['init']);
+  }
+
+  /** A directory's contents become the root of the snapshot. */
+  async backup(source: BackupSource): Promise<Omit<Snapshot, 'atMs' | 'tags'>> {
+    const { tags = [], atMs, onProgress } = source;
+    let summary: BackupMessage = {};
+    const onLine = (line: string): void => {
+      const message = line.startsWith('{') && line.endsWith('}') ? (JSON.parse(line) as BackupMessage) : {};
+      if (message.message_type === 'summary') summary = message;
+      else if (message.bytes_done !== undefined) onProgress?.(message.bytes_done);
+    };
+    const time =
+      atMs === undefined ? [] : ['--time', new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')];
+    const args = ['backup', '--json', '--host=enxame', '--group-by=host', ...tagged(tags), ...time];
+    try {
+      if ('directory' in source) await this.run([...args, '.'], { cwd: source.directory, onLine });
+      else
+        await this.run([...args, '--stdin', `--stdin-filename=${source.filename}`], {
+          stdin: source.stdin,
+          onLine,
+        });
+    } catch (error) {
+      // restic stores a snapshot even if it could not read some files.
+      if (summary.snapshot_id !== undefined) await this.forget([summary.snapshot_id]).catch(() => undefined);
+      throw error;
+    }
+    if (summary.snapshot_id === undefined)
+      throw new ResticError('failed', this.#access.name, 'it reported no snapshot');
+    return { id: summary.snapshot_id, ...sizesOf(summary) };
+  }
+
+  /** The snapshots that have all of these tags, oldest first. Empty if there is no repository. */
+  async snapshots(tags: readonly string[] = []): Promise<Snapshot[]> {
+    const output = (await this.#read(['snapshots', '--json', ...tagged(tags)])) ?? '[]';
+    return (JSON.parse(output) as { id: string; time: string; tags?: string[]; summary?: Summary }[])
+      .map((each) => ({
+        id: each.id,
+        atMs: Date.parse(each.time),
+        tags: each.tags ?? [],
+        ...sizesOf(each.summary ?? {}),
+      }))
+      .sort((a, b) => a.atMs - b.atMs);
+  }
+
+  /** Reading takes no lock, so that it works on a full target and after a node died with the lock. `snapshot` is `ID` or `ID:/PATH`. */
+  async restore(snapshot: string, directory: string): Promise<void> {
+    await this.run([
+      'restore',
+      '--no-lock',
+      '--quiet',
+      '--verify',
+      '--sparse',
+      '--target',
+      directory,
+      snapshot,
+    ]);
+  }
+
+  /** Ends `destination` only after the whole file, and destroys it otherwise. */
+  async dump(snapshot: string, path: string, destination: Writable): Promise<void> {
+    try {
+      await this.run(['dump', '--no-lock', snapshot, path], { stdout: destination });
+    } catch (error) {
+      destination.destroy();
+      throw error;
+    }
+    await finished(destination.end(), { readable: false });
+  }
+
+  /** Removes the snapshots with these IDs, or those with the tags that the retention does not keep. `prune` frees their space. */
+  async forget(which: Retention | string[], tags: readonly string[] = []): Promise<void> {
+    const args = Array.isArray(which)
+      ? which
+      : Object.entries(which).map(([period, count]) => `--keep-${period}=${count}`);
+    if (args.length > 0) await this.run(['forget', '--quiet', '--group-by=', ...tagged(tags), ...args]);
+  }
+
+  async prune(): Promise<void> {
+    await this.run(['prune', '--quiet']);
+  }
+
+  /** Removes all locks. The caller must know that nothing else is using the repository. */
+  async unlock(): Promise<void> {
+    await this.run(['unlock', '--remove-all']);
+  }
+
+  /** Undefined if there is no repository. */
+  async #read(args: readonly string[]): Promise<string | undefined> {
+    try {
+      return await this.run([...args, '--no-lock']);
+    } catch (error) {
+      if (error instanceof ResticError && error.kind === 'no-repository') return undefined;
+      throw error;
+    }
+  }
+}
+
+const tagged = (tags: readonly string[]): string[] => (tags.length === 0 ? [] : [`--tag=${tags.join(',')}`]);
+
+function sizesOf(summary: Summary): Pick<Snapshot, 'files' | 'bytes' | 'addedBytes'> {
+  return {
+    files: summary.total_files_processed ?? 0,
+    bytes: summary.total_bytes_processed ?? 0,
+    addedBytes: summary.data_added_packed ?? 0,
+  };
+}

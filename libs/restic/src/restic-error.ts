@@ -1,0 +1,93 @@
+/** Turns restic's exit codes and messages into causes. Pure. */
+import { EnxameError } from '#libs/model';
+
+const summaries = {
+  'no-repository': 'there are no backups at',
+  locked: 'another operation has locked',
+  'wrong-key': 'wrong recovery key for',
+  incomplete: 'some files could not be read for the backup to',
+  unreachable: 'cannot reach the backup target',
+  denied: 'access was denied to the backup target',
+  full: 'a disk is full, on this node or at',
+  killed: 'restic was killed while it was working on',
+  failed: 'restic failed on',
+};
+
+export type ResticFailure = keyof typeof summaries;
+
+export class ResticError extends EnxameError {
+  readonly kind: ResticFailure;
+
+  constructor(kind: ResticFailure, location: string, detail = '') {
+    // Not `unavailable`, which clients take for a manager that is down.
+    super('failed-precondition', `${summaries[kind]} ${location}${detail && `: ${detail}`}`);
+    this.kind = kind;
+  }
+}
+
+/** From "Exit codes" in restic's manual. Code 1 stands for everything else. */
+const exitCodes: Readonly<Record<number, ResticFailure>> = {
+  3: 'incomplete',
+  10: 'no-repository',
+  11: 'locked',
+  12: 'wrong-key',
+  130: 'killed',
+};
+
+const symptoms: readonly [ResticFailure, RegExp][] = [
+  // `init` creates the bucket.
+  ['no-repository', /bucket does not exist/],
+  ['full', /no space left|quota exceeded|insufficient storage/i],
+  ['denied', /access denied|permission denied|access key|signature we calculated|read-only file system/i],
+  [
+    'unreachable',
+    /dial tcp|connection (refused|reset|closed|lost)|timed out|no route to|resolve hostname|is unreachable|x509:|not responding/i,
+  ],
+];
+const detailLengthMax = 400;
+
+/** `otherwise` applies if neither the exit code nor the output names a cause. */
+export function failureOf(
+  location: string,
+  code: number | null,
+  stderr: string,
+  otherwise?: ResticError,
+): ResticError {
+  const lines = stderr
+    .split('\n')
+    .flatMap((line) => textOf(line).split('\n'))
+    .map((line) =>
+      line
+        .replace(/^Fatal: |^subprocess ssh: |^.* retrying after \S+ /, '')
+        .trim()
+        .slice(0, detailLengthMax),
+    )
+    .filter((line) => line !== '' && line !== location && !line.startsWith('Is there a repository'));
+  const known = exitCodes[code ?? 1];
+  if (known !== undefined)
+    return new ResticError(known, location, known === 'incomplete' || known === 'locked' ? lines[0] : '');
+  if (stderr.includes('Host key verification failed'))
+    return new ResticError(
+      'unreachable',
+      location,
+      'its SSH host key is not the expected one. If the server was reinstalled, run "enxame backup target set" again',
+    );
+  for (const [kind, symptom] of symptoms) {
+    const line = lines.find((each) => symptom.test(each));
+    if (line !== undefined) return new ResticError(kind, location, line);
+  }
+  return (
+    otherwise ??
+    new ResticError('failed', location, [...new Set(lines)].slice(-2).join('; ') || `exit code ${code}`)
+  );
+}
+
+/** With --json, restic writes some of its errors as JSON and others as text. */
+function textOf(line: string): string {
+  try {
+    const { message, error } = JSON.parse(line) as { message?: string; error?: { message?: string } };
+    return message ?? error?.message ?? line;
+  } catch {
+    return line;
+  }
+}

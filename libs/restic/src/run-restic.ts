@@ -1,0 +1,181 @@
+/** One run of restic. */
+import { findRestic } from '#libs/configuration';
+import { outsideVariables } from '#libs/http';
+import { EnxameError } from '#libs/model';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { stat } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
+import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { finished, pipeline } from 'node:stream/promises';
+import { failureOf, ResticError } from './restic-error.js';
+import { watchSilence } from './silence.js';
+import { withSshOptions } from './ssh.js';
+import { variablesOf, type Target } from './target.js';
+
+/** All that a node needs to use one repository. Plain JSON, and secret. */
+export interface RepositoryAccess {
+  target: Target;
+  /** The repository's path below the target. */
+  name: string;
+  password: string;
+  /** A file in a directory target. A node that lacks it has not mounted the directory, and would back up to its own disk. */
+  marker?: string;
+}
+
+export interface ResticOptions {
+  /** Kills restic. The call then throws the signal's reason. */
+  signal?: AbortSignal | undefined;
+  /** Where restic keeps a copy of the repository's index. The default is no cache. */
+  cacheDirectory?: string;
+  /** Replaces the time for which the target may stay silent. */
+  silenceMs?: number;
+}
+
+export interface RunOptions extends ResticOptions {
+  cwd?: string;
+  /** If this stream fails, restic is killed before it sees the end, so it stores no snapshot. */
+  stdin?: Readable;
+  /** These two receive the output, which is then not returned. */
+  stdout?: Writable;
+  onLine?(line: string): void;
+}
+
+/** These commands read or rewrite whole volumes while services run. A restore is not among them, because somebody is waiting for it. */
+const backgroundCommands = ['backup', 'prune', 'check'];
+/** By itself restic retries for 15 minutes, which is worth it only in the middle of a transfer. */
+const transferCommands = [...backgroundCommands, 'restore', 'dump'];
+const limits = {
+  transfer: { silenceMs: 180_000, retries: Infinity },
+  other: { silenceMs: 30_000, retries: 3 },
+};
+const stderrLengthMax = 16_384;
+
+/** `args` begins with restic's command. Only exit code 0 is success. */
+export async function runRestic(
+  access: RepositoryAccess,
+  args: readonly string[],
+  options: RunOptions,
+): Promise<string> {
+  const { target, marker } = access;
+  // An error before restic has started is noticed later, by `finished`.
+  options.stdin?.on('error', () => undefined);
+  try {
+    if (marker !== undefined && !(await stat(marker).catch(() => undefined)))
+      throw new ResticError(
+        'unreachable',
+        target.address,
+        `this node does not have ${marker}. Mount the same directory on every node`,
+      );
+    if (target.ssh === undefined) return await run(access, args, [], options);
+    return await withSshOptions(target.ssh, (ssh) =>
+      run(access, args, ['-o', `sftp.args=${ssh.join(' ')}`], options),
+    );
+  } catch (error) {
+    options.stdin?.destroy();
+    throw error;
+  }
+}
+
+async function run(
+  access: RepositoryAccess,
+  args: readonly string[],
+  flags: string[],
+  options: RunOptions,
+): Promise<string> {
+  const { signal, stdin, cwd, cacheDirectory } = options;
+  const location = `${access.target.address}/${access.name}`;
+  const isBackground = backgroundCommands.includes(args[0] ?? '');
+  const limit = transferCommands.includes(args[0] ?? '') ? limits.transfer : limits.other;
+  const { silenceMs = limit.silenceMs } = options;
+  const env = {
+    ...variablesOf(access.target),
+    ...outsideVariables(),
+    PATH: process.env.PATH,
+    TZ: 'UTC',
+    RESTIC_REPOSITORY: location,
+    RESTIC_PASSWORD: access.password,
+    ...(options.onLine && { RESTIC_PROGRESS_FPS: '1' }),
+    ...(isBackground && { GOMAXPROCS: String(Math.ceil(availableParallelism() / 2)) }),
+  };
+  const cache = cacheDirectory === undefined ? ['--no-cache'] : ['--cache-dir', cacheDirectory];
+  signal?.throwIfAborted();
+  const child = spawn(
+    'setpriv',
+    ['--pdeathsig', 'KILL', ...commandOf(isBackground), ...cache, ...flags, ...args],
+    { cwd, env },
+  );
+  await once(child, 'spawn');
+
+  let stderr = '';
+  let stop: (reason: unknown) => void;
+  const stopped = new Promise<never>((_resolve, reject) => (stop = reject));
+  const onAbort = (): void => stop(signal?.reason);
+  signal?.addEventListener('abort', onAbort);
+  if (signal?.aborted) onAbort();
+  child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+    stderr = (stderr + chunk).slice(-stderrLengthMax);
+    const retries = stderr.split('retrying after').length - 1;
+    if (retries < limits.other.retries) return;
+    const failure = failureOf(location, 1, stderr);
+    if (retries >= limit.retries || failure.kind === 'full' || failure.kind === 'denied') stop(failure);
+  });
+  // If restic stops reading, its exit code says why.
+  child.stdin.on('error', () => undefined);
+  if (stdin === undefined) child.stdin.end();
+  else {
+    stdin.pipe(child.stdin, { end: false });
+    finished(stdin, { writable: false }).then(
+      () => child.stdin.end(),
+      (error: unknown) => stop(error),
+    );
+  }
+  const waitsForCaller = (): boolean =>
+    (!child.stdin.writableEnded && !child.stdin.writableNeedDrain) ||
+    options.stdout?.writableNeedDrain === true;
+  const endWatch = watchSilence(child.pid!, silenceMs, waitsForCaller, () =>
+    stop(
+      failureOf(
+        location,
+        1,
+        stderr,
+        new ResticError('unreachable', location, `no answer within ${silenceMs / 1000} s`),
+      ),
+    ),
+  );
+  const closed = once(child, 'close');
+  try {
+    const [output] = await Promise.race([Promise.all([readOutput(child.stdout, options), closed]), stopped]);
+    if (child.signalCode !== null) throw new ResticError('killed', location, child.signalCode);
+    if (child.exitCode !== 0) throw failureOf(location, child.exitCode, stderr);
+    return output;
+  } finally {
+    endWatch();
+    signal?.removeEventListener('abort', onAbort);
+    // The caller may delete restic's files next. The wait is limited, because a dead network mount can delay even SIGKILL.
+    if (child.kill('SIGKILL'))
+      await once(child, 'exit', { signal: AbortSignal.timeout(5_000) }).catch(() => undefined);
+    child.stdout.destroy();
+  }
+}
+
+/** Each of these programs executes the next, so there is only one process. restic must not inherit the agent's protection from the OOM killer. */
+function commandOf(isBackground: boolean): string[] {
+  const program = findRestic();
+  if (program === undefined)
+    throw new EnxameError(
+      'failed-precondition',
+      'restic is missing from this installation of Enxame. Install the package again, or in a clone run: npm run setup',
+    );
+  const priority = isBackground ? ['nice', '-n10', 'ionice', '--ignore', '-c2', '-n7'] : [];
+  return ['choom', '-n', '500', '--', ...priority, program];
+}
+
+async function readOutput(output: Readable, { stdout, onLine }: RunOptions): Promise<string> {
+  if (stdout !== undefined) await pipeline(output, stdout, { end: false });
+  else if (onLine !== undefined) for await (const line of createInterface(output)) onLine(line);
+  else return text(output);
+  return '';
+}

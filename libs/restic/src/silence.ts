@@ -1,0 +1,44 @@
+/** Tells a process that waits for a silent server from one that is slow. A fixed time limit would fail large backups and busy machines. */
+import { readdirSync, readFileSync } from 'node:fs';
+
+const samples = 10;
+/** More than an idle Go program reads between two samples to wake itself. */
+const readBytesMin = 16_384;
+
+/** Calls `onSilence` once the process has neither read data nor wanted the CPU for `limitMs`. Returns the function that ends the watch. */
+export function watchSilence(
+  pid: number,
+  limitMs: number,
+  isExcused: () => boolean,
+  onSilence: () => void,
+): () => void {
+  let readBytes = 0;
+  let silentSamples = 0;
+  const timer = setInterval(() => {
+    const before = readBytes;
+    readBytes = Number(/^rchar: (\d+)/m.exec(read(`/proc/${pid}/io`))?.[1] ?? 0);
+    if (readBytes - before >= readBytesMin || isExcused()) silentSamples = 0;
+    else if (!isRunnable(pid) && ++silentSamples === samples) onSilence();
+  }, limitMs / samples);
+  return () => clearInterval(timer);
+}
+
+function isRunnable(pid: number): boolean {
+  try {
+    return readdirSync(`/proc/${pid}/task`).some((thread) =>
+      read(`/proc/${pid}/task/${thread}/stat`).includes(') R '),
+    );
+  } catch {
+    // The process has just exited.
+    return false;
+  }
+}
+
+function read(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    // The thread has just exited.
+    return '';
+  }
+}
