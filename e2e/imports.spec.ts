@@ -60,6 +60,7 @@ const agentFolders = [
   'engine/plugins/',
   'engine/usage/',
   'log-drivers/',
+  'log-history/',
   'metrics/',
   'gateway/',
   'tasks/',

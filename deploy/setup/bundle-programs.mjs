@@ -18,6 +18,8 @@ const programs = {
   'storage-worker': 'dist/libs/raft/src/wal/storage-worker.js',
   // The agent's thread that checks passwords for the gateway.
   'password-worker': 'dist/apps/agent/src/gateway/password-worker.js',
+  // The agent's thread that searches and compresses logs.
+  'history-worker': 'dist/apps/agent/src/log-history/history-worker.js',
 };
 
 /** A script whose value is a function, which `manager.js` calls. */

@@ -14,6 +14,7 @@ import { benchFailover } from './failover.js';
 import { benchGatewayChanges } from './gateway/changes.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
 import { benchIdle } from './idle.js';
+import { benchLogs } from './logs.js';
 import { benchPlace } from './place.js';
 import { benchPlan } from './plan.js';
 import { benchPull } from './pull.js';
@@ -36,6 +37,7 @@ const benches: Record<string, () => Promise<void>> = {
   failover: benchFailover,
   'raft-restart': benchRaftRestart,
   raft: () => benchRaft(isQuick),
+  logs: () => benchLogs(isQuick),
   pull: benchPull,
   build: benchBuild,
   balance: benchBalance,

@@ -8,6 +8,7 @@ import { addDebugCommands } from './commands/debug.js';
 import { addDeployCommand } from './commands/deploy.js';
 import { addDevCommands } from './commands/dev.js';
 import { addGatewayCommands } from './commands/gateway.js';
+import { addLogsCommand } from './commands/logs.js';
 import { addMachineCommands } from './commands/machines.js';
 import { addManualCommands } from './commands/manual.js';
 import { addMigrateCommand } from './commands/migrate.js';
@@ -33,6 +34,7 @@ export const program = new CliCommand('enxame')
 addMachineCommands(program);
 addDeployCommand(program);
 addStatusCommands(program);
+addLogsCommand(program);
 addGatewayCommands(program);
 addRolloutCommands(program);
 addAutoscaleCommand(program);

@@ -27,6 +27,7 @@ export * from './labels/index.js';
 export * from './network-kinds.js';
 export * from './node-address.js';
 export * from './node-config.js';
+export * from './log-search.js';
 export * from './objects.js';
 export * from './built-images.js';
 export * from './project-volumes.js';

@@ -13,10 +13,12 @@ import type { NodeDefaults } from './containers/request/node-defaults.js';
 import type { EnginePlaces } from './containers/request/engine-places.js';
 import { buildRoutes, CacheFolders, CacheLimits } from './build/index.js';
 import { buildkitRoutes } from './buildkit/index.js';
-import { defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
+import { bytesOverThreshold, defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
 import { distributionRoutes, imageRoutes, loginRoute } from './images/index.js';
 import type { DatagramRelay } from '../log-drivers/datagram-relay.js';
 import { LogForwarder } from '../log-drivers/log-forwarder.js';
+import { LogHistory } from '../log-history/log-history.js';
+import { logSearchRoute } from '../log-history/search-route.js';
 import { ClusterNetworks } from './networks/cluster-networks.js';
 import { ContainerNetworks } from './networks/container-networks.js';
 import { LocalNetworks } from './networks/local-networks.js';
@@ -162,11 +164,21 @@ export function createEngine(options: EngineOptions): Engine {
     nowMs,
     log: logWarning,
   });
+  const threshold = options.node.imageCleanupThreshold ?? defaultThreshold;
+  const history = new LogHistory({
+    root: join(options.stateDir, 'log-history'),
+    runtime,
+    // The history also gives way on a node whose image cleanup is turned off.
+    bytesToFree: () => bytesOverThreshold(options.stateDir, Math.min(threshold, 95)),
+    nowMs,
+    log,
+  });
   const imageCleanup = new ImageCleanup({
     images,
     inUse,
     cluster: options.cluster,
-    threshold: options.node.imageCleanupThreshold ?? defaultThreshold,
+    threshold,
+    trimLogs: () => history.keepUp(),
     usedPercent: () => usedPercentOf(options.node.stateDir),
     log,
   });
@@ -206,6 +218,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...pluginRoutes(managed),
     ],
     peerRoutes: [
+      logSearchRoute(history),
       ...distributionRoutes({ images, cluster: options.cluster }),
       ...transferRoutes({ volumes, staging, runtime, log }),
     ],
@@ -226,12 +239,14 @@ export function createEngine(options: EngineOptions): Engine {
     start() {
       stopEvents.push(watchNetworkUse('die', runtime, options.predefined, options.notify));
       logs.start();
+      history.start();
       containers.start();
       imageCleanup.start();
     },
     stop() {
       managed.close();
       logs.stop();
+      history.stop();
       buildkit.close();
       cacheLimits.stop();
       imageCleanup.stop();

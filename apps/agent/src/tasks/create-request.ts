@@ -4,6 +4,8 @@
  */
 import {
   EnxameError,
+  serviceStackLabel,
+  stackLabel,
   genericResourceVariables,
   hostConfigLabel,
   hostNetwork,
@@ -108,8 +110,12 @@ function programOf({
 }
 
 function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Record<string, string> {
+  const own = revision.taskTemplate.ContainerSpec?.Labels;
+  const stack = revision.serviceLabels[stackLabel];
   return {
-    ...revision.taskTemplate.ContainerSpec?.Labels,
+    ...own,
+    // The stack decides which tokens may read the log after the service is removed.
+    ...((own?.[serviceStackLabel] ?? own?.[stackLabel]) !== stack && { [serviceStackLabel]: stack ?? '' }),
     'com.docker.swarm.node.id': node.id,
     'com.docker.swarm.service.id': task.serviceId,
     'com.docker.swarm.service.name': revision.serviceName,

@@ -12,7 +12,8 @@ const promised = {
     'GET /services,GET /services/:id,GET /tasks,GET /tasks/:id,GET /nodes,GET /nodes/:id,GET /networks,GET /networks/:id,' +
     'GET /secrets,GET /secrets/:id,GET /configs,GET /configs/:id,GET /swarm,GET /events,GET /info,GET /containers/json,' +
     'GET /containers/:id/json,GET /enxame/v1/changes,GET /enxame/v1/services,GET /enxame/v1/whoami',
-  operator: 'GET /services/:id/logs,GET /tasks/:id/logs,GET /containers/:id/logs,POST /services/:id/update',
+  operator:
+    'GET /enxame/v1/logs/:name,GET /services/:id/logs,GET /tasks/:id/logs,GET /containers/:id/logs,POST /services/:id/update',
   deployer:
     'POST /services/create,DELETE /services/:id,POST /networks/create,DELETE /networks/:id,POST /secrets/create,' +
     'POST /secrets/:id/update,DELETE /secrets/:id,POST /configs/create,POST /configs/:id/update,DELETE /configs/:id,' +

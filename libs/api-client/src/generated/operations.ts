@@ -346,6 +346,15 @@ export interface ImportedCertificate {
   warnings: Array<string>;
 }
 
+export interface LogSearchBatch {
+  /** Oldest first. Empty in keep-alive lines */
+  lines: Array<ServiceLogLine>;
+  /** A node whose lines are missing or incomplete */
+  missing?: MissingLogs;
+  /** Set once, after the last line from the past. A stream that ends without it was cut off */
+  caughtUp?: boolean;
+}
+
 export interface LoginLink {
   /** The single-use login link. It works on any manager */
   url: string;
@@ -353,6 +362,12 @@ export interface LoginLink {
   token: string;
   /** When the link expires, in RFC 3339 format */
   expiresAt: string;
+}
+
+export interface MissingLogs {
+  /** The node's host name */
+  node: string;
+  reason: string;
 }
 
 export interface Move {
@@ -616,6 +631,18 @@ export interface ServiceFit {
   details: Array<string>;
   /** The error that the spec's labels would cause if you deployed the spec */
   labelError?: string;
+}
+
+export interface ServiceLogLine {
+  time: string;
+  service: string;
+  /** 0 for a task of a global service */
+  slot: number;
+  taskId: string;
+  /** The node's host name */
+  node: string;
+  stream: 'stdout' | 'stderr';
+  text: string;
 }
 
 export interface ServicePage {
@@ -1209,6 +1236,27 @@ export interface Operations {
     };
     response: LoginLink;
   };
+  /** Search the logs of a service or stack, including those of ended tasks and removed services */
+  searchLogs: {
+    request: {
+      params: {
+        name: string;
+      };
+      query?: {
+        /** Only lines after this RFC 3339 time */
+        since?: string;
+        /** Only lines that contain this text, of 500 characters at most */
+        grep?: string;
+        /** Match `grep` in upper and lower case */
+        ignoreCase?: boolean;
+        /** Only the last lines that match */
+        tail?: number;
+        /** Keep sending new lines */
+        follow?: boolean;
+      };
+    };
+    line: LogSearchBatch;
+  };
   /** List nodes, ordered by ID */
   listNodes: {
     request: {
@@ -1535,6 +1583,7 @@ export const routes = {
   getGateway: ['GET', '/enxame/v1/gateway'],
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
   createLoginLink: ['POST', '/enxame/v1/login-links'],
+  searchLogs: ['GET', '/enxame/v1/logs/{name}'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],

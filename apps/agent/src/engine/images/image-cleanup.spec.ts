@@ -31,6 +31,7 @@ describe('cleaning up images', () => {
         },
       },
       threshold,
+      trimLogs: async () => void held.delete('logs'),
       usedPercent: () => Promise.resolve(held.size * 10),
       log: () => undefined,
     }).run();
@@ -39,6 +40,10 @@ describe('cleaning up images', () => {
 
   it('removes nothing up to the threshold', async () => {
     expect(await left(['a', 'b', 'c'], 30)).to.deep.equal(['a', 'b', 'c']);
+  });
+
+  it('removes no image if old logs make enough room', async () => {
+    expect(await left(['logs', 'a', 'b', 'c'], 30)).to.deep.equal(['a', 'b', 'c']);
   });
 
   it('removes the oldest first, and stops a little below the threshold', async () => {

@@ -12,6 +12,8 @@ export interface ImageCleanupOptions {
   /** Percent of the disk. */
   threshold: number;
   usedPercent(): Promise<number>;
+  /** Old logs go before any image does. */
+  trimLogs(): Promise<void>;
   log: Log;
 }
 
@@ -25,6 +27,14 @@ const afterChangeMs = 2_000;
 export async function usedPercentOf(directory: string): Promise<number> {
   const { blocks, bfree, bavail } = await statfs(directory);
   return (100 * (blocks - bfree)) / (blocks - bfree + bavail);
+}
+
+/** How much a cleanup should free: 0 while the disk's use is within the threshold. */
+export async function bytesOverThreshold(directory: string, threshold: number): Promise<number> {
+  const { blocks, bfree, bavail, bsize } = await statfs(directory);
+  const used = blocks - bfree;
+  const onePercent = (used + bavail) / 100;
+  return used <= threshold * onePercent ? 0 : (used - (threshold - marginPercent) * onePercent) * bsize;
 }
 
 export class ImageCleanup {
@@ -64,6 +74,8 @@ export class ImageCleanup {
     const { images, inUse, cluster, threshold, usedPercent, log } = this.#options;
     const fetched = images.list().filter(({ isFetchedForTask }) => isFetchedForTask);
     if (fetched.length === 0 || (await usedPercent()) <= threshold) return;
+    await this.#options.trimLogs();
+    if ((await usedPercent()) <= threshold) return;
     const unused = fetched.filter((image) => this.#isUnused(image));
     if (unused.length === 0) return;
     const removable = await cluster.removableImages(
