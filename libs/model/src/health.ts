@@ -16,7 +16,13 @@ export const managerLoops = '/_enxame/loops';
 export interface NodeHealth {
   nowMs: number;
   /** The file system that has images, containers and volumes. `freeBytes`: free to users other than root. */
-  disk: { path: string; bytes: number; freeBytes: number };
+  disk: {
+    path: string;
+    bytes: number;
+    freeBytes: number;
+    /** Set if the disk fills steadily, and will be full within about a day. */
+    fullInMs?: number;
+  };
   /** Absent: the node is in no cluster. */
   certificateEndsAtMs?: number;
   /** Last check of the paths to other nodes. */
@@ -27,6 +33,17 @@ export interface NodeHealth {
   startFault?: string;
   /** Absent: there are none. */
   portConflicts?: PortConflict[];
+  /** Those of `docker info`. Absent: there are none. */
+  warnings?: string[];
+  /** Running tasks in which the kernel has killed a process for lack of memory. Absent: there are none. */
+  memoryKills?: { taskId: string; count: number; agoMs: number }[];
+  /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
+  listeners?: ListeningPort[];
+}
+
+export interface ListeningPort {
+  port: number;
+  isLoopback: boolean;
 }
 
 /** A port that a service publishes, and that something else on this node uses too. */
@@ -75,6 +92,8 @@ export interface GatheredHealth {
   hostname: string;
   address: string;
   isManager: boolean;
+  /** It has announced a reboot, and is still expected back. */
+  isRebooting?: true;
   /** Address that its overlay traffic goes to. */
   overlayAddress?: string;
   hasWireGuard?: boolean;
@@ -109,6 +128,8 @@ export interface ServiceHealth {
   isCrashLooping: boolean;
   /** The node that runs all of several replicas, although another node could take one. */
   onlyNode?: string;
+  /** The unavailable node that its missing replicas are waiting for. */
+  lostNode?: string;
   rolloutWait?: RolloutWait;
   /** The most recent task that ended when it should not have, and one that has not started yet. */
   tasks: TaskTrouble[];

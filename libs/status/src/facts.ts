@@ -8,9 +8,11 @@ import type {
   ServiceHealth,
   TrafficEncryption,
 } from '#libs/model';
+import type { Identified } from './findings/finding.js';
 
 export type VolumeHomes = Operations['listVolumeHomes']['response'];
 export type VolumeLocations = Operations['listVolumeLocations']['response'];
+export type Observations = Operations['getObservations']['response'];
 export type Routes = Operations['listRoutes']['response'];
 
 export interface ClusterFacts {
@@ -30,6 +32,8 @@ export interface ClusterFacts {
   backup?: BackupPlan;
   /** Why the leader's Redis is not storing events and stats. */
   redisProblem?: string;
+  /** What only the leader knows, such as failing requests. Absent if it runs an earlier version. */
+  observed?: Identified[];
   blocked: BlockedWay[];
   /** Of traffic between the nodes. */
   encryption: TrafficEncryption;
@@ -39,6 +43,9 @@ export interface ClusterFacts {
 
 export interface NodeFacts {
   name: string;
+  /** Set if another node has the same name, so that commands need the ID. */
+  id?: string;
+  isRebooting?: true;
   address: string;
   role: 'leader' | 'manager' | 'worker';
   /** Docker's words: ready, down, unknown, disconnected. */
@@ -68,12 +75,15 @@ export interface BlockedWay {
 
 export interface ServiceFacts {
   name: string;
+  stack?: string;
   running: number;
   wanted: number;
   updateState?: string;
   updateMessage?: string;
   isJob?: true;
   isGlobal?: true;
+  /** The temporary job of `enxame run`, whose user sees the result. */
+  isCommandRun?: true;
   /** Absent if the manager runs an earlier version. */
   health?: ServiceHealth;
 }

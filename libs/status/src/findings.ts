@@ -1,7 +1,14 @@
 /** The checks of `enxame status`, in the order they are shown. Pure. */
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
 import { backupAge, redis, rootCertificate } from './findings/cluster.js';
-import { forLogin, type Finding, type Found } from './findings/finding.js';
+import {
+  about,
+  forLogin,
+  theCluster,
+  type Finding,
+  type Found,
+  type Identified,
+} from './findings/finding.js';
 import { gateway } from './findings/gateway.js';
 import { localHealth, membership, noNode, warnings } from './findings/local-node.js';
 import { managerCount, quorum } from './findings/managers.js';
@@ -11,41 +18,54 @@ import { portConflicts } from './findings/ports.js';
 import { waitingRollouts } from './findings/rollouts.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
 import { displacedVolumes, splitVolumes, unusableVolumes } from './findings/volumes.js';
+import { withCauses } from './causes.js';
+
+type Check = (facts: ClusterFacts) => Identified[];
+
+const ofCluster =
+  (name: string, check: (facts: ClusterFacts) => Found[]): Check =>
+  (facts) =>
+    check(facts).map((found) => about(name, theCluster, found));
 
 /** On a manager. */
-const clusterChecks: ((facts: ClusterFacts) => Found[])[] = [
-  quorum,
-  managerCount,
+const clusterChecks: Check[] = [
+  ofCluster('quorum', quorum),
+  ofCluster('managers', managerCount),
   nodeStates,
   nodeHealth,
   clocks,
   blockedPorts,
   portConflicts,
   encryption,
-  versions,
+  ofCluster('versions', versions),
   serviceStates,
+  ({ observed = [] }) => observed,
   waitingRollouts,
   gateway,
   unusableVolumes,
   splitVolumes,
   displacedVolumes,
   replicasOnOneNode,
-  rootCertificate,
-  backupAge,
-  redis,
+  ofCluster('root-certificate', rootCertificate),
+  ofCluster('backup', backupAge),
+  ofCluster('redis', redis),
   warnings,
 ];
 
 /** On a worker, or on a node that is not in a cluster. */
 const nodeChecks: ((facts: NodeAloneFacts) => Found[])[] = [membership, localHealth, portConflicts, warnings];
 
+export function clusterFindings(facts: ClusterFacts): Identified[] {
+  return withCauses(
+    facts,
+    clusterChecks.flatMap((check) => check(facts)),
+  );
+}
+
 /** `login`: the user that suggested ssh commands log in as. */
 export function findingsOf(facts: Facts, login = 'root'): Finding[] {
   if (facts.kind === 'none') return forLogin(noNode(facts, login), login);
-  const found =
-    facts.kind === 'node'
-      ? nodeChecks.flatMap((check) => check(facts))
-      : clusterChecks.flatMap((check) => check(facts));
+  const found = facts.kind === 'node' ? nodeChecks.flatMap((check) => check(facts)) : clusterFindings(facts);
   return forLogin(found, login);
 }
 

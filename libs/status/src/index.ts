@@ -7,3 +7,7 @@ export { statusOnManager } from './findings/local-node.js';
 export { blockedPorts } from './findings/network.js';
 export { replicasOnOneNode, serviceStates, taskState } from './findings/services.js';
 export * from './read-cluster.js';
+export * from './problem.js';
+export * from './observations.js';
+export { gateway } from './findings/gateway.js';
+export { displacedVolumes, splitVolumes } from './findings/volumes.js';

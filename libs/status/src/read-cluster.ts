@@ -2,8 +2,9 @@
 import type { DockerNode } from '#libs/api-client';
 import {
   clusterHealth,
+  isCommandRun,
   isPublicAddress,
-  warningEndings,
+  stackLabel,
   type ClusterHealth,
   type GatheredHealth,
   type ServiceHealth,
@@ -13,11 +14,14 @@ import type {
   BlockedWay,
   ClusterFacts,
   NodeFacts,
+  Observations,
   Routes,
   ServiceFacts,
   VolumeHomes,
   VolumeLocations,
 } from './facts.js';
+import { hasNoOwnCheck } from './findings/local-node.js';
+import { fromObservation, observationsPath } from './observations.js';
 
 /** Answered by the leader, which is the manager that writes to Redis. */
 const statsPath = '/enxame/v1/stats?of=nodes&limit=1';
@@ -37,7 +41,7 @@ export interface Info {
 }
 
 interface ShownService {
-  Spec: { Name: string; Mode?: Record<string, unknown> };
+  Spec: { Name: string; Mode?: object; Labels?: Record<string, string> };
   ServiceStatus: { RunningTasks: number; DesiredTasks: number };
   UpdateStatus?: { State: string; Message?: string };
 }
@@ -51,6 +55,8 @@ export const clusterPaths = ['/info', `${clusterHealth}?check=1`, '/nodes', '/se
 /** The cluster as a manager sees it, with all ways between the nodes tried now. Undefined where no manager answers. */
 export async function clusterIn(ask: Ask): Promise<ClusterFacts | undefined> {
   const [info, health] = [await ask<Info>(clusterPaths[0]), await ask<ClusterHealth>(clusterPaths[1])];
+  // An upgrade compares these facts with earlier ones, and nodes before 0.6.0 do not report their warnings.
+  for (const node of health?.nodes ?? []) delete node.health?.warnings;
   return info === undefined || health === undefined ? undefined : readCluster(ask, info, health, true);
 }
 
@@ -69,38 +75,63 @@ export async function readCluster(
   const homes = hasLeader ? await ask<VolumeHomes>('/enxame/v1/volume-homes') : undefined;
   const routes = hasLeader ? await ask<Routes>('/enxame/v1/routes?failing=true') : undefined;
   const stats = hasLeader ? await ask<{ redisProblem?: string }>(statsPath) : undefined;
-  const isUp = new Set((nodes ?? []).flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
-  const blockedIn = (health: ClusterHealth): BlockedWay[] =>
-    blockedWays(health.nodes.filter(({ id }) => nodes === undefined || isUp.has(id)));
-  let blocked = blockedIn(gathered);
-  // Nodes try their ways now and then alone: what was closed may be open since.
+  const observations = hasLeader ? await ask<Observations>(observationsPath) : undefined;
+  let blocked = blockedAmong(nodes, gathered);
+  // Nodes test their links only now and then, so a closed port may have been opened since.
   if (blocked.length > 0 && !isCheck)
-    blocked = blockedIn((await ask<ClusterHealth>(`${clusterHealth}?check=1`)) ?? gathered);
-  const { backup, rootEndsAtMs, encryption = 'off' } = gathered;
-  const byId = new Map(gathered.nodes.map((node) => [node.id as string, node]));
+    blocked = blockedAmong(nodes, (await ask<ClusterHealth>(`${clusterHealth}?check=1`)) ?? gathered);
   const byName = new Map(gathered.services?.map((service) => [service.name, service]));
   return {
-    kind: 'cluster',
+    ...machineFacts(nodes, gathered, Cluster?.Spec),
     nowMs: Date.parse(info.SystemTime),
-    nodes: (
-      nodes?.map((node) => nodeFacts(node, byId.get(node.ID))) ?? gathered.nodes.map(withoutLeader)
-    ).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the last known leader is not responding' } : {}),
     ...(volumes && { volumeLocations: volumes.locations }),
     ...(homes && { volumeHomes: homes.homes }),
     ...(routes && { routes }),
-    certificateLifeMs: (Cluster?.Spec.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
-    rootEndsAtMs,
-    ...(backup === undefined ? {} : { backup }),
+    ...(observations && { observed: observations.findings.map(fromObservation) }),
     ...(stats?.redisProblem === undefined ? {} : { redisProblem: stats.redisProblem }),
     blocked,
-    encryption,
-    warnings: (info.Warnings ?? []).filter(
-      // Warnings that `enxame status` already shows as findings of its own.
-      (words) => !Object.values(warningEndings).some((ending) => words.endsWith(ending)),
-    ),
+    warnings: (info.Warnings ?? []).filter(hasNoOwnCheck),
   };
+}
+
+/** The facts that are not about services. `nodes` is undefined without a leader. */
+export function machineFacts(
+  nodes: readonly DockerNode[] | undefined,
+  gathered: ClusterHealth,
+  spec: { CAConfig?: { NodeCertExpiry?: number } } | undefined,
+): Omit<ClusterFacts, 'nowMs' | 'services'> {
+  const { backup, rootEndsAtMs, encryption = 'off' } = gathered;
+  return {
+    kind: 'cluster',
+    nodes: (nodes === undefined
+      ? gathered.nodes.map(withoutLeader)
+      : allNodeFacts(nodes, gathered.nodes)
+    ).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
+    certificateLifeMs: (spec?.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
+    rootEndsAtMs,
+    ...(backup === undefined ? {} : { backup }),
+    blocked: blockedAmong(nodes, gathered),
+    encryption,
+    warnings: [],
+  };
+}
+
+function blockedAmong(nodes: readonly DockerNode[] | undefined, health: ClusterHealth): BlockedWay[] {
+  const isUp = new Set(nodes?.flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
+  return blockedWays(health.nodes.filter(({ id }) => nodes === undefined || isUp.has(id)));
+}
+
+function allNodeFacts(nodes: readonly DockerNode[], gathered: readonly GatheredHealth[]): NodeFacts[] {
+  const byId = new Map(gathered.map((node) => [node.id as string, node]));
+  const counts = new Map<string, number>();
+  for (const { Description } of nodes)
+    counts.set(Description.Hostname, (counts.get(Description.Hostname) ?? 0) + 1);
+  return nodes.map((node) => ({
+    ...nodeFacts(node, byId.get(node.ID)),
+    ...(counts.get(node.Description.Hostname) !== 1 && { id: node.ID }),
+  }));
 }
 
 function nodeFacts(node: DockerNode, gathered: GatheredHealth | undefined): NodeFacts {
@@ -115,6 +146,7 @@ function nodeFacts(node: DockerNode, gathered: GatheredHealth | undefined): Node
     version: productVersionIn(Description.Engine.EngineVersion),
     ...(ManagerStatus === undefined ? {} : { isReachable: ManagerStatus.Reachability !== 'unreachable' }),
     ...linkFacts(gathered),
+    ...(gathered?.isRebooting && { isRebooting: true }),
     ...(gathered?.health === undefined ? {} : { health: gathered.health }),
   };
 }
@@ -149,14 +181,16 @@ export function productVersionIn(engineVersion: string): string {
   return engineVersion.split('+enxame.')[1] ?? engineVersion;
 }
 
-function serviceFacts(
+export function serviceFacts(
   { Spec, ServiceStatus, UpdateStatus }: ShownService,
   health: ServiceHealth | undefined,
 ): ServiceFacts {
   const { Mode: mode = {} } = Spec;
   return {
     name: Spec.Name,
+    ...(Spec.Labels?.[stackLabel] && { stack: Spec.Labels[stackLabel] }),
     ...('ReplicatedJob' in mode || 'GlobalJob' in mode || health?.isScheduled ? { isJob: true } : {}),
+    ...(isCommandRun(Spec) && { isCommandRun: true }),
     ...('Global' in mode ? { isGlobal: true } : {}),
     ...(health === undefined ? {} : { health }),
     running: ServiceStatus.RunningTasks,

@@ -1,5 +1,5 @@
 /** `enxame status` and `enxame check`. Both exit 1 if they find a problem. */
-import { findingsOf, type Facts, type Finding } from '#libs/status';
+import { findingsOf, presentFindings, type Facts } from '#libs/status';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { selfTestLines, testCluster, testNode } from '../node/self-test.js';
 import { printJson } from '../print-json.js';
@@ -12,9 +12,10 @@ export async function status({ json }: { json: boolean }): Promise<void> {
   const facts = await readFacts(endpoint);
   const login = sshLogin(process.env, endpoint.host);
   const findings = findingsOf(facts, login);
-  const problems = asJson(findings, 'wrong');
+  const problems = presentFindings(findings, 'wrong');
   const ok = problems.length === 0;
-  if (json) printJson({ ok, problems, suggestions: asJson(findings, 'advice'), ...inventoryOf(facts) });
+  if (json)
+    printJson({ ok, problems, suggestions: presentFindings(findings, 'advice'), ...inventoryOf(facts) });
   else process.stdout.write(screenOf(facts, findings, login));
   if (!ok) process.exitCode = 1;
 }
@@ -35,12 +36,12 @@ export async function check({ json }: { json: boolean }): Promise<void> {
   const membership =
     facts.kind === 'node' ? findingsOf(facts, login).filter(({ kind }) => kind === 'wrong') : [];
   const findings = [...membership, ...test.findings];
-  const problems = asJson([...(paths?.findings ?? []), ...findings], 'wrong');
+  const problems = presentFindings([...(paths?.findings ?? []), ...findings], 'wrong');
   const silentNodes = paths?.silent ?? [];
   const ok = problems.length + silentNodes.length === 0;
   if (json) {
     const counts = { pathsTested: paths?.tested ?? 0, nodesPassed: test.nodesPassed };
-    printJson({ ok, problems, suggestions: asJson(findings, 'advice'), ...counts, silentNodes });
+    printJson({ ok, problems, suggestions: presentFindings(findings, 'advice'), ...counts, silentNodes });
   } else {
     console.log(selfTestLines({ ...test, findings }).join('\n'));
     if (facts.kind === 'node' && facts.state === 'active')
@@ -52,12 +53,6 @@ export async function check({ json }: { json: boolean }): Promise<void> {
 /** The user that suggested ssh commands log in as: that of the Docker context, or whoever runs this command, before sudo. */
 export function sshLogin(env: NodeJS.ProcessEnv, host = ''): string {
   return /^ssh:\/\/([^@/]+)@/.exec(host)?.[1] || env.SUDO_USER || env.USER || 'root';
-}
-
-function asJson(findings: readonly Finding[], wanted: Finding['kind']): object[] {
-  return findings
-    .filter(({ kind }) => kind === wanted)
-    .map(({ what, details = [], commands }) => ({ message: what, details, commands }));
 }
 
 /** Lists fields one by one: scripts depend on them, while the facts may change. */

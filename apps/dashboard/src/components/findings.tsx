@@ -49,7 +49,10 @@ export function Findings({
 }) {
   const [limit, setLimit] = useState(shownAtFirst);
   const { data: nodes } = useNodes();
-  const linkOf = ({ service, nodes: [name] = [] }: Finding): ProblemProps['link'] => {
+  const linkOf = ({
+    service,
+    nodes: [name] = [],
+  }: Pick<Finding, 'service' | 'nodes'>): ProblemProps['link'] => {
     if (service !== undefined) return { title: `Open ${service}`, to: href('services', service) };
     const node = nodes?.find((each) => each.name === name);
     return node && { title: `Open ${node.name}`, to: href('nodes', node.id) };
@@ -57,8 +60,8 @@ export function Findings({
   if (findings.length === 0) return null;
   return (
     <ul class="card problems">
-      {findings.slice(0, limit).map((finding, index) => (
-        <Problem key={index} tone={tone} {...finding} link={hasLinks ? linkOf(finding) : undefined}>
+      {findings.slice(0, limit).map(({ key, ...finding }) => (
+        <Problem key={key} tone={tone} {...finding} link={hasLinks ? linkOf(finding) : undefined}>
           <div class="fixes">
             {finding.commands.map((text) => (
               <Command key={text} text={text} />

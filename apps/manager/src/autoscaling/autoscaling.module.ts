@@ -3,5 +3,5 @@ import { Module } from '@nestjs/common';
 import { AutoscalingController } from './autoscaling.controller.js';
 import { ScalingLoop } from './scaling-loop.js';
 
-@Module({ controllers: [AutoscalingController], providers: [ScalingLoop] })
+@Module({ controllers: [AutoscalingController], providers: [ScalingLoop], exports: [ScalingLoop] })
 export class AutoscalingModule {}

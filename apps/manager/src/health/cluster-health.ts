@@ -1,7 +1,9 @@
 /** `enxame status`: each node's disk, clock and certificate, why services are not running, and the last backup. */
 import {
   nodeHealth,
+  remembered,
   trafficEncryptionOf,
+  type Cluster,
   type ClusterHealth,
   type GatheredHealth,
   type Node,
@@ -25,6 +27,23 @@ export async function gatherHealth(
   client: Pick<EngineClient, 'call' | 'open'>,
   probesLinks: boolean,
 ): Promise<ClusterHealth> {
+  const view = store.view();
+  const settings = clusterSettings(requireCluster(view));
+  const services = [...view.services.all()].map((service) => serviceHealth(view, service, clock.nowMs()));
+  // Only one round, so that a large outage does not delay the report.
+  const troubled = services.flatMap(({ tasks }) => tasks).filter(({ containerId }) => containerId);
+  const [nodes] = await Promise.all([
+    gatherNodes({ store, clock }, client, probesLinks),
+    ...troubled.slice(0, askedAtOnce).map((task) => addEvidence(client, task)),
+  ]);
+  return { ...settings, nodes, services };
+}
+
+export async function gatherNodes(
+  { store, clock }: Pick<ApiDependencies, 'store' | 'clock'>,
+  client: Pick<EngineClient, 'call'>,
+  probesLinks: boolean,
+): Promise<GatheredHealth[]> {
   const notYetValid = new Set<string>();
   /** A node that is down, silent or of a version that has no such answer tells nothing. */
   async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
@@ -41,42 +60,40 @@ export async function gatherHealth(
   }
 
   const view = store.view();
-  const cluster = requireCluster(view);
-  const { rootCa, backup } = cluster;
   const all = [...view.nodes.all()];
   // All nodes probe their paths first: only then each knows which probes have reached it.
   if (probesLinks) await inTurn(all, (node) => ask(node, true));
   const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
     const health = await ask(node);
-    return {
-      id: node.id,
-      hostname: node.description.hostname,
-      address: node.status.address,
-      isManager: node.manager !== undefined,
-      overlayAddress: node.status.dataPathAddress ?? node.status.address,
-      hasWireGuard: node.status.linkKey !== undefined,
-      ...(health === undefined ? {} : { health }),
-    };
+    return { ...storedHealth(node), ...(health && { health }) };
   });
-  const services = [...view.services.all()].map((service) => serviceHealth(view, service, clock.nowMs()));
-  // One round of each, so that a large outage does not delay the report.
-  const troubled = services.flatMap(({ tasks }) => tasks).filter(({ containerId }) => containerId);
   const silent = nodes.filter(({ health }) => health === undefined);
-  await Promise.all([
-    ...troubled.slice(0, askedAtOnce).map((task) => addEvidence(client, task)),
-    ...silent.slice(0, askedAtOnce).map(async (node) => {
-      const silence = notYetValid.has(node.id) ? 'clock' : await probeSilentNode(view.nodes.get(node.id)!);
-      if (silence !== undefined) node.silence = silence;
-    }),
-  ]);
+  await inTurn(silent.slice(0, askedAtOnce), async (node) => {
+    const silence = notYetValid.has(node.id) ? 'clock' : await probeSilentNode(view.nodes.get(node.id)!);
+    if (silence !== undefined) node.silence = silence;
+  });
+  return nodes;
+}
+
+export function storedHealth({ id, description, status, manager }: Readonly<Node>): GatheredHealth {
   return {
-    rootEndsAtMs: Date.parse(new X509Certificate(rootCa.certificatePem).validTo),
-    ...(backup === undefined ? {} : { backup }),
-    encryption: trafficEncryptionOf(cluster),
-    nodes,
-    services,
+    id,
+    hostname: description.hostname,
+    address: status.address,
+    isManager: manager !== undefined,
+    overlayAddress: status.dataPathAddress ?? status.address,
+    hasWireGuard: status.linkKey !== undefined,
+    ...(status.stopping === 'reboot' && { isRebooting: true }),
   };
 }
+
+export const clusterSettings = remembered(
+  (cluster: Readonly<Cluster>): Omit<ClusterHealth, 'nodes'> => ({
+    rootEndsAtMs: Date.parse(new X509Certificate(cluster.rootCa.certificatePem).validTo),
+    ...(cluster.backup && { backup: cluster.backup }),
+    encryption: trafficEncryptionOf(cluster),
+  }),
+);
 
 async function inTurn<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<R[]> {
   const answers: R[] = [];

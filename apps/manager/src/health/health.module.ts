@@ -1,7 +1,15 @@
-/** What the agent and `enxame status` ask the manager about the cluster. */
+/** The cluster's problems, for `enxame status`, the dashboard, metrics and alerts. */
 import { Module } from '@nestjs/common';
+import { AutoscalingModule } from '../autoscaling/autoscaling.module.js';
+import { VolumesModule } from '../volumes/volumes.module.js';
 import { HealthController } from './health.controller.js';
+import { ProblemWatch } from './problem-watch.js';
 import { StatusController } from './status.controller.js';
 
-@Module({ controllers: [HealthController, StatusController] })
+@Module({
+  imports: [AutoscalingModule, VolumesModule],
+  controllers: [HealthController, StatusController],
+  providers: [ProblemWatch],
+  exports: [ProblemWatch],
+})
 export class HealthModule {}

@@ -4,6 +4,7 @@ import {
   isJob,
   isTerminal,
   isWanted,
+  remembered,
   type ClusterView,
   type Node,
   type Service,
@@ -53,6 +54,7 @@ export function assessService(
   // The next attempt after a failure adds nothing to the failure itself.
   const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
   const onlyNode = onlyNodeOf(view, service, live);
+  const lostNode = abandoned.length + looping.length > 0 ? undefined : lostNodeOf(view, down, unplaced);
   const rolloutWait = rolloutWaitOf(view, service);
   return {
     name: service.spec.Name,
@@ -63,6 +65,7 @@ export function assessService(
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
     ...(onlyNode === undefined ? {} : { onlyNode }),
+    ...(lostNode && { lostNode: lostNode.description.hostname }),
     ...(rolloutWait && { rolloutWait }),
     tasks: [exit, waiting].filter((task) => task !== undefined),
   };
@@ -130,6 +133,29 @@ function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): 
 function lastExit(service: Readonly<Service>, slot: Slot): Readonly<Task> | undefined {
   const last = slot.findLast((task) => isInUse(service, slot, task) && isTerminal(task.status.state));
   return last !== undefined && hasExited(last) ? last : undefined;
+}
+
+const isLost = ({ status }: Readonly<Node>): boolean =>
+  status.state !== 'ready' || status.stopping !== undefined;
+const lostNodes = remembered((nodes: ClusterView['nodes']) =>
+  [...nodes.all()].filter(isLost).slice(0, nodesExplainedMax),
+);
+
+/** The unavailable node that a missing replica ran on last, or that would take the task which no other node accepts. */
+function lostNodeOf(
+  view: ClusterView,
+  down: readonly Slot[],
+  unplaced: Readonly<Task> | undefined,
+): Readonly<Node> | undefined {
+  for (const slot of down) {
+    const node = view.nodes.get(slot.at(slot.at(-1)!.cause === 'drain' ? -2 : -1)?.nodeId ?? '');
+    if (node !== undefined && isLost(node)) return node;
+  }
+  if (unplaced === undefined) return undefined;
+  return lostNodes(view.nodes).find((node) => {
+    const { stopping: _over, ...status } = node.status;
+    return whyNodeRefuses(view, unplaced, { ...node, status: { ...status, state: 'ready' } }) === undefined;
+  });
 }
 
 function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): string | undefined {

@@ -1,13 +1,14 @@
 /** What `enxame status` shows, for clients that cannot run it. Both read the same routes and run the same checks. */
 import { send } from '#libs/http';
 import { clusterHealth, EnxameError, type ClusterHealth, type NodeConfig } from '#libs/model';
-import { findingsOf, readCluster, type ClusterFacts, type Finding, type Info } from '#libs/status';
+import { observationsPath, problemsOf, readCluster, type ClusterFacts, type Info } from '#libs/status';
 import { Controller, Get, Inject } from '@nestjs/common';
 import { json } from 'node:stream/consumers';
 import { configToken } from '../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access, type Role } from '../api/routing/index.js';
 import { withPermittedLogs } from './permitted-logs.js';
-import { StatusDto, type FindingDto } from './status.dto.js';
+import { ObservationsDto, StatusDto } from './status.dto.js';
+import { ProblemWatch } from './problem-watch.js';
 
 const answerWaitMs = 30_000;
 /** Testing the paths between all nodes takes seconds, and an open dashboard asks again and again. */
@@ -19,7 +20,10 @@ export class StatusController {
   readonly #readings = new Map<Role, Promise<StatusDto>>();
   #checkedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(@Inject(configToken) private readonly config: NodeConfig) {}
+  constructor(
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(ProblemWatch) private readonly watch: ProblemWatch,
+  ) {}
 
   @Get()
   @Permission('viewer')
@@ -31,19 +35,30 @@ export class StatusController {
     return reading;
   }
 
+  @Get('observations')
+  @Permission('viewer')
+  @Operation({
+    summary: 'List the part of the status that only the leader knows, such as failing requests',
+    response: ObservationsDto,
+  })
+  getObservations(): Promise<ObservationsDto> {
+    return this.watch.observations();
+  }
+
   async #read(access: Access): Promise<StatusDto> {
-    const [info, health] = await Promise.all([
+    const [info, health, observations] = await Promise.all([
       this.#ask<Info>('/info'),
       this.#ask<ClusterHealth>(clusterHealth),
+      this.watch.observations(),
     ]);
     if (info?.Swarm === undefined || health === undefined)
       throw new EnxameError(
         'unavailable',
         `cannot read the status: the agent on ${this.config.nodeName} is not responding`,
       );
-    return present(
-      await readCluster((path) => this.#ask(path), info, withPermittedLogs(access, health), false),
-    );
+    const ask = async <T>(path: string) =>
+      path === observationsPath ? (observations as T) : this.#ask<T>(path);
+    return present(await readCluster(ask, info, withPermittedLogs(access, health), false), observations);
   }
 
   async #ask<T>(path: string): Promise<T | undefined> {
@@ -62,21 +77,11 @@ export class StatusController {
   }
 }
 
-function present(facts: ClusterFacts): StatusDto {
-  const findings = findingsOf(facts);
-  const ofKind = (wanted: Finding['kind']): FindingDto[] =>
-    findings
-      .filter(({ kind }) => kind === wanted)
-      .map(({ what, details = [], commands, service, nodes }) => ({
-        message: what,
-        details,
-        commands,
-        service,
-        nodes,
-      }));
+function present(facts: ClusterFacts, { restarts }: ObservationsDto): StatusDto {
   return {
-    problems: ofKind('wrong'),
-    suggestions: ofKind('advice'),
+    problems: problemsOf(facts),
+    suggestions: problemsOf(facts, 'advice'),
+    restarts,
     disks: facts.nodes.flatMap(({ name, health }) =>
       health === undefined ? [] : { node: name, bytes: health.disk.bytes, freeBytes: health.disk.freeBytes },
     ),

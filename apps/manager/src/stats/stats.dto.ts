@@ -80,6 +80,12 @@ export class TrafficDto extends RatesWithHistoryDto {
   revisions!: NamedRatesDto[];
 }
 
+export class DiskPointDto {
+  @Field('string', { description: 'The start of the step, in ISO 8601 format' }) time!: string;
+  @Field('integer') bytes!: number;
+  @Field('integer') freeBytes!: number;
+}
+
 export class StatsDto {
   @Field('string') id!: string;
   @Field('string') name!: string;
@@ -93,6 +99,11 @@ export class StatsDto {
     description: 'Past values, oldest first. Steps without data are omitted',
   })
   history?: UsagePointDto[];
+  @Field([DiskPointDto], {
+    optional: true,
+    description: "Past values of a node's disk, oldest first. It is measured once a minute",
+  })
+  diskHistory?: DiskPointDto[];
   @Field(TrafficDto, {
     optional: true,
     description:

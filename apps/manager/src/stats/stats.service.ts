@@ -10,6 +10,7 @@ import { inScope, rootAccess, serviceOfTask, type Named } from '../api/routing/i
 import { pageOf } from '../api/routing/page.js';
 import type { Subject } from './current-usage.js';
 import type {
+  DiskPointDto,
   StatsDto,
   StatsPageDto,
   StatsQueryDto,
@@ -56,9 +57,20 @@ export class StatsService {
         time: new Date(atMs).toISOString(),
         ...presentUsage(usage),
       }));
+      if (subject === 'node') item.diskHistory = await this.#diskHistory(item.id, query.history);
       if (subject === 'service') await this.#addTrafficHistory(item, query.history);
     }
     return { ...page, redisProblem: telemetry.health().problem };
+  }
+
+  async #diskHistory(nodeId: string, range: HistoryRange): Promise<DiskPointDto[]> {
+    const { telemetry, clock } = this.deps;
+    const points = await telemetry.usageHistory(`disk/${nodeId}`, range, clock.nowMs());
+    return points.map(({ atMs, usage: [bytes, freeBytes] }) => ({
+      time: new Date(atMs).toISOString(),
+      bytes,
+      freeBytes,
+    }));
   }
 
   async #clusterPage(range: HistoryRange | undefined): Promise<StatsPageDto> {

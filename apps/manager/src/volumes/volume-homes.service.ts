@@ -37,7 +37,7 @@ export class VolumeHomesService {
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
   ) {}
 
-  async list(access: Access): Promise<VolumeHomeDto[]> {
+  async list(access: Access, { withSizes = true } = {}): Promise<VolumeHomeDto[]> {
     const view = this.store.view();
     const names = new Set(Array.from(volumeLocations.rows(view).all(), ({ volume }) => volume));
     for (const { id, isShared } of volumeHomes.rows(view).all()) if (!isShared) names.add(id);
@@ -59,7 +59,11 @@ export class VolumeHomesService {
           copies:
             copies.length < 2
               ? []
-              : await Promise.all(copies.map((copy) => this.#measure(view, volume, copy))),
+              : await Promise.all(
+                  copies.map((copy) =>
+                    withSizes ? this.#measure(view, volume, copy) : { node: copy.hostname },
+                  ),
+                ),
           ...(fault && { fault }),
         },
       ];

@@ -19,6 +19,6 @@ import { VolumesService } from './volumes.service.js';
     VolumeMover,
     VolumesService,
   ],
-  exports: [NodeVolumes, VolumeLocks],
+  exports: [VolumeHomesService, NodeVolumes, VolumeLocks],
 })
 export class VolumesModule {}

@@ -206,6 +206,13 @@ export interface Disk {
   freeBytes: number;
 }
 
+export interface DiskPoint {
+  /** The start of the step, in ISO 8601 format */
+  time: string;
+  bytes: number;
+  freeBytes: number;
+}
+
 export interface Explanation {
   service: string;
   /** Whether the service is running as its spec describes. True if `causes` is empty */
@@ -229,16 +236,35 @@ export interface FeatureList {
 }
 
 export interface Finding {
+  /** Identifies the problem for as long as it lasts, such as tasks/service/web */
+  key: string;
+  /** The kind of problem, such as tasks, requests or disk */
+  check: string;
+  object: FindingObject;
+  stack?: string;
+  /** The unavailable node that causes the problem */
+  causeNode?: string;
+  /** The key of the problem that explains this one */
+  causeKey?: string;
+  /** The cause is an announced reboot */
+  isPlanned?: boolean;
+  /** It happened once, as a failed job does */
+  isEvent?: boolean;
   /** What is wrong, what is affected, and why */
   message: string;
   /** Evidence, such as an error or a log line */
   details: Array<string>;
-  /** Suggested commands, with the most likely fix first */
-  commands: Array<string>;
   /** The name of the affected service */
   service?: string;
   /** The names of the affected nodes */
   nodes?: Array<string>;
+  /** Suggested commands, with the most likely fix first */
+  commands: Array<string>;
+}
+
+export interface FindingObject {
+  type: 'cluster' | 'node' | 'service' | 'volume' | 'certificate' | 'destination';
+  name: string;
 }
 
 export interface Fit {
@@ -420,6 +446,12 @@ export interface NewBackupTarget {
   recoveryKey: string;
 }
 
+export interface NodeCommand {
+  command: string;
+  /** The address of the node on which the command must run */
+  address?: string;
+}
+
 export interface NodePage {
   /** Pass this value as `after` to get the next page. Omitted on the last page */
   next?: string;
@@ -447,6 +479,40 @@ export interface NodeTasks {
   /** The node's host name */
   node: string;
   tasks: number;
+}
+
+export interface Observation {
+  /** Identifies the problem for as long as it lasts, such as tasks/service/web */
+  key: string;
+  /** The kind of problem, such as tasks, requests or disk */
+  check: string;
+  object: FindingObject;
+  stack?: string;
+  /** The unavailable node that causes the problem */
+  causeNode?: string;
+  /** The key of the problem that explains this one */
+  causeKey?: string;
+  /** The cause is an announced reboot */
+  isPlanned?: boolean;
+  /** It happened once, as a failed job does */
+  isEvent?: boolean;
+  /** What is wrong, what is affected, and why */
+  message: string;
+  /** Evidence, such as an error or a log line */
+  details: Array<string>;
+  /** The name of the affected service */
+  service?: string;
+  /** The names of the affected nodes */
+  nodes?: Array<string>;
+  kind: 'wrong' | 'advice';
+  /** The service is running again */
+  isPast?: boolean;
+  commands: Array<NodeCommand>;
+}
+
+export interface Observations {
+  findings: Array<Observation>;
+  restarts: Array<Restarts>;
 }
 
 export interface PlannedMove {
@@ -505,6 +571,16 @@ export interface Refusal {
   /** The error code that the write would fail with, such as forbidden */
   code: string;
   message: string;
+}
+
+export interface Restarts {
+  service: string;
+  /** The tasks that crashed in the last 24 hours. A new leader counts from the task history */
+  count: number;
+  /** How many of them ran out of memory */
+  outOfMemory: number;
+  /** The time of the last crash, in ISO 8601 format */
+  lastAt: string;
 }
 
 export interface RetriedOrders {
@@ -750,6 +826,8 @@ export interface Stats {
   current?: Usage;
   /** Past values, oldest first. Steps without data are omitted */
   history?: Array<UsagePoint>;
+  /** Past values of a node's disk, oldest first. It is measured once a minute */
+  diskHistory?: Array<DiskPoint>;
   /** The traffic through the gateway in the last 10 to 20 seconds. Omitted for a service that has had no requests */
   traffic?: Traffic;
 }
@@ -768,6 +846,8 @@ export interface Status {
   suggestions: Array<Finding>;
   /** The disk on which each responding node stores images and volumes */
   disks: Array<Disk>;
+  /** The services whose tasks have crashed recently */
+  restarts: Array<Restarts>;
 }
 
 export interface Suggestion {
@@ -1434,6 +1514,11 @@ export interface Operations {
     };
     response: StatsPage;
   };
+  /** List the part of the status that only the leader knows, such as failing requests */
+  getObservations: {
+    request: object;
+    response: Observations;
+  };
   /** List the cluster's problems with their causes and fixes */
   getStatus: {
     request: object;
@@ -1602,6 +1687,7 @@ export const routes = {
   planServices: ['POST', '/enxame/v1/services/plan'],
   listServices: ['GET', '/enxame/v1/services'],
   getStats: ['GET', '/enxame/v1/stats'],
+  getObservations: ['GET', '/enxame/v1/status/observations'],
   getStatus: ['GET', '/enxame/v1/status'],
   listTasks: ['GET', '/enxame/v1/tasks'],
   removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],

@@ -13,6 +13,8 @@ export interface Reading {
   text: string;
   /** Says which samples are missing. The service does not scale down then. */
   missing?: string;
+  /** Tasks run and have warmed up, but none has a sample. */
+  isUnreadable?: boolean;
 }
 
 export interface Tasks {
@@ -33,7 +35,8 @@ export function readTaskMetric(
   const field = ({ cpu: 'cpuMillicores', memory: 'memoryBytes', url: 'value' } as const)[metric];
   const values = loads.flatMap((load) => (metric === 'cpu' && load.isWarmingUp ? [] : (load[field] ?? [])));
   const base = { metric, target, ...missingOf(metric, loads, values.length) };
-  if (values.length === 0) return { ...base, replicas, text: `no ${metric} samples` };
+  const isUnreadable = loads.some(({ isWarmingUp }) => !isWarmingUp);
+  if (values.length === 0) return { ...base, replicas, isUnreadable, text: `no ${metric} samples` };
   if (field === 'value') {
     // Every task reports the number of the whole service.
     const value = values.reduce((highest, each) => Math.max(highest, each));

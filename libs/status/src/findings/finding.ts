@@ -6,7 +6,16 @@ export interface RemoteCommand {
   command: string;
 }
 
-export interface Finding<Command = string> {
+export const objectTypes = ['cluster', 'node', 'service', 'volume', 'certificate', 'destination'] as const;
+
+export interface Identity {
+  /** `CHECK/TYPE/NAME`. It stays the same while the problem lasts, although the message changes. */
+  key: string;
+  check: string;
+  object: { type: (typeof objectTypes)[number]; name: string };
+}
+
+export interface Finding<Command = string> extends Partial<Identity> {
   /** `wrong` makes `enxame status` exit 1. `advice`: everything works, but could be safer. */
   kind: 'wrong' | 'advice';
   /** One sentence: what is wrong, on what, and why. */
@@ -18,10 +27,40 @@ export interface Finding<Command = string> {
   /** The service and the nodes that it is about, by name. The dashboard shows it on their pages. */
   service?: string;
   nodes?: string[];
+  stack?: string;
+  /** The host name of the unavailable node that causes it. */
+  causeNode?: string;
+  /** The key of the problem that explains this one. */
+  causeKey?: string;
+  /** It comes from a reboot that the node announced. */
+  isPlanned?: boolean;
+  /** It reports something that happened once, such as a failed job. */
+  isEvent?: boolean;
+  /** The service runs again, so this finding does not explain its other problems. */
+  isPast?: boolean;
 }
 
 /** What a check returns. */
 export type Found = Finding<string | RemoteCommand>;
+
+export type Identified = Found & Identity;
+
+export const theCluster: Identity['object'] = { type: 'cluster', name: 'cluster' };
+
+export const keyOf = (check: string, { type, name }: Identity['object']): string =>
+  `${check}/${type}/${name}`;
+
+/** `part` tells apart several findings of one check about one object. */
+export function about(check: string, object: Identity['object'], found: Found, part?: string): Identified {
+  return { ...found, key: keyOf(check, object) + (part === undefined ? '' : `/${part}`), check, object };
+}
+
+export const aboutService = (check: string, name: string, found: Found, part?: string): Identified =>
+  about(check, { type: 'service', name }, { ...found, service: name }, part);
+
+/** A `part` for a finding that is known only by its text. Numbers and reasons change, so it takes the first words. */
+export const partOf = (text: string): string =>
+  (text.toLowerCase().match(/[a-z]+/g) ?? []).slice(0, 6).join('-');
 
 export const problem = (what: string, ...commands: Found['commands']): Found => ({
   kind: 'wrong',
@@ -38,8 +77,8 @@ export const onNode = ({ address }: { address: string }, command: string): Remot
   command,
 });
 
-export const aboutNode = ({ name }: { name: string }, found: Found[]): Found[] =>
-  found.map((each) => ({ ...each, nodes: [name] }));
+export const aboutNode = (check: string, { name }: { name: string }, found: Found): Identified =>
+  about(check, { type: 'node', name }, { ...found, nodes: [name] });
 
 /** Ends a sentence, with the reason if there is one. */
 export const because = (reason: string | undefined): string => (reason ? `: ${reason}` : '.');
@@ -52,7 +91,10 @@ export function sshCommand({ address, command }: RemoteCommand, login: string): 
 }
 
 /** Fills in the user's SSH login. */
-export function forLogin(found: readonly Found[], login: string): Finding[] {
+export function forLogin<Each extends Found>(
+  found: readonly Each[],
+  login: string,
+): (Omit<Each, 'commands'> & { commands: string[] })[] {
   return found.map((each) => ({
     ...each,
     commands: each.commands.map((one) => (typeof one === 'string' ? one : sshCommand(one, login))),

@@ -1,24 +1,28 @@
 /** Problems of the HTTPS gateway and its routes. */
 import type { ClusterFacts } from '../facts.js';
-import { listed, problem, type Found } from './finding.js';
+import { about, aboutService, listed, partOf, problem, theCluster, type Identified } from './finding.js';
 
 const namedNodesMax = 5;
 
-export function gateway({ routes }: ClusterFacts): Found[] {
+export function gateway({ routes, nodes: all }: Pick<ClusterFacts, 'routes' | 'nodes'>): Identified[] {
   const ofGateways = (routes?.problems ?? []).map(({ message, nodes }) => {
     const where = nodes.length > namedNodesMax ? `${nodes.length} nodes` : listed(nodes);
-    return {
+    const isDown = all.some(({ name, state }) => name === nodes[0] && state === 'down');
+    const found = {
       ...problem(`The gateway has a problem${where && ` on ${where}`}: ${message}`, 'enxame routes'),
       nodes,
+      ...(isDown && { causeNode: nodes[0] }),
     };
+    return about('gateway', theCluster, found, partOf(message));
   });
   const byService = new Map<string, Set<string>>();
   for (const { service, errors } of routes?.items ?? [])
     for (const error of errors) byService.set(service, (byService.get(service) ?? new Set()).add(error));
-  const ofRoutes = Array.from(byService, ([service, [first, ...details]]) => ({
-    ...problem(`A route of service ${service} has a problem: ${first}`, `enxame routes ${service}`),
-    ...(details.length > 0 && { details }),
-    service,
-  }));
+  const ofRoutes = Array.from(byService, ([service, [first, ...details]]) =>
+    aboutService('route', service, {
+      ...problem(`A route of service ${service} has a problem: ${first}`, `enxame routes ${service}`),
+      ...(details.length > 0 && { details }),
+    }),
+  );
   return [...ofGateways, ...ofRoutes];
 }

@@ -1,6 +1,18 @@
 /** Checks of the node that was asked, when it cannot speak for the cluster. */
-import type { NodeAloneFacts, NoNodeFacts } from '../facts.js';
-import { because, onNode, problem, type Found, type RemoteCommand } from './finding.js';
+import { warningEndings } from '#libs/model';
+import type { NodeAloneFacts, NodeFacts, NoNodeFacts } from '../facts.js';
+import {
+  about,
+  because,
+  listed,
+  onNode,
+  partOf,
+  problem,
+  theCluster,
+  type Found,
+  type Identified,
+  type RemoteCommand,
+} from './finding.js';
 import { diskAndCertificate } from './nodes.js';
 
 export function noNode({ socket, reason, hasService, localClusters }: NoNodeFacts, login: string): Found[] {
@@ -46,6 +58,18 @@ export function localHealth({ name, health, nowMs }: NodeAloneFacts): Found[] {
 }
 
 /** The warnings of `docker info`. */
-export function warnings(facts: { warnings: string[] }): Found[] {
-  return facts.warnings.map((warning) => problem(warning.replace(/^WARNING: /, '')));
+export function warnings(facts: { warnings: string[]; nodes?: NodeFacts[] }): Identified[] {
+  const nodesByText = new Map<string, string[]>(facts.warnings.map((text) => [text, []]));
+  for (const { name, health } of facts.nodes ?? [])
+    for (const text of health?.warnings?.filter(hasNoOwnCheck) ?? [])
+      nodesByText.set(text, [...(nodesByText.get(text) ?? []), name]);
+  return Array.from(nodesByText, ([text, nodes]) => {
+    const what = text.replace(/^WARNING: /, '');
+    const where = nodes.length === 0 ? {} : { nodes, details: [`Reported by ${listed(nodes)}.`] };
+    return about('warning', theCluster, { ...problem(what), ...where }, partOf(what));
+  });
+}
+
+export function hasNoOwnCheck(warning: string): boolean {
+  return !Object.values(warningEndings).some((ending) => warning.endsWith(ending));
 }

@@ -29,7 +29,7 @@ export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {
   const managers = nodes.filter(({ role }) => role !== 'worker');
   const workers = nodes
     .filter((node) => node.role === 'worker' && isSchedulable(node))
-    .map(({ name }) => name);
+    .map(({ id, name }) => id ?? name);
   if (managers.length === 1 && workers.length >= 2) {
     return [
       advice(
@@ -39,12 +39,12 @@ export function managerCount({ nodes, leaderFault }: ClusterFacts): Found[] {
     ];
   }
   if (managers.length % 2 === 1) return [];
-  const follower = managers.findLast(({ role }) => role === 'manager')?.name;
+  const follower = managers.findLast(({ role }) => role === 'manager');
   return [
     advice(
       `The cluster has ${managers.length} managers. Use an odd number: an even number adds no fault tolerance.`,
       workers[0] === undefined
-        ? `docker node demote ${follower}   # or add another manager`
+        ? `docker node demote ${follower?.id ?? follower?.name}   # or add another manager`
         : `docker node promote ${workers[0]}`,
     ),
   ];

@@ -1,9 +1,19 @@
 /** Checks of the network between nodes. */
 import type { BlockedWay, ClusterFacts } from '../facts.js';
-import { advice, listed, onNode, problem, type Found } from './finding.js';
+import {
+  about,
+  aboutNode,
+  advice,
+  listed,
+  onNode,
+  problem,
+  theCluster,
+  type Found,
+  type Identified,
+} from './finding.js';
 
 /** One finding for each blocked port, however many nodes it affects. */
-export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Found[] {
+export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Identified[] {
   const groups = new Map<string, BlockedWay[]>();
   for (const way of blocked) {
     const key = `${way.into.name} ${way.port} ${way.how}`;
@@ -11,7 +21,9 @@ export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Found[
   }
   return [...groups.values()].map((group) => {
     const sources = group.map(({ from }) => from).sort();
-    return { ...blockedPort(group[0]!, listed(sources)), nodes: [group[0]!.into.name, ...sources] };
+    const { into, port } = group[0]!;
+    const found = { ...blockedPort(group[0]!, listed(sources)), nodes: [into.name, ...sources] };
+    return about('link', { type: 'node', name: into.name }, found, port);
   });
 }
 
@@ -41,15 +53,19 @@ function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string)
 }
 
 /** Traffic that should be encrypted and cannot be, or that crosses public addresses unencrypted. */
-export function encryption({ nodes, encryption: mode }: ClusterFacts): Found[] {
+export function encryption({ nodes, encryption: mode }: ClusterFacts): Identified[] {
   const exposed = nodes.filter(({ isPublic }) => isPublic).map(({ name }) => name);
   if (nodes.length < 2 || (mode !== 'on' && exposed.length === 0)) return [];
   if (mode === 'off') {
     const have = exposed.length === 1 ? 'has a public address' : 'have public addresses';
     return [
-      advice(
-        `Traffic between nodes is not encrypted, although ${listed(exposed)} ${have}.`,
-        'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
+      about(
+        'encryption',
+        theCluster,
+        advice(
+          `Traffic between nodes is not encrypted, although ${listed(exposed)} ${have}.`,
+          'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
+        ),
       ),
     ];
   }
@@ -57,11 +73,13 @@ export function encryption({ nodes, encryption: mode }: ClusterFacts): Found[] {
     .filter(({ lacksWireGuard }) => lacksWireGuard)
     .map((node) => {
       const fix = [onNode(node, 'apt install wireguard-tools'), onNode(node, 'systemctl restart enxame')];
-      return mode === 'on'
-        ? problem(`Node ${node.name} has no WireGuard, so it cannot run tasks on overlay networks.`, ...fix)
-        : advice(
-            `Node ${node.name} has no WireGuard, so its traffic over public addresses is not encrypted.`,
-            ...fix,
-          );
+      const found =
+        mode === 'on'
+          ? problem(`Node ${node.name} has no WireGuard, so it cannot run tasks on overlay networks.`, ...fix)
+          : advice(
+              `Node ${node.name} has no WireGuard, so its traffic over public addresses is not encrypted.`,
+              ...fix,
+            );
+      return aboutNode('encryption', node, found);
     });
 }

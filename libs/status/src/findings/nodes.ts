@@ -9,6 +9,7 @@ import {
   onNode,
   problem,
   type Found,
+  type Identified,
   type RemoteCommand,
 } from './finding.js';
 
@@ -38,22 +39,28 @@ export function revive(node: NodeFacts): string | RemoteCommand {
     : onNode(node, 'systemctl restart enxame');
 }
 
-export function nodeStates({ nodes, leaderFault }: ClusterFacts): Found[] {
+export function nodeStates({ nodes, leaderFault }: ClusterFacts): Identified[] {
   // Without a leader the states are unknown, and the quorum check names the silent managers.
-  return leaderFault === undefined ? nodes.flatMap((node) => aboutNode(node, stateOf(node))) : [];
+  return leaderFault === undefined
+    ? nodes.flatMap((node) =>
+        stateOf(node).map((found) =>
+          aboutNode(found.kind === 'wrong' ? 'node' : 'availability', node, found),
+        ),
+      )
+    : [];
 }
 
 function stateOf(node: NodeFacts): Found[] {
-  const { name, state, message, availability } = node;
+  const { name, id = name, state, message, availability } = node;
   // The clock check explains it.
   if (node.silence === 'clock') return [];
   if (state === 'down' || state === 'disconnected') {
-    const demote = node.role === 'worker' ? '' : `docker node demote ${name} && `;
+    const demote = node.role === 'worker' ? '' : `docker node demote ${id} && `;
     return [
       problem(
         `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
         revive(node),
-        `${demote}docker node rm --force ${name}   # if the machine is permanently lost`,
+        `${demote}docker node rm --force ${id}   # if the machine is permanently lost`,
       ),
     ];
   }
@@ -71,21 +78,20 @@ function stateOf(node: NodeFacts): Found[] {
   }
   if (availability === 'active') return [];
   const what = availability === 'drain' ? 'is drained' : 'is paused and gets no new tasks';
-  return [advice(`Node ${name} ${what}.`, `docker node update --availability active ${name}`)];
+  return [advice(`Node ${name} ${what}.`, `docker node update --availability active ${id}`)];
 }
 
-export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): Found[] {
+export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {
     const { name, health } = node;
     if (health === undefined) return [];
-    const found = diskAndCertificate({
+    return diskAndCertificate({
       name,
       health,
       nowMs,
       certificateLifeMs,
       at: (command) => onNode(node, command),
     });
-    return aboutNode(node, found);
   });
 }
 
@@ -95,43 +101,64 @@ export function diskAndCertificate(node: {
   nowMs: number;
   certificateLifeMs?: number;
   at(command: string): string | RemoteCommand;
-}): Found[] {
+}): Identified[] {
   const { name, health, nowMs, certificateLifeMs = defaultCertificateLifeMs } = node;
-  const { bytes, freeBytes, path } = health.disk;
-  const found: Found[] = [];
+  const { bytes, freeBytes, path, fullInMs } = health.disk;
+  const found: Identified[] = [];
+  const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
   if (freeBytes < Math.min(freeBytesMin, bytes / 2) || freeBytes < bytes * freeShareMin) {
-    const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
-    found.push(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace)));
+    found.push(
+      aboutNode('disk', node, problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace))),
+    );
+  } else if (fullInMs !== undefined) {
+    const what = `The disk of ${name} will be full in about ${formatSpan(fullInMs)} at the current rate: ${free}.`;
+    found.push(
+      aboutNode(
+        'disk',
+        node,
+        problem(what, node.at('docker system df -v   # see what uses the space'), node.at(freeSpace)),
+      ),
+    );
   }
   const leftMs = (health.certificateEndsAtMs ?? Number.POSITIVE_INFINITY) - nowMs;
   if (leftMs < certificateLifeMs * certificateShareMin) {
     const expiry =
       leftMs > 0 ? `expires in ${formatSpan(leftMs)} and its automatic renewal is overdue` : 'has expired';
-    found.push(problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame')));
+    found.push(
+      aboutNode(
+        'certificate',
+        node,
+        problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame')),
+      ),
+    );
   }
   return found;
 }
 
-export function clocks({ nodes, nowMs }: ClusterFacts): Found[] {
+export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {
       const text =
         `The certificate of ${node.name} is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
         "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.";
-      return [
+      return aboutNode(
+        'clock',
+        node,
         problem(
           text,
           'timedatectl set-ntp true   # on every manager',
           onNode(node, 'timedatectl set-ntp true'),
         ),
-      ];
+      );
     }
     const aheadMs = node.health?.clockAheadMs ?? 0;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
     const skew = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
-    return aboutNode(node, [
+    return aboutNode(
+      'clock',
+      node,
       problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true')),
-    ]);
+    );
   });
 }
 

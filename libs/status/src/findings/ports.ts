@@ -1,10 +1,10 @@
 /** Checks of published ports. */
 import type { PortConflict } from '#libs/model';
 import type { ClusterFacts, NodeAloneFacts } from '../facts.js';
-import { listed, problem, type Found } from './finding.js';
+import { aboutService, listed, problem, type Found, type Identified } from './finding.js';
 
 /** One finding for each port, however many nodes have a program there. */
-export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | NodeAloneFacts): Found[] {
+export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | NodeAloneFacts): Identified[] {
   const groups = new Map<string, { conflict: PortConflict; holders: string[] }>();
   for (const { name, health } of facts.kind === 'cluster' ? facts.nodes : [facts]) {
     for (const conflict of health?.portConflicts ?? []) {
@@ -13,10 +13,14 @@ export function portConflicts(facts: Pick<ClusterFacts, 'kind' | 'nodes'> | Node
       groups.set(key, { conflict, holders: [...(groups.get(key)?.holders ?? []), `${holder} on ${name}`] });
     }
   }
-  return [...groups.values()].map(({ conflict, holders }) => ({
-    ...finding(conflict, listed(holders)),
-    service: conflict.service,
-  }));
+  return [...groups.values()].map(({ conflict, holders }) =>
+    aboutService(
+      'port',
+      conflict.service,
+      finding(conflict, listed(holders)),
+      `${conflict.port}/${conflict.protocol}`,
+    ),
+  );
 }
 
 function finding({ service, port, protocol, address, isKept }: PortConflict, holders: string): Found {

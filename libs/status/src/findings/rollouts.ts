@@ -1,8 +1,8 @@
 /** Checks of canary and blue-green rollouts. */
 import type { ClusterFacts } from '../facts.js';
-import { advice, problem, type Found } from './finding.js';
+import { aboutService, problem, type Identified } from './finding.js';
 
-export function waitingRollouts({ services }: ClusterFacts): Found[] {
+export function waitingRollouts({ services }: ClusterFacts): Identified[] {
   return services.flatMap(({ name, health }) => {
     if (health?.rolloutWait === undefined) return [];
     const { awaits, figures } = health.rolloutWait;
@@ -10,13 +10,13 @@ export function waitingRollouts({ services }: ClusterFacts): Found[] {
     const abort = `enxame rollout abort ${name}   # return to the old version`;
     const found =
       awaits === 'promotion'
-        ? advice(`The update of service ${name} is waiting for you to promote it.`, promote, abort)
+        ? problem(`The update of service ${name} is waiting for you to promote it.`, promote, abort)
         : problem(
             `The update of service ${name} is waiting: the new version has errors or hangs, and there is no verdict on it yet.`,
             `docker service logs --tail 20 ${name}`,
             abort,
             promote,
           );
-    return { ...found, details: [figures], service: name };
+    return aboutService('rollout', name, { ...found, details: [figures] });
   });
 }

@@ -1,39 +1,48 @@
 /** Checks of services and jobs. */
-import { failureOf, formatSpan, withoutExitCode, type TaskTrouble } from '#libs/model';
+import { failureOf, formatSpan, isTerminal, withoutExitCode, type TaskTrouble } from '#libs/model';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
-import { advice, because, problem, type Found } from './finding.js';
+import { aboutService, advice, because, problem, type Identified } from './finding.js';
 
-export function serviceStates({ services }: ClusterFacts): Found[] {
+export function serviceStates({ services }: ClusterFacts): Identified[] {
   return services.flatMap((service) => {
+    if (service.isCommandRun) return [];
     const what = service.isJob ? jobProblem(service) : serviceProblem(service);
     if (what === undefined) return scheduleFindings(service);
     const details = (service.health?.tasks ?? []).flatMap(taskLines);
-    const found = { ...problem(what, ...commandsFor(service)), service: service.name };
-    return [{ ...found, ...(details.length === 0 ? {} : { details }) }];
+    const { lostNode, abandoned = 0 } = service.health ?? {};
+    return aboutService(service.isJob ? 'job' : 'tasks', service.name, {
+      ...problem(what, ...commandsFor(service)),
+      ...(details.length > 0 && { details }),
+      ...(lostNode !== undefined && { causeNode: lostNode }),
+      ...(service.isJob && abandoned > 0 && { isEvent: true }),
+    });
   });
 }
 
-function scheduleFindings({ name, health }: ServiceFacts): Found[] {
-  return (health?.scheduleNotes ?? []).map(({ kind, text, fixes }) => ({
-    ...(kind === 'stopped' ? advice : problem)(
-      `Job ${name} ${kind === 'stopped' ? 'does not run' : 'needs attention'}. ${text}.`,
-      ...fixes.map(({ command }) => command),
-    ),
-    service: name,
-  }));
+function scheduleFindings({ name, health }: ServiceFacts): Identified[] {
+  return (health?.scheduleNotes ?? []).map(({ kind, text, fixes }) =>
+    aboutService(kind === 'stopped' ? 'schedule' : 'job', name, {
+      ...(kind === 'stopped' ? advice : problem)(
+        `Job ${name} ${kind === 'stopped' ? 'does not run' : 'needs attention'}. ${text}.`,
+        ...fixes.map(({ command }) => command),
+      ),
+      ...(kind === 'failed' && { isEvent: true }),
+    }),
+  );
 }
 
-export function replicasOnOneNode({ services }: ClusterFacts): Found[] {
+export function replicasOnOneNode({ services }: ClusterFacts): Identified[] {
   return services.flatMap(({ name, running, health }) =>
     health?.onlyNode === undefined
       ? []
-      : {
-          ...advice(
+      : aboutService(
+          'spread',
+          name,
+          advice(
             `All ${running} replicas of service ${name} run on ${health.onlyNode}, so the service goes down if that node fails.`,
             `enxame rebalance   # moves the replicas one at a time`,
           ),
-          service: name,
-        },
+        ),
   );
 }
 
@@ -47,9 +56,10 @@ function serviceProblem(service: ServiceFacts): string | undefined {
   if (isPaused(service)) return `The update of service ${name} is paused${because(updateMessage)}`;
   if (updateState === 'updating' || updateState === 'rollback_started') {
     // An update whose next task fits on no node never ends by itself.
-    return isUnplaceable(service)
-      ? `The update of service ${name} is waiting for a suitable node.`
-      : undefined;
+    if (isUnplaceable(service)) return `The update of service ${name} is waiting for a suitable node.`;
+    const isStuck = health?.tasks.some(({ state, sinceMs }) => !isTerminal(state) && sinceMs >= startWaitMs);
+    if (isStuck) return `The update of service ${name} is waiting for a task to start.`;
+    if (!isCrashLooping) return undefined;
   }
   // Docker's count for a global service leaves out the replicas that have ended.
   const expected = service.isGlobal ? wanted + abandoned : wanted - completed;
@@ -69,6 +79,8 @@ function jobProblem(job: ServiceFacts): string | undefined {
 
 /** A rolling update frees resources as it goes, so a short wait is normal. */
 const placementWaitMs = 10_000;
+/** Long enough to pull a large image. */
+const startWaitMs = 15 * 60_000;
 
 function isUnplaceable({ health }: ServiceFacts): boolean {
   return (

@@ -1,19 +1,28 @@
 /** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
 import { formatBytes, serviceLabels } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
-import { advice, listed, onNode, problem, type Found } from './finding.js';
+import { about, advice, listed, onNode, problem, type Identified } from './finding.js';
 
-export function displacedVolumes({ volumeLocations = [], nodes, services }: ClusterFacts): Found[] {
-  return volumeLocations.flatMap(({ volume, service, slot, node, standIn, isDisplaced }): Found[] => {
+export function displacedVolumes({
+  volumeLocations = [],
+  nodes,
+  services,
+}: Pick<ClusterFacts, 'volumeLocations' | 'nodes' | 'services'>): Identified[] {
+  return volumeLocations.flatMap(({ volume, service, slot, node, standIn, isDisplaced }): Identified[] => {
     if (standIn === undefined || !services.some(({ name }) => name === service)) return [];
     const task = `${service}.${slot}`;
     if (!isDisplaced) {
       const other = nodes.find(({ name }) => name === standIn);
       if (other === undefined) return [];
       return [
-        advice(
-          `Task ${task} ran on ${standIn} for a while. The data it wrote during that time is in volume ${volume} on ${standIn}, not on ${node}.`,
-          onNode(other, `docker volume rm ${volume}   # if you do not need that data`),
+        about(
+          'stray-data',
+          { type: 'volume', name: volume },
+          advice(
+            `Task ${task} ran on ${standIn} for a while. The data it wrote during that time is in volume ${volume} on ${standIn}, not on ${node}.`,
+            onNode(other, `docker volume rm ${volume}   # if you do not need that data`),
+          ),
+          task,
         ),
       ];
     }
@@ -32,12 +41,19 @@ export function displacedVolumes({ volumeLocations = [], nodes, services }: Clus
         : []),
       `enxame volume forget ${volume}   # continue on ${standIn} without the original data`,
     );
-    return [{ ...found, service }];
+    return [
+      about(
+        'displaced',
+        { type: 'volume', name: volume },
+        { ...found, service, ...(home && !isUp && { causeNode: node }) },
+        task,
+      ),
+    ];
   });
 }
 
-export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Found[] {
-  return volumeHomes.flatMap(({ volume, fault }): Found[] => {
+export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Identified[] {
+  return volumeHomes.flatMap(({ volume, fault, services: [service] }): Identified[] => {
     if (fault === undefined) return [];
     const { node, movedTo } = fault;
     const there = (command: string) =>
@@ -57,12 +73,12 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Foun
             `enxame volume use ${volume} --on ${node}   # go back to the data from before the move`,
             ...there(`docker volume rm ${volume}   # if you want neither copy`),
           );
-    return [{ ...found, nodes: [node] }];
+    return [about('missing-data', { type: 'volume', name: volume }, { ...found, service, nodes: [node] })];
   });
 }
 
-export function splitVolumes({ volumeHomes = [] }: ClusterFacts): Found[] {
-  return volumeHomes.flatMap(({ volume, copies, isPinned, services }): Found[] => {
+export function splitVolumes({ volumeHomes = [] }: Pick<ClusterFacts, 'volumeHomes'>): Identified[] {
+  return volumeHomes.flatMap(({ volume, copies, isPinned, services }): Identified[] => {
     if (copies.length === 0) return [];
     const places = copies.map(
       ({ node, sizeBytes }) =>
@@ -76,6 +92,12 @@ export function splitVolumes({ volumeHomes = [] }: ClusterFacts): Found[] {
         : `docker service update --label-add ${serviceLabels.volumes.policy.name}=pinned ${service}   # then choose one copy`,
       `docker service update --label-add ${serviceLabels.volumes.policy.name}=per-node ${service}   # if each node should have its own files`,
     );
-    return [{ ...found, nodes: copies.map(({ node }) => node) }];
+    return [
+      about(
+        'split',
+        { type: 'volume', name: volume },
+        { ...found, service: services[0], nodes: copies.map(({ node }) => node) },
+      ),
+    ];
   });
 }

@@ -1,0 +1,237 @@
+/**
+ * Runs the checks of `enxame status` on the leader every 10 s, for alerts and metrics. It also keeps the observations: the findings
+ * that need a memory of the recent past, which `enxame status` and `enxame why` fetch from here.
+ */
+import { describeError, isEnxameError, type AppliedChange, type ClusterView, type Usage } from '#libs/model';
+import {
+  about,
+  machineFacts,
+  observationsPath,
+  problem,
+  problemsOf,
+  theCluster,
+  toObservation,
+  type Identified,
+  type Problem,
+} from '#libs/status';
+import { Inject, Injectable } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { EngineClient } from '../api/engine/engine-client.js';
+import { LeaderClient } from '../api/engine/leader-client.js';
+import { rootAccess } from '../api/routing/index.js';
+import { ScalingLoop } from '../autoscaling/scaling-loop.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { requireCluster } from '../swarm/swarm.presenter.js';
+import { VolumeHomesService } from '../volumes/volume-homes.service.js';
+import { clusterSettings, gatherNodes } from './cluster-health.js';
+import { NodePoll, storedMachineFacts } from './node-poll.js';
+import { Crashes, killedProcesses } from './observations/crashes.js';
+import { endingCertificates } from './observations/ending-certificates.js';
+import { FailingRequests } from './observations/failing-requests.js';
+import { ScalingTroubles } from './observations/scaling-troubles.js';
+import { routeAndVolumeFacts, type RouteAndVolumeFacts } from './route-and-volume-facts.js';
+import { ServiceSurvey } from './service-survey.js';
+import type { ObservationsDto } from './status.dto.js';
+
+const passMs = 10_000;
+/** A new leader has more urgent work, and the nodes have yet to report to it. */
+const firstPassAfterMs = 5_000;
+/** The checks that depend on the answer of their own node, and those that depend on the answers of all nodes. */
+const nodeChecks = { own: ['disk', 'certificate', 'clock', 'link'], all: ['link', 'port', 'warning'] };
+
+/** Viewers see these findings, so they must not contain the output of containers. */
+export type ProblemSource = (view: ClusterView, nowMs: number) => Identified[];
+
+/** What the leader remembers during one term. */
+interface Term {
+  startedAtMs: number;
+  nodes: NodePoll;
+  services: ServiceSurvey;
+  crashes: Crashes;
+  requests: FailingRequests;
+  scaling: ScalingTroubles;
+  stored?: { index: number; facts: RouteAndVolumeFacts };
+  problems?: readonly Problem[];
+}
+
+@Injectable()
+export class ProblemWatch extends LeaderLoop {
+  readonly #sources: ProblemSource[] = [endingCertificates];
+  readonly #listeners = new Set<(problems: readonly Problem[]) => void>();
+  #term: Term | undefined;
+
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(EngineClient) private readonly client: EngineClient,
+    @Inject(LeaderClient) private readonly leader: LeaderClient,
+    @Inject(ScalingLoop) private readonly scaling: ScalingLoop,
+    @Inject(VolumeHomesService) private readonly homes: VolumeHomesService,
+  ) {
+    const { store, clock, log } = deps;
+    super({
+      store,
+      clock,
+      log,
+      name: 'problems',
+      failure: 'cannot look for problems',
+      everyMs: passMs,
+      mayOutlastTerm: true,
+    });
+  }
+
+  /** Undefined if this manager is not the leader, or does not know yet. */
+  current(): readonly Problem[] | undefined {
+    return this.#term?.problems;
+  }
+
+  /** Calls the listener after each pass. Returns a function that ends the subscription. */
+  subscribe(listener: (problems: readonly Problem[]) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  addSource(source: ProblemSource): void {
+    this.#sources.push(source);
+  }
+
+  /** True if the problem with this key may still exist although `current` does not list it. */
+  mayBeHidden(key: string): boolean {
+    const term = this.#term;
+    if (term?.problems === undefined) return true;
+    const [view, nowMs] = [this.deps.store.view(), this.deps.clock.nowMs()];
+    const [check = '', type, name = ''] = key.split('/');
+    const service = type === 'service' ? view.serviceByName(name) : undefined;
+    if (type === 'service' && service === undefined) return false;
+    if (service && check === 'requests') return term.requests.isUnsure(service.id, nowMs);
+    if (service && check === 'autoscaling') return term.scaling.isUnsure(service, nowMs - term.startedAtMs);
+    if (service && check === 'tasks') {
+      // Missing replicas are no problem during an update, but an attempt at a fix is not a recovery yet.
+      const { running = 0, wanted = 0, updateState = '' } = term.services.facts.get(service.id) ?? {};
+      return ['updating', 'rollback_started'].includes(updateState) && running < wanted;
+    }
+    return [...view.nodes.all()].some(
+      ({ id, description, status }) =>
+        term.nodes.answers?.get(id)?.health === undefined &&
+        ((nodeChecks.own.includes(check) && description.hostname === name) ||
+          (nodeChecks.all.includes(check) && status.state !== 'down')),
+    );
+  }
+
+  /** Describes the missing leader, after asking which managers still respond. Call it only while there is no leader. */
+  async withoutLeader(): Promise<Problem[]> {
+    const { store, clock } = this.deps;
+    const cluster = requireCluster(store.view());
+    const nodes = await gatherNodes(this.deps, this.client, false);
+    const facts = machineFacts(undefined, { ...clusterSettings(cluster), nodes }, cluster.spec);
+    const leaderFault = 'the managers cannot elect one.';
+    return problemsOf({ ...facts, nowMs: clock.nowMs(), services: [], leaderFault }).filter(
+      ({ check }) => check === 'quorum',
+    );
+  }
+
+  /** Works on any manager. A leader that does not answer becomes a finding, so that nobody concludes that all is well. */
+  async observations(): Promise<ObservationsDto> {
+    try {
+      return await this.leader.get(observationsPath, {}, async () => {
+        const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
+        const findings = term === undefined ? [] : await this.#observe(term, view, nowMs);
+        return { findings: findings.map(toObservation), restarts: term?.crashes.restarts(view, nowMs) ?? [] };
+      });
+    } catch (error) {
+      // Leaders before 0.6.0 do not have the route.
+      if (isEnxameError(error) && error.code === 'not-found') return { findings: [], restarts: [] };
+      const found = problem(
+        `Cannot ask the leader about failing requests and crashes: ${describeError(error)}`,
+        'docker node ls',
+      );
+      return { findings: [toObservation(about('leader', theCluster, found))], restarts: [] };
+    }
+  }
+
+  protected override begin(): (() => void)[] {
+    const { store, clock, traffic } = this.deps;
+    const term: Term = {
+      startedAtMs: clock.nowMs(),
+      nodes: new NodePoll(this.deps, this.client),
+      services: new ServiceSurvey(store.view(), this.client),
+      crashes: new Crashes(store.view()),
+      requests: new FailingRequests(this.client, clock.nowMs()),
+      scaling: new ScalingTroubles((id) => this.scaling.verdictOf(id)),
+    };
+    this.#term = term;
+    return [
+      () => (this.#term = undefined),
+      traffic.subscribe((_nodeId, report) => term.requests.add(report, clock.nowMs())),
+      store.watch(({ changes }) => {
+        for (const change of changes) this.#note(term, change);
+      }),
+    ];
+  }
+
+  #note(term: Term, change: AppliedChange): void {
+    const { store, clock } = this.deps;
+    term.services.note(change);
+    if (change.table === 'tasks') {
+      const { before, after } = change;
+      if (after?.status.state === 'failed' && before?.status.state !== 'failed')
+        term.crashes.note(store.view(), after, clock.nowMs());
+    } else if (change.table === 'services') {
+      const { id, before, after } = change;
+      if (before?.spec !== after?.spec || before?.updateStatus?.state !== after?.updateStatus?.state)
+        term.requests.reset(id, clock.nowMs());
+    } else if (change.table === 'nodes' && change.before?.status.state !== change.after?.status.state)
+      term.nodes.markStale();
+  }
+
+  protected async run(): Promise<void> {
+    const term = this.#term;
+    if (term === undefined || Math.abs(this.deps.clock.nowMs() - term.startedAtMs) < firstPassAfterMs) return;
+    await term.nodes.refresh();
+    const problems = await this.#pass(term).catch((error: unknown) => {
+      delete term.problems;
+      throw error;
+    });
+    if (term !== this.#term) return;
+    term.problems = problems;
+    for (const listener of this.#listeners) listener(problems);
+  }
+
+  async #pass(term: Term): Promise<Problem[]> {
+    const { store, clock, leadership, telemetry } = this.deps;
+    const [view, nowMs] = [store.view(), clock.nowMs()];
+    await term.services.refresh(view, nowMs);
+    if (term.stored?.index !== view.index) {
+      const homes = await this.homes.list(rootAccess(), { withSizes: false });
+      term.stored = { index: view.index, facts: routeAndVolumeFacts(view, [...view.services.all()], homes) };
+    }
+    const disks = [...(term.nodes.answers?.values() ?? [])].flatMap(({ id, health }): [string, Usage][] =>
+      health === undefined ? [] : [[`disk/${id}`, [health.disk.bytes, health.disk.freeBytes, 0, 0]]],
+    );
+    telemetry.recordUsage(nowMs, disks);
+    const problems = problemsOf({
+      ...storedMachineFacts(view, leadership.leaderId(), term.nodes.answers),
+      ...term.stored.facts,
+      nowMs,
+      services: [...term.services.facts.values()],
+      observed: await this.#observe(term, view, nowMs),
+      redisProblem: telemetry.health().problem,
+    });
+    // Errors from the time when a service had no tasks must not become a problem of their own once the tasks are back.
+    const explained = new Set(
+      term.problems?.filter(({ check, causeKey }) => check === 'requests' && causeKey).map(({ key }) => key),
+    );
+    const leftovers = problems.filter(({ key, causeKey }) => causeKey === undefined && explained.has(key));
+    for (const { object } of leftovers) term.requests.reset(view.serviceByName(object.name)!.id, nowMs);
+    return problems.filter((each) => !leftovers.includes(each));
+  }
+
+  async #observe(term: Term, view: ClusterView, nowMs: number): Promise<Identified[]> {
+    return [
+      ...term.crashes.findings(view, nowMs),
+      ...killedProcesses(view, term.nodes.answers?.values() ?? []),
+      ...term.scaling.findings(view, nowMs),
+      ...this.#sources.flatMap((source) => source(view, nowMs)),
+      ...(await term.requests.findings(view, nowMs)),
+    ];
+  }
+}

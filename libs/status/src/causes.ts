@@ -1,0 +1,55 @@
+/** Relates the findings of all checks to each other, so that one fault leads to one alert. Pure. */
+import type { ClusterFacts } from './facts.js';
+import { keyOf, type Identified } from './findings/finding.js';
+
+/** These fail too when a service's tasks do not run. */
+const symptoms = ['requests', 'autoscaling'];
+
+export function withCauses({ services, nodes }: ClusterFacts, found: readonly Identified[]): Identified[] {
+  const byKey = merged(found);
+  const stacks = new Map(services.map(({ name, stack }) => [name, stack]));
+  const lostNodeOfStack = new Map<string | undefined, string>();
+  for (const { check, service = '', causeNode } of byKey.values())
+    if (check === 'tasks' && causeNode && stacks.get(service))
+      lostNodeOfStack.set(stacks.get(service), causeNode);
+  const rebooting = new Set(nodes.flatMap(({ name, isRebooting }) => (isRebooting ? name : [])));
+  return Array.from(byKey.values(), (each) => {
+    const stack = each.stack ?? stacks.get(each.service ?? '');
+    const isSymptom = symptoms.includes(each.check);
+    const tasks = isSymptom ? byKey.get(keyOf('tasks', each.object)) : undefined;
+    // A web service answers with errors while the node of its stack's database is down.
+    const causeNode =
+      each.causeNode ?? tasks?.causeNode ?? (isSymptom ? lostNodeOfStack.get(stack) : undefined);
+    const node =
+      causeNode === undefined ? undefined : byKey.get(keyOf('node', { type: 'node', name: causeNode }));
+    const causeKey = (node ?? (tasks?.isPast ? undefined : tasks))?.key;
+    const isPlanned = rebooting.has(each.check === 'node' ? each.object.name : (causeNode ?? ''));
+    return {
+      ...each,
+      ...(stack && { stack }),
+      ...(causeNode && { causeNode }),
+      ...(causeKey && { causeKey }),
+      ...(isPlanned && { isPlanned }),
+    };
+  });
+}
+
+/** A later finding with the same key becomes a detail of the first. */
+function merged(found: readonly Identified[]): Map<string, Identified> {
+  const byKey = new Map<string, Identified>();
+  for (const each of found) {
+    const first = byKey.get(each.key);
+    byKey.set(
+      each.key,
+      first === undefined
+        ? each
+        : {
+            ...first,
+            kind: each.kind === 'wrong' ? each.kind : first.kind,
+            details: [each.what, ...(each.details ?? []), ...(first.details ?? [])],
+            commands: [...new Set([...first.commands, ...each.commands])],
+          },
+    );
+  }
+  return byKey;
+}
