@@ -40,10 +40,17 @@ export function postgresFiles(): { root: ImageRoot; bin: string } {
   };
 }
 
-/** The image's files as a tar archive. */
-export function postgresRoot(): Buffer {
+/** The image's files as a tar archive. `clients`: programs to add, such as `pg_dump`. */
+export function postgresRoot(clients: readonly string[] = []): Buffer {
   const { root, bin } = postgresFiles();
+  for (const name of clients)
+    root.programs([`${bin}/${name}`], unpacked).write(`/bin/${name}`, `#!/bin/sh\nexec ${bin}/${name} "$@"`);
   return root.home('/data').write('/start', entrypoint(bin)).pack();
+}
+
+/** The shell words that run a program such as `pg_dump` on this machine. */
+export function postgresClient(name: string): string {
+  return `LD_LIBRARY_PATH=${unpacked}/usr/lib/x86_64-linux-gnu ${unpacked}/usr/lib/postgresql/*/bin/${name}`;
 }
 
 export class RecordingClient {

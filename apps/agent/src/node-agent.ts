@@ -51,6 +51,7 @@ import { memberConfig, type SwarmState } from './swarm/swarm-file.js';
 import { Swarm } from './swarm/swarm.js';
 import { clearWorkload, idleProgram } from './swarm/workload.js';
 import { TrafficCounter } from './traffic/traffic-counter.js';
+import { channelRoute, wakeRoute } from './commands/command-routes.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
@@ -133,13 +134,14 @@ export class NodeAgent {
     const gateway = new Gateway({ ...options, folder: options.gatewayFolder, traffic: this.#traffic });
     this.#gateway = sharedBy(faults, gateway);
     this.#selfTest = new SelfTest(options);
-    const privateRoutes: Route[] = [shutdownRoute((how) => this.#end(how))];
+    const privateRoutes: Route[] = [shutdownRoute((how) => this.#end(how)), wakeRoute(this.#cluster)];
     this.#frontDoor = createFrontDoor({
       config,
       routes: [...this.#engine.routes, ...privateRoutes],
       timing: (routes) => this.#metrics.timing(routes),
       peerRoutes: [
         ...this.#engine.peerRoutes,
+        channelRoute({ runtime, cluster: this.#cluster, linkLocalGateway: config.network.linkLocalGateway }),
         leaderRoute((address, history) => this.#cluster.session?.leaderIs(address, history)),
       ],
       local: this.#engine.local,

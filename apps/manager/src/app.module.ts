@@ -4,6 +4,7 @@ import { AutoscalingModule } from './autoscaling/autoscaling.module.js';
 import { BackupModule } from './backup/backup.module.js';
 import { CertificatesModule } from './certificates/certificates.module.js';
 import { ChangesModule } from './changes/changes.module.js';
+import { CommandsModule } from './commands/commands.module.js';
 import { CronModule } from './cron/cron.module.js';
 import { DashboardModule } from './dashboard/dashboard.module.js';
 import { EventsModule } from './events/events.module.js';
@@ -31,6 +32,7 @@ import { WhyModule } from './why/why.module.js';
     BackupModule,
     CertificatesModule,
     ChangesModule,
+    CommandsModule,
     CronModule,
     DashboardModule,
     EventsModule,

@@ -11,6 +11,7 @@ export {
 } from './api-exchange.js';
 export * from './api-server.js';
 export * from './api-version.js';
+export * from './channel.js';
 export * from './exchange.js';
 export * from './filters.js';
 export * from './log-destinations.js';

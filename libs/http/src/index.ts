@@ -11,3 +11,4 @@ export {
 export { ProxyRules, proxySettings, proxyVariables, rangeOf, withoutCredentials } from './proxy-rules.js';
 export { openRequest, readBytes, readText, send, TimeoutError, type HttpRequest } from './request.js';
 export { Trust } from './trust.js';
+export { upgrade } from './upgrade.js';

@@ -4,6 +4,9 @@ import type { Labelled } from './labels/index.js';
 /** Marks the temporary job of an `enxame run`, and its container. The value is the name of the service that it was copied from. */
 export const runLabel = 'com.enxame.run';
 
+/** On a run's container: the size that its terminal starts with, as `ROWSxCOLUMNS`. */
+export const runTerminalLabel = 'com.enxame.run.terminal';
+
 /** A run's result concerns only its client: it is no problem or alert, and no part of a deployment. */
 export function isCommandRun(spec: Labelled | undefined): boolean {
   return spec?.Labels?.[runLabel] !== undefined;
@@ -20,7 +23,7 @@ export type ChannelRequest = {
   keepsAwake?: string;
 } & (
   | { kind: 'exec'; command: string[]; env?: string[]; user?: string; terminal?: TerminalSize }
-  | { kind: 'run'; terminal?: TerminalSize }
+  | { kind: 'run' }
   | { kind: 'forward'; port: number }
 );
 

@@ -1,6 +1,6 @@
 /** The way to the cluster's leader, for parts of the agent that are there before the node has a cluster. */
 import type { ClusterImages, Image, LocatedImage } from '#libs/images';
-import type { ClusterHistory, NodeLocalNetwork, ReportKind } from '#libs/model';
+import type { ClusterHistory, NodeLocalNetwork, ReportKind, TaskStatus } from '#libs/model';
 import type { session } from '#libs/rpc';
 
 /** A network of the cluster, as the leader knows it. */
@@ -45,6 +45,9 @@ export class ClusterAccess
   session: LeaderSession | undefined;
   /** Set and cleared together with `session`. */
   builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
+
+  /** Set and cleared together with `session`. */
+  runs?: { startRun(container: string, clientGone: AbortSignal): Promise<TaskStatus> } | undefined;
 
   async findNetwork(reference: string): Promise<FoundNetwork | undefined> {
     return this.session?.findNetwork(reference);

@@ -270,6 +270,7 @@ export class ClusterConnection {
     cluster.session = this.#session;
     this.#volumes.start();
     cluster.builtImages = this.#keeper;
+    cluster.runs = this.#worker;
     this.#worker.start();
     this.#stops = [
       gateway.watch({
@@ -329,7 +330,7 @@ export class ClusterConnection {
   /** Leaves the cluster's sight; containers and the kernel's network stay as they are. */
   stop(): void {
     const { cluster } = this.#options;
-    if (cluster.session === this.#session) cluster.session = cluster.builtImages = undefined;
+    if (cluster.session === this.#session) cluster.session = cluster.builtImages = cluster.runs = undefined;
     this.#keeper.stop();
     for (const stop of this.#stops.splice(0)) stop();
     this.#stats.stop();

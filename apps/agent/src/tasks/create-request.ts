@@ -9,7 +9,9 @@ import {
   genericResourceVariables,
   hostConfigLabel,
   hostNetwork,
+  isCommandRun,
   nanosecondsPerMillisecond,
+  runTerminalLabel,
   stopGracePeriodDefault,
   taskNameOf,
   type ContainerSpec,
@@ -77,6 +79,7 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
   const context = contextOf(place);
   const expand = (text: string): string => expandTemplate(text, context);
   const isOnHost = revision.taskTemplate.Networks?.some(({ Target }) => Target === hostNetwork) ?? false;
+  const [rows, columns] = spec.Labels?.[runTerminalLabel]?.split('x').map(Number) ?? [];
   return {
     Image: spec.Image,
     ...programOf(spec),
@@ -87,12 +90,14 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
     Labels: labelsOf(place, context.task.name),
     Tty: spec.TTY,
     OpenStdin: spec.OpenStdin,
+    ...(isCommandRun(spec) && { StdinOnce: true }),
     StopSignal: spec.StopSignal,
     StopTimeout: Math.ceil(stopGraceMsOf(revision) / 1_000),
     Healthcheck: spec.Healthcheck,
     HostConfig: {
       ...hostConfigOf(place, spec, expand),
       ...(isOnHost ? { NetworkMode: 'host' } : {}),
+      ...(rows && columns ? { ConsoleSize: [rows, columns] } : {}),
     },
   };
 }

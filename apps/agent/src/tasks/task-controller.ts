@@ -8,7 +8,9 @@ import { Reconciler, untilAborted } from '#libs/concurrency';
 import {
   containerGone,
   describeError,
+  EnxameError,
   failedAtStart,
+  isCommandRun,
   isTerminal,
   mayFollow,
   taskStateOrder,
@@ -58,6 +60,8 @@ export class TaskController {
   #removed = false;
   #evicted = false;
   #closed = false;
+  /** Set once the client of an `enxame run` has attached. */
+  #tellClient: ((last: TaskStatus) => void) | undefined;
   /** Resolves when the kernel has the network program that came with this task, or a newer one; then absent. */
   #networkReady: Promise<void> | undefined;
 
@@ -129,10 +133,25 @@ export class TaskController {
     this.kick('removal');
   }
 
-  /** The machine is shutting down: the task stops as if the leader had asked for it. */
+  /** The machine is shutting down, or a run's client is gone: the task stops as if the leader had asked for it. */
   evict(): void {
     this.#evicted = true;
-    this.kick('shutdown of the machine');
+    this.kick('eviction');
+  }
+
+  /** Starts the task of an `enxame run`, which waits for its client and stops without it. Resolves with the task's last status. */
+  startRun(clientGone: AbortSignal): Promise<TaskStatus> {
+    if (!this.#awaitsClient() || this.#status.state !== 'ready')
+      throw new EnxameError('conflict', 'the task was stopped before the command could start');
+    void untilAborted(clientGone).then(() => this.evict());
+    return new Promise((resolve) => {
+      this.#tellClient = resolve;
+      this.kick('a client attached');
+    });
+  }
+
+  #awaitsClient(): boolean {
+    return this.#tellClient === undefined && isCommandRun({ Labels: this.#revision?.serviceLabels });
   }
 
   get isStopping(): boolean {
@@ -153,6 +172,7 @@ export class TaskController {
   /** Stops the controller; the container stays as it is. */
   close(): void {
     this.#closed = true;
+    this.#tellClient?.(this.#status);
     this.#abort.abort();
     void this.#reconciler.stop();
   }
@@ -181,6 +201,7 @@ export class TaskController {
       case 'preparing':
         return this.#prepare();
       case 'ready':
+        if (this.#awaitsClient()) return 'wait';
         return this.#task.desiredState === 'ready' ? 'wait' : this.#report('starting', 'starting');
       case 'starting':
         return this.#start();
@@ -197,6 +218,8 @@ export class TaskController {
   }
 
   #mustStop(): boolean {
+    // A run that has started and has no client lost it when the agent restarted.
+    if (this.#awaitsClient() && taskStateOrder[this.#status.state] > taskStateOrder.ready) return true;
     const { desiredState } = this.#task;
     return this.#removed || this.#evicted || desiredState === 'shutdown' || desiredState === 'remove';
   }
@@ -221,7 +244,9 @@ export class TaskController {
         failure: failureOfStart(error),
       });
     }
-    return this.#report('ready', 'prepared', { isStep: this.#task.desiredState !== 'ready' });
+    return this.#report('ready', 'prepared', {
+      isStep: this.#task.desiredState !== 'ready' && !this.#awaitsClient(),
+    });
   }
 
   async #start(): Promise<StepOutcome> {
@@ -327,7 +352,7 @@ export class TaskController {
   async #stop(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
     if (container?.phase === 'running') {
-      if (!this.#removed) await this.#drain();
+      if (!this.#removed && this.#tellClient === undefined) await this.#drain();
       if (this.#closed) return 'wait';
       await this.#stopContainer();
     }
@@ -406,6 +431,7 @@ export class TaskController {
     this.#deps.records.save({ taskId: this.#task.id, status: this.#status });
     const report = { taskId: this.#task.id, status: this.#status };
     this.#deps.report(report, more.isStep ?? steps.has(state));
+    if (isTerminal(state)) this.#tellClient?.(this.#status);
     return 'again';
   }
 

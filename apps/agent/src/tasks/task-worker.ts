@@ -3,6 +3,7 @@
  * assigned here is stopped, but only when a complete assignment says so; a node cut off keeps what it has.
  */
 import {
+  EnxameError,
   isTerminal,
   type RevisionItem,
   type ServiceId,
@@ -144,6 +145,13 @@ export class TaskWorker {
       this.#removeOrphans(assignment.tasks);
       this.#removeOldPlugins();
     }
+  }
+
+  /** See `TaskController.startRun`. */
+  async startRun(container: string, clientGone: AbortSignal): Promise<TaskStatus> {
+    const task = this.#byContainer.get(container);
+    if (task instanceof TaskController) return task.startRun(clientGone);
+    throw new EnxameError('not-found', 'the task is no longer assigned to its node');
   }
 
   /** The cluster does not know a task that was reported from here. */

@@ -1,4 +1,5 @@
 /** Reads which volumes the cluster has. */
+import { isCommandRun } from '#libs/model';
 import { ApiError, type ApiClient } from '#libs/api-client';
 import {
   stackLabel,
@@ -47,7 +48,7 @@ export async function readExistingData(api: ApiClient, stack: string): Promise<E
   const filters = JSON.stringify({ label: [`${stackLabel}=${stack}`] });
   const services = await api.json<LiveService[]>('GET', '/services', { query: { filters } });
   return {
-    services: services.map(({ Spec }) => Spec),
+    services: services.map(({ Spec }) => Spec).filter((spec) => !isCommandRun(spec)),
     volumes: (await readVolumes(api)).volumes.map(({ name }) => name),
   };
 }

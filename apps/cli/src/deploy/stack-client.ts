@@ -4,7 +4,7 @@ import { ComposeError, imageNameOf, isSameService, stackLabel } from '#libs/comp
 import type { ClusterState, Leftover, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
 import type { PayloadKind, Plan, Position, ServicePlan, Stack } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
-import { serviceLabels } from '#libs/model';
+import { isCommandRun, serviceLabels } from '#libs/model';
 import { UserError } from '../user-error.js';
 import type { RegistryLogins } from './registry-logins.js';
 
@@ -35,7 +35,8 @@ export class StackClient {
   }
 
   async readServices(): Promise<Pick<ClusterState, 'services' | 'tasks'>> {
-    const services = await this.#list<LiveService>('services', this.#ownFilter());
+    const listed = await this.#list<LiveService>('services', this.#ownFilter());
+    const services = listed.filter(({ Spec }) => !isCommandRun(Spec));
     for (const service of services) service.isScheduled = await this.#isScheduled(service);
     return {
       services,

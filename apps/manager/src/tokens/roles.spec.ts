@@ -17,6 +17,7 @@ const promised = {
   deployer:
     'POST /services/create,DELETE /services/:id,POST /networks/create,DELETE /networks/:id,POST /secrets/create,' +
     'POST /secrets/:id/update,DELETE /secrets/:id,POST /configs/create,POST /configs/:id/update,DELETE /configs/:id,' +
+    'POST /enxame/v1/services/:id/exec,POST /enxame/v1/services/:id/run,POST /enxame/v1/services/:id/forward,' +
     'POST /build,POST /containers/:id/exec,POST /exec/:id/start,POST /containers/:id/attach',
   admin:
     'POST /nodes/:id/update,DELETE /nodes/:id,GET /swarm/unlockkey,POST /swarm/unlock,POST /swarm/update,' +

@@ -213,6 +213,15 @@ export interface DiskPoint {
   freeBytes: number;
 }
 
+export interface ExecCommand {
+  command: Array<string>;
+  /** Additional variables, as NAME=VALUE */
+  env?: Array<string>;
+  user?: string;
+  /** Absent: the command gets pipes */
+  terminal?: TerminalSize;
+}
+
 export interface Explanation {
   service: string;
   /** Whether the service is running as its spec describes. True if `causes` is empty */
@@ -277,6 +286,12 @@ export interface FitRequest {
   services: Array<Record<string, unknown>>;
   /** The names of services to treat as removed */
   remove?: Array<string>;
+}
+
+export interface ForwardPort {
+  port: number;
+  /** Check the caller's permission, and connect to nothing */
+  dryRun?: boolean;
 }
 
 export interface Gateway {
@@ -668,6 +683,19 @@ export interface RouteList {
   ignoredTraefikServices: number;
 }
 
+export interface RunCommand {
+  command: Array<string>;
+  /** Additional variables, as NAME=VALUE */
+  env?: Array<string>;
+  user?: string;
+  /** Absent: the command gets pipes */
+  terminal?: TerminalSize;
+  /** Replaces the entrypoint. An empty string clears it */
+  entrypoint?: string;
+  /** Mount volumes as the service does, instead of read-only */
+  write?: boolean;
+}
+
 export interface ScaleDecision {
   /** When the replica count changed, in ISO 8601 format */
   time: string;
@@ -902,6 +930,11 @@ export interface TaskSummary {
   error?: string;
   /** When the task reached its current state, in RFC 3339 format */
   since: string;
+}
+
+export interface TerminalSize {
+  rows: number;
+  columns: number;
 }
 
 export interface Token {
@@ -1412,6 +1445,36 @@ export interface Operations {
     };
     response: SecretComparison;
   };
+  /** Run a command in a running task, over an upgraded connection */
+  execCommand: {
+    request: {
+      params: {
+        id: string;
+      };
+      body: ExecCommand;
+    };
+    response: void;
+  };
+  /** Connect to a TCP port of a running task, over an upgraded connection */
+  forwardPort: {
+    request: {
+      params: {
+        id: string;
+      };
+      body: ForwardPort;
+    };
+    response: void;
+  };
+  /** Run a command in a new task, over an upgraded connection */
+  runCommand: {
+    request: {
+      params: {
+        id: string;
+      };
+      body: RunCommand;
+    };
+    response: void;
+  };
   /** Explain why a service is not running as its spec describes */
   explainService: {
     request: {
@@ -1678,6 +1741,9 @@ export const routes = {
   startRebalance: ['POST', '/enxame/v1/rebalance'],
   listRoutes: ['GET', '/enxame/v1/routes'],
   compareSecret: ['POST', '/enxame/v1/secrets/{name}/compare'],
+  execCommand: ['POST', '/enxame/v1/services/{id}/exec'],
+  forwardPort: ['POST', '/enxame/v1/services/{id}/forward'],
+  runCommand: ['POST', '/enxame/v1/services/{id}/run'],
   explainService: ['GET', '/enxame/v1/services/{id}/why'],
   listServiceHistory: ['GET', '/enxame/v1/services/{service}/history'],
   abortRollout: ['POST', '/enxame/v1/services/{service}/rollout/abort'],

@@ -5,6 +5,7 @@
 import {
   compareTaskStates,
   failedAtStart,
+  isCommandRun,
   isWanted,
   managersWithout,
   type Change,
@@ -28,6 +29,8 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
   const changes = new Map<string, Change>();
   for (const serviceId of services) {
     if (!view.revisionsOfService(serviceId).some(mayHaveData)) continue;
+    // A run borrows its service's volumes. Its name is new every time, so its records would pile up.
+    if (isCommandRun(view.services.get(serviceId)?.spec)) continue;
     if (managersWithout(view, volumesFeature).length > 0) return [];
     for (const task of oldestOfEachSlot(view.tasksOfService(serviceId))) {
       const node = view.nodes.get(task.nodeId ?? '');

@@ -32,7 +32,14 @@ export interface Access {
   /** Absent: any valid spec is accepted. */
   readonly policy?: WritePolicy;
   /** Filled in while the request is handled: what it was about ("service web"), and why it was refused. */
-  readonly audit: { object?: string; refusal?: string };
+  readonly audit: {
+    object?: string;
+    refusal?: string;
+    /** The log has a recent entry that says the same, so this request gets none. */
+    isRepeat?: boolean;
+    /** Writes the entry before the request ends. For a session, which may last for days or die with the manager. */
+    recordNow?(): void;
+  };
 }
 
 /** Checks specs after their defaults are filled in. Every method throws `forbidden` with the reason. */

@@ -66,7 +66,7 @@ function routeOf(controller: Type, name: string): DeclaredRoute | undefined {
   if (path.startsWith(privatePrefix) !== (permission.role === 'local'))
     throw mistake(`must have @Permission('local') if, and only if, it is under ${privatePrefix}`);
   const operation = read<RouteOperation>(operationKey);
-  const body = parameterType(controller, name, RouteParamtypes.BODY);
+  const body = operation?.body ?? parameterType(controller, name, RouteParamtypes.BODY);
   const query = operation?.query ?? parameterType(controller, name, RouteParamtypes.QUERY);
   if (path.startsWith(publicPrefix)) {
     if (operation === undefined) throw mistake('has no @Operation()');

@@ -39,6 +39,8 @@ export interface RouteOperation {
   stream?: boolean;
   /** Only for `@Raw()` routes; for others it is the type of the `@Query()` parameter. */
   query?: Type;
+  /** The same for the `@Body()` parameter. */
+  body?: Type;
 }
 
 /** Describes a route under `/enxame/v1/` for the OpenAPI document. The method's name is the operation's id. */

@@ -80,6 +80,7 @@ export class AuditLog implements OnModuleInit, OnApplicationShutdown {
     const record = (): void => {
       response.off('finish', record);
       signal.removeEventListener('abort', record);
+      if (access.audit.isRepeat) return;
       const status = response.headersSent ? response.statusCode : exchange.upgrade ? 101 : 0;
       if (!(isChange(exchange) || status === 403) || !(hadTokens || this.#hasTokens())) return;
       const entry = {
@@ -98,6 +99,7 @@ export class AuditLog implements OnModuleInit, OnApplicationShutdown {
       if (this.#pending.size < pendingMax) this.#pending.add({ id: this.#idAt(atMs), ...entry });
       this.#writer.kick('new entry');
     };
+    access.audit.recordNow = record;
     response.once('finish', record);
     signal.addEventListener('abort', record, { once: true });
   }

@@ -34,7 +34,7 @@ import {
 import { withPermittedLogs } from '../../health/permitted-logs.js';
 import { confinedBuildQuery } from '../policy/build-rules.js';
 import { Ownership } from '../policy/ownership.js';
-import { templateRefusal } from '../policy/spec-allowlist.js';
+import { requireEnterable } from '../policy/container-access.js';
 
 type Handling =
   | 'pass'
@@ -200,20 +200,9 @@ export class NodeRoutes {
     return { task, nodeId, path: `/containers/${encodeURIComponent(containerId)}${verb}` };
   }
 
-  /** A shell in a container gives all that the container has, so the token must be allowed to deploy it. */
   async #unprivilegedContainer(call: Call): Promise<Container> {
     const container = await this.#container(call);
-    const view = this.store.view();
-    const template = view.revisions.get(container.task.revisionId)?.taskTemplate;
-    const refusal =
-      template === undefined
-        ? 'a service spec that the cluster no longer stores'
-        : templateRefusal(view, template);
-    if (refusal !== undefined)
-      throw forbidden(
-        call.access,
-        `may not access a container that has ${refusal}: that needs the admin role`,
-      );
+    requireEnterable(this.store.view(), call.access, container.task.revisionId);
     return container;
   }
 

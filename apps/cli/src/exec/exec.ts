@@ -1,0 +1,60 @@
+/** `enxame exec` and `enxame run`. */
+import { pathOf, type Operations } from '#libs/api-client';
+import type { TerminalSize } from '#libs/model';
+import { currentEndpoint } from '../endpoint/endpoint.js';
+import { printable } from '../output.js';
+import { useChannel } from './open-channel.js';
+
+type Options = Omit<Operations['runCommand']['request']['body'], 'command' | 'terminal'> & { tty: boolean };
+
+export function exec(service: string, command: string[], options: Options): Promise<void> {
+  return attach('execCommand', service, command, options);
+}
+
+export function run(service: string, command: string[], options: Options): Promise<void> {
+  return attach('runCommand', service, command, options);
+}
+
+async function attach(
+  operation: 'execCommand' | 'runCommand',
+  id: string,
+  command: string[],
+  { tty, env = [], ...options }: Options,
+): Promise<void> {
+  const { stdin, stdout } = process;
+  // A terminal would change line ends and mix errors into the output, which ruins a redirected dump.
+  const terminal = tty && stdin.isTTY && stdout.isTTY ? terminalSize() : undefined;
+  const body = { ...options, command, terminal, env: env.flatMap(withValue) };
+  stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+    if (code !== 'EPIPE') console.error(`enxame: cannot write the output: ${message}`);
+    process.exit(code === 'EPIPE' ? 141 : 1);
+  });
+  const { code, error } = await useChannel(
+    currentEndpoint(),
+    pathOf(operation, { params: { id }, body }),
+    body,
+    {
+      input: stdin,
+      output: stdout,
+      onStart(channel) {
+        if (terminal === undefined) return;
+        stdin.setRawMode(true);
+        stdout.on('resize', () => channel.send({ type: 'resize', ...terminalSize() }));
+      },
+    },
+  );
+  if (terminal !== undefined) stdin.setRawMode(false);
+  stdin.destroy();
+  if (error !== undefined) console.error(`enxame: ${printable(error)}`);
+  process.exitCode = code;
+}
+
+function terminalSize(): TerminalSize {
+  return { rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 };
+}
+
+/** As with docker, a name alone passes on this shell's variable. */
+function withValue(variable: string): string[] {
+  if (variable.includes('=')) return [variable];
+  return process.env[variable] === undefined ? [] : [`${variable}=${process.env[variable]}`];
+}

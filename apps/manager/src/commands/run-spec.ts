@@ -1,0 +1,204 @@
+/** The temporary job of an `enxame run`: the service's task without its names, ports, routes, health check and restarts. Pure. */
+import {
+  EnxameError,
+  features,
+  hostConfigLabel,
+  invalidArgument,
+  managersWithout,
+  runLabel,
+  runTerminalLabel,
+  serviceLabels,
+  stackLabel,
+  type ClusterView,
+  type ContainerSpec,
+  type Mount,
+  type NodeId,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
+import { dataPlacementOf, isPerNode } from '#libs/orchestrator';
+import { expandTemplate } from '#libs/template';
+import type { RunCommandDto } from './commands.dto.js';
+import { chooseTask } from './task-choice.js';
+
+/** Leaves room for the suffix within the 63 characters of a service's name. */
+const namePrefixLengthMax = 52;
+
+export function runSpecOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  asked: RunCommandDto,
+  randomId: string,
+): ServiceSpec {
+  const { Name: name, Labels: labels, TaskTemplate: template } = service.spec;
+  const { ContainerSpec: container, Placement: placement, Resources: resources } = template;
+  if (container === undefined) throw invalidArgument(`service ${name} runs a plugin, not a container`);
+  const [behind] = managersWithout(view, 'commands');
+  if (behind !== undefined)
+    throw new EnxameError(
+      'failed-precondition',
+      `manager ${behind.description.hostname} needs Enxame ${features.commands} or newer for this command. Run "enxame upgrade"`,
+    );
+  const stack = labels?.[stackLabel];
+  const marks = { [runLabel]: name, ...(stack !== undefined && { [stackLabel]: stack }) };
+  const replica = chooseTask(view, service.id) ?? firstReplicaOf(service);
+  const dataNode = hasData(container) ? dataNodeOf(view, replica) : undefined;
+  // An older agent would start the command without its client.
+  const older = [...view.nodes.all()].filter(
+    ({ description }) => !description.features?.includes('commands'),
+  );
+  return {
+    Name: `${name.slice(0, namePrefixLengthMax)}-run-${randomId.slice(-6)}`,
+    Labels: { ...marks, ...(isPerNode(service.spec) && { [serviceLabels.volumes.policy.name]: 'per-node' }) },
+    Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+    EndpointSpec: {},
+    TaskTemplate: {
+      ...template,
+      ContainerSpec: containerOf(container, asked, marks, (text) => asReplica(text, service, replica.slot)),
+      RestartPolicy: { Condition: 'none' },
+      // The output is often a dump or a console session, which must not end up in logs.
+      LogDriver: { Name: 'none' },
+      Networks: template.Networks?.map(({ Aliases: _aliases, ...network }) => network),
+      // A database's node rarely has room for its reservation twice.
+      Resources: {
+        ...resources,
+        Reservations: { GenericResources: resources?.Reservations?.GenericResources },
+      },
+      Placement: {
+        ...placement,
+        Constraints: [
+          ...(placement?.Constraints ?? []),
+          ...(dataNode === undefined ? [] : [`node.id==${dataNode}`]),
+          ...older.map(({ id }) => `node.id!=${id}`),
+        ],
+      },
+    },
+  };
+}
+
+function containerOf(
+  { Hostname: _hostname, ...container }: ContainerSpec,
+  { command, entrypoint, env = [], user, terminal, write }: RunCommandDto,
+  marks: Record<string, string>,
+  expand: (text: string) => string,
+): ContainerSpec {
+  const hostConfig = container.Labels?.[hostConfigLabel]?.trim();
+  const replaced = new Set(env.map((each) => each.split('=')[0]));
+  const mounts = container.Mounts?.map((mount) => expandedMount(mount, expand));
+  return {
+    ...container,
+    ...(entrypoint !== undefined && { Command: [entrypoint] }),
+    ...((command.length > 0 || entrypoint !== undefined) && { Args: command }),
+    Env: [
+      ...(container.Env ?? []).filter((each) => !replaced.has(each.split('=')[0])).map(expand),
+      // The caller's values are text, not templates.
+      ...env.map((each) => each.replaceAll('{{', '{{"{{"}}')),
+    ],
+    User: user ?? container.User,
+    // Without the service's other labels, by which a proxy could find the container.
+    Labels: {
+      ...marks,
+      ...(hostConfig && { [hostConfigLabel]: write ? hostConfig : readOnlyHostConfig(hostConfig) }),
+      ...(terminal && { [runTerminalLabel]: `${terminal.rows}x${terminal.columns}` }),
+    },
+    Mounts: write ? mounts : mounts?.map(readOnly),
+    Healthcheck: { Test: ['NONE'] },
+    TTY: terminal !== undefined,
+    OpenStdin: true,
+    // As process 1, most commands would ignore Ctrl-C and the stop signal. The image's own signal is meant for its server.
+    Init: container.Init ?? true,
+    ...(command.length > 0 && { StopSignal: terminal ? 'SIGHUP' : 'SIGTERM' }),
+  };
+}
+
+function isLasting({ Type, Source, VolumeOptions }: Mount): boolean {
+  return (
+    Type !== 'tmpfs' &&
+    Type !== 'image' &&
+    Boolean(Source || VolumeOptions?.DriverConfig?.Options?.['device'])
+  );
+}
+
+function hasData({ Mounts, Labels }: ContainerSpec): boolean {
+  return Mounts?.some(isLasting) || /"(Binds|Mounts|VolumesFrom)"/.test(Labels?.[hostConfigLabel] ?? '');
+}
+
+function readOnly(mount: Mount): Mount {
+  return isLasting(mount) ? { ...mount, ReadOnly: true } : mount;
+}
+
+function readOnlyHostConfig(text: string): string {
+  const withMode = (entry: string, modeAt: number): string => {
+    const parts = entry.split(':');
+    const others = parts[modeAt]?.split(',').filter((mode) => mode !== 'rw' && mode !== 'ro') ?? [];
+    return parts.length < modeAt ? entry : [...parts.slice(0, modeAt), ['ro', ...others].join()].join(':');
+  };
+  try {
+    const config = JSON.parse(text) as { Binds?: string[]; Mounts?: Mount[]; VolumesFrom?: string[] };
+    return JSON.stringify({
+      ...config,
+      Binds: config.Binds?.map((entry) => withMode(entry, 2)),
+      VolumesFrom: config.VolumesFrom?.map((entry) => withMode(entry, 1)),
+      Mounts: config.Mounts?.map(readOnly),
+    });
+  } catch {
+    throw invalidArgument(`the service's label ${hostConfigLabel} is not a valid HostConfig`);
+  }
+}
+
+function expandedMount(original: Mount, expand: (text: string) => string): Mount {
+  const mount = structuredClone(original);
+  mount.Source &&= expand(mount.Source);
+  mount.Target = expand(mount.Target);
+  const options = mount.VolumeOptions?.DriverConfig?.Options ?? {};
+  for (const [name, value] of Object.entries(options)) options[name] = expand(value);
+  return mount;
+}
+
+/** `data-{{.Task.Slot}}` and `{{.Service.Name}}` must mean the service's replica, not the job. The node fills in the rest. */
+function asReplica(text: string, { id, spec }: Readonly<Service>, slot: number): string {
+  if (!text.includes('{{') || !/\.(Service|Task\.Slot)/.test(text)) return text;
+  return expandTemplate(text, {
+    service: { id, name: spec.Name, labels: spec.Labels ?? {} },
+    task: { id: '{{.Task.ID}}', name: '{{.Task.Name}}', slot: slot === 0 ? '{{.Node.ID}}' : String(slot) },
+    node: {
+      id: '{{.Node.ID}}',
+      hostname: '{{.Node.Hostname}}',
+      os: '{{.Node.Platform.OS}}',
+      architecture: '{{.Node.Platform.Architecture}}',
+    },
+  });
+}
+
+/** The task that a sleeping, scheduled or stopped service would get. */
+function firstReplicaOf({ id: serviceId, revisionId, spec }: Readonly<Service>): Task {
+  return {
+    id: '' as Task['id'],
+    serviceId,
+    revisionId,
+    slot: spec.Mode?.Replicated === undefined ? 0 : 1,
+    cause: 'create',
+    networks: [],
+    desiredState: 'running',
+    status: { state: 'new', atMs: 0, message: '' },
+    version: 0,
+    createdAtMs: 0,
+    updatedAtMs: 0,
+  };
+}
+
+/** On any other node, the run would find an empty directory in place of data that is not pinned. */
+function dataNodeOf(view: ClusterView, replica: Readonly<Task>): NodeId | undefined {
+  if (replica.nodeId !== undefined) return replica.nodeId;
+  const placement = dataPlacementOf(view, replica);
+  if (placement !== undefined && placement.newHome === undefined && placement.nodeIds.length === 0)
+    throw new EnxameError(
+      'failed-precondition',
+      `the service's data is not available: ${placement.waitsFor}`,
+    );
+  const earlier = view
+    .tasksOfService(replica.serviceId)
+    .filter(({ status }) => status.container !== undefined);
+  return placement?.nodeIds[0] ?? earlier.sort((a, b) => b.createdAtMs - a.createdAtMs)[0]?.nodeId;
+}

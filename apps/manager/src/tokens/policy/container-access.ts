@@ -1,0 +1,15 @@
+import type { ClusterView, RevisionId } from '#libs/model';
+import { forbidden, type Access } from '../../api/routing/index.js';
+import { templateRefusal } from './spec-allowlist.js';
+
+/** A shell in a container gives all that the container has, so the token must be allowed to deploy it. */
+export function requireEnterable(view: ClusterView, access: Access, revisionId: RevisionId): void {
+  if (access.role === 'admin') return;
+  const template = view.revisions.get(revisionId)?.taskTemplate;
+  const refusal =
+    template === undefined
+      ? 'a service spec that the cluster no longer stores'
+      : templateRefusal(view, template);
+  if (refusal !== undefined)
+    throw forbidden(access, `may not access a container that has ${refusal}: that needs the admin role`);
+}
