@@ -25,7 +25,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/docker-api': { libraries: ['http'] },
   'libs/images': { libraries: ['concurrency', 'files', 'http'] },
   'libs/model': { isPure: true },
-  'libs/network': { libraries: ['balancer', 'files'] },
+  'libs/network': { libraries: ['balancer', 'concurrency', 'files'] },
   'libs/orchestrator': { libraries: ['template'], isPure: true },
   'libs/pki': { libraries: ['files', 'http'] },
   'libs/raft/src/core': { isPure: true },

@@ -52,13 +52,28 @@ const namesOfPackageFiles = {
 };
 
 /**
- * class-validator loads 400 kB of telephone number rules at every start, for `@IsPhoneNumber()`, which no DTO has.
+ * Leaves out code that is never called, because a process keeps its whole bundle in memory.
  * @type {import('esbuild').Plugin}
  */
-const withoutPhoneNumbers = {
-  name: 'without-phone-numbers',
+const withoutUnusedCode = {
+  name: 'without-unused-code',
   setup(bundle) {
-    bundle.onResolve({ filter: /^libphonenumber-js/ }, ({ path }) => ({ path, namespace: 'empty' }));
+    const modules = join(bundle.initialOptions.absWorkingDir ?? '', 'node_modules');
+    // Only for `@IsPhoneNumber()`, and for gRPC's channelz and ORCA services.
+    bundle.onResolve({ filter: /^(libphonenumber-js|@grpc\/proto-loader)/ }, ({ path }) => ({
+      path,
+      namespace: 'empty',
+    }));
+    // Unused validators can be dropped from the ESM build, unless Nest imports them all for its `ValidationPipe`.
+    bundle.onResolve({ filter: /^class-validator$/ }, ({ path, importer }) =>
+      importer.includes('/@nestjs/')
+        ? { path, namespace: 'empty' }
+        : { path: join(modules, path, 'esm2015/index.js') },
+    );
+    bundle.onResolve({ filter: /^\.\/create-telemetry\.js$/ }, ({ path, resolveDir }) => ({
+      path: join(resolveDir, path),
+      sideEffects: false,
+    }));
     bundle.onLoad({ filter: /./, namespace: 'empty' }, () => ({ contents: 'module.exports = {};' }));
   },
 };
@@ -94,13 +109,13 @@ export async function bundlePrograms(root) {
     external: absent,
     // The CommonJS build of jsonc-parser resolves its files at run time, so take the ESM one.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
-    // NestJS and our errors show the names of classes.
+    // NestJS, the ASN.1 parser and errors use the names of classes.
     keepNames: true,
     // A third less to read at each start; nothing else is made shorter.
     minifyWhitespace: true,
     sourcemap: 'linked',
     sourcesContent: false,
-    plugins: [namesOfPackageFiles, withoutPhoneNumbers],
+    plugins: [namesOfPackageFiles, withoutUnusedCode],
   };
   const manager = await build({
     ...large,

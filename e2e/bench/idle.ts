@@ -100,7 +100,11 @@ export async function benchIdle(isQuick: boolean): Promise<void> {
     'enxame/demo:1',
   ];
   try {
-    await Promise.all([cluster.up(), dockerd.start().then(() => dockerd.initSwarm())]);
+    // The heartbeat period of an installed node and of dockerd. A local cluster's default is shorter.
+    await Promise.all([
+      cluster.up(['--heartbeat-ms', '5000']),
+      dockerd.start().then(() => dockerd.initSwarm()),
+    ]);
     for (const command of [load, create])
       await Promise.all([cluster.docker(command), dockerd.docker(command)]);
     await new GatewayClient(cluster).until('https://web.localhost/', 200);

@@ -7,7 +7,7 @@ import type { ProcessFaults } from '#libs/faults';
 import { sharedBy, type NodeConfig } from '#libs/model';
 import { createNodeNetwork } from '#libs/network';
 import { createVolumeStore, type ContainerRuntime, type NodePlugins } from '#libs/runtime';
-import { createTelemetry } from '#libs/telemetry';
+import { createMemoryTelemetry } from '#libs/telemetry';
 import { join } from 'node:path';
 import type { Log } from '#libs/log';
 import { GatewayFolder } from './gateway/gateway-folder.js';
@@ -101,7 +101,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
     }),
     datagrams: new DatagramRelay(parts.launcherPath),
     // Events and stats for the node's own API; the leader keeps those of the cluster.
-    telemetry: shared(createTelemetry()),
+    telemetry: shared(createMemoryTelemetry()),
     manager: shared(
       new ManagerProcess({
         config,

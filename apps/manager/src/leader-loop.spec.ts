@@ -1,5 +1,7 @@
+import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { EventEmitter, once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { LeaderLoop } from './leader-loop.js';
 import { MemoryStore } from './sessions/testing/memory-store.js';
 
@@ -43,5 +45,35 @@ describe('a leader loop', () => {
       failures: 1,
       'last.cause': 'clusters changed',
     });
+  });
+
+  it('stops its frequent runs while it is idle, and resumes them after a change', async () => {
+    const store = new MemoryStore(Date.now);
+    let runs = 0;
+    class Loop extends LeaderLoop {
+      protected override isIdle(): boolean {
+        return store.view().cluster === undefined;
+      }
+
+      protected async run(): Promise<void> {
+        runs++;
+      }
+    }
+    const loop = new Loop({
+      store,
+      clock: { nowMs: Date.now },
+      log: () => undefined,
+      name: 'test',
+      failure: 'cannot test',
+      everyMs: 1,
+      runsAfter: () => true,
+    });
+    loop.start();
+    await eventually('the first run', () => runs > 0);
+    await sleep(30);
+    expect(runs).to.equal(1);
+    await store.propose([{ op: 'put', table: 'clusters', object: { id: 'c' } as never }]);
+    await eventually('frequent runs', () => runs > 10);
+    await loop.stop();
   });
 });

@@ -27,11 +27,13 @@ export interface LeaderLoopOptions {
 
 /** The longest delay that setTimeout accepts. */
 const delayMsMax = 2 ** 31 - 1;
+const idlePeriodMs = 10_000;
 
 export abstract class LeaderLoop {
   readonly reconciler: Reconciler;
   readonly #options: LeaderLoopOptions;
   #cleanUps: (() => void)[] = [];
+  #interval: { periodMs: number; timer: NodeJS.Timeout } | undefined;
   #wakeTimer: NodeJS.Timeout | undefined;
 
   constructor(options: LeaderLoopOptions) {
@@ -39,7 +41,7 @@ export abstract class LeaderLoop {
     this.#options = options;
     this.reconciler = new Reconciler({
       name,
-      run: () => this.run(),
+      run: () => this.run().finally(() => this.#repeat()),
       retryMs,
       failed: (error) => log('warn', failure, { error }),
       nowMs: () => clock.nowMs(),
@@ -54,6 +56,21 @@ export abstract class LeaderLoop {
     return [];
   }
 
+  /** While this is true after a run, `everyMs` is stretched to ten seconds. `runsAfter` must cover whatever makes it false. */
+  protected isIdle(): boolean {
+    return false;
+  }
+
+  #repeat(): void {
+    const { everyMs } = this.#options;
+    if (everyMs === undefined || !this.reconciler.isOn) return;
+    const periodMs = this.isIdle() ? Math.max(everyMs, idlePeriodMs) : everyMs;
+    if (this.#interval?.periodMs === periodMs) return;
+    clearInterval(this.#interval?.timer);
+    const timer = setInterval(() => this.reconciler.kick('a timer expired'), periodMs).unref();
+    this.#interval = { periodMs, timer };
+  }
+
   /** Asks for a run at `atMs`, in place of the one that was asked for before. */
   protected wakeAt(atMs: number | undefined): void {
     clearTimeout(this.#wakeTimer);
@@ -63,13 +80,10 @@ export abstract class LeaderLoop {
   }
 
   start(): void {
-    const { store, everyMs, runsAfter } = this.#options;
+    const { store, runsAfter } = this.#options;
     this.reconciler.start();
     this.#cleanUps = this.begin();
-    if (everyMs !== undefined) {
-      const timer = setInterval(() => this.reconciler.kick('a timer expired'), everyMs).unref();
-      this.#cleanUps.push(() => clearInterval(timer));
-    }
+    this.#repeat();
     if (runsAfter === undefined) return;
     const unwatch = store.watch(({ changes }) => {
       const change = changes.find(runsAfter);
@@ -81,6 +95,8 @@ export abstract class LeaderLoop {
   async stop(): Promise<void> {
     const stopped = this.reconciler.stop();
     clearTimeout(this.#wakeTimer);
+    clearInterval(this.#interval?.timer);
+    this.#interval = undefined;
     for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     if (!this.#options.mayOutlastTerm) await stopped;
   }

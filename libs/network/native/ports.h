@@ -48,5 +48,7 @@ void end_flows_of(const struct port *port);
 
 /* The command `hold`. Returns the exit code. */
 int hold_packets(uint16_t group, uint32_t mark);
+/* The command `generation`. Returns the exit code. */
+int print_generations(void);
 
 #endif

@@ -1,7 +1,7 @@
 /** Telemetry within one process: enough for a cluster whose history may start again with a new leader. */
 import { randomBytes } from 'node:crypto';
 import type { ClusterEvent, Usage } from '#libs/model';
-import type { TelemetryLimits } from './limits.js';
+import { defaultLimits, type TelemetryLimits } from './limits.js';
 import type { HistoryRange, Telemetry, TelemetryHealth, UsagePoint } from './contract.js';
 import { type EventRange, isInRange, type PublishedEvent } from './published.js';
 import { ReaderQueue } from './reader-queue.js';
@@ -96,4 +96,9 @@ export class MemoryTelemetry implements Telemetry {
     this.#recent.add(published);
     for (const reader of this.#readers) reader.push(published);
   }
+}
+
+/** For a program that never uses Redis, so that its bundle leaves the client out. */
+export function createMemoryTelemetry(): Telemetry {
+  return new MemoryTelemetry(defaultLimits);
 }

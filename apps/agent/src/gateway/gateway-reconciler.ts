@@ -53,7 +53,7 @@ export class GatewayReconciler {
   #rendered: DesiredState | undefined;
   #applied: GatewayAssignment | undefined;
   #status: GatewayStatus;
-  #retryAtMs = Number.POSITIVE_INFINITY;
+  #retry: NodeJS.Timeout | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: GatewayReconcilerOptions) {
@@ -146,7 +146,8 @@ export class GatewayReconciler {
     const { haproxy, folder, config, avoided, log } = this.#options;
     const isRestored = this.#isRestored;
     await this.#options.turnOn();
-    this.#timer ??= setInterval(() => this.#watch(), watchIntervalMs).unref();
+    haproxy.onExit = () => this.kick('HAProxy has exited');
+    if (haproxy.isAdopted) this.#timer ??= setInterval(() => this.#watch(), watchIntervalMs).unref();
     if (haproxy.hasDied) log('warn', 'HAProxy has exited; starting it again');
     const held = haproxy.isRunning || haproxy.hasDied ? folder.listeners : [];
     const { listeners, errors } = await this.#ports.choose(assignment.publishers, held);
@@ -178,7 +179,8 @@ export class GatewayReconciler {
     if (haproxy.isRunning) await this.#updater.deleteRetired(this.#busy.taskIds);
     const isUnfinished =
       hasFailed || this.#ports.isWaiting || this.#updater.hasRetiredServers || node.avoided.size > 0;
-    this.#retryAtMs = isUnfinished ? performance.now() + retryIntervalMs : Number.POSITIVE_INFINITY;
+    clearTimeout(this.#retry);
+    if (isUnfinished) this.#retry = setTimeout(() => this.kick('retry'), retryIntervalMs).unref();
     return 'done';
   }
 
@@ -211,12 +213,12 @@ export class GatewayReconciler {
 
   #watch(): void {
     if (this.#options.haproxy.hasDied) this.kick('HAProxy has exited');
-    if (performance.now() < this.#retryAtMs) return;
-    this.#retryAtMs = Number.POSITIVE_INFINITY;
-    this.kick('retry');
+    if (!this.#options.haproxy.isAdopted) clearInterval(this.#timer);
   }
 
   #endWatch(): void {
+    this.#options.haproxy.onExit = undefined;
+    clearTimeout(this.#retry);
     clearInterval(this.#timer);
     this.#timer = undefined;
     this.#busy.stop();

@@ -40,6 +40,10 @@ export class Haproxy {
   readonly #binary: string | undefined;
   readonly #commandMsMax: number;
   #pid: number | undefined;
+  /** Set if this process started the master, and so is told when it exits. */
+  #isChild = false;
+  /** Called when a master that this process started has exited. */
+  onExit: (() => void) | undefined;
 
   constructor(folder: GatewayFolder, binary: string | undefined, commandMsMax = 10_000) {
     this.#commandMsMax = commandMsMax;
@@ -55,6 +59,11 @@ export class Haproxy {
 
   get isRunning(): boolean {
     return this.#pid !== undefined && isAlive(this.#pid);
+  }
+
+  /** The exit of an adopted master can only be noticed by polling. */
+  get isAdopted(): boolean {
+    return this.#pid !== undefined && !this.#isChild;
   }
 
   /** It was started or adopted, and has ended by itself. */
@@ -112,6 +121,12 @@ export class Haproxy {
     return { current: pidsIn(current)[0], old: pidsIn(old).reverse() };
   }
 
+  /** Like `workers`, but does not ask a master that has only one child. */
+  async workersQuickly(): Promise<Workers> {
+    const children = this.#pid === undefined ? [] : childrenOf(this.#pid);
+    return children.length === 1 ? { current: children[0], old: [] } : this.workers();
+  }
+
   /** Cuts an old worker's connections. */
   endWorker(pid: number): void {
     signal(pid, 'SIGTERM');
@@ -137,12 +152,16 @@ export class Haproxy {
     });
     closeSync(log);
     child.unref();
+    this.#isChild = true;
     this.#pid = child.pid;
     await once(child, 'spawn');
     this.#folder.write(pidFile, String(child.pid));
     const isUp = async (): Promise<boolean> =>
       (await this.workers().catch(() => undefined))?.current !== undefined;
-    if ((await until(loadMsMax, async () => !this.isRunning || (await isUp()))) && this.isRunning) return;
+    if ((await until(loadMsMax, async () => !this.isRunning || (await isUp()))) && this.isRunning) {
+      child.once('exit', () => this.onExit?.());
+      return;
+    }
     await this.kill();
     throw failureOf(this.#folder.read(haproxyLogFile) ?? '');
   }

@@ -33,7 +33,7 @@ export function parseSessions(output: string, worker: number, isInOldWorker: boo
 
 export async function readRequests(haproxy: Haproxy): Promise<RequestInFlight[]> {
   if (!haproxy.isRunning) return [];
-  const { current, old } = await haproxy.workers();
+  const { current, old } = await haproxy.workersQuickly();
   const requests: RequestInFlight[][] = [];
   // The master answers with an error text for a worker that has just exited, which parses as no request.
   for (const pid of current === undefined ? old : [current, ...old])

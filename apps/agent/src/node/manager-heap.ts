@@ -16,3 +16,6 @@ export function managerHeapFlags(): string[] {
   if (megabytes <= ownLimitMegabytes) return [];
   return [`--max-old-space-size=${megabytes}`, `--max-semi-space-size=${semiSpaceMegabytes}`];
 }
+
+/** By default, glibc keeps the large blocks that were freed after loading the program, and has an arena for each thread. */
+export const managerAllocatorVariables = { MALLOC_MMAP_THRESHOLD_: String(2 ** 20), MALLOC_ARENA_MAX: '2' };

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Backoff } from '#libs/concurrency';
 import { isJournal, type Log } from '#libs/log';
 import { isListening } from './manager-socket.js';
-import { managerHeapFlags } from './manager-heap.js';
+import { managerAllocatorVariables, managerHeapFlags } from './manager-heap.js';
 
 export interface ManagerProcessOptions {
   config: Pick<NodeConfig, 'stateDir' | 'runDir' | 'managerSocket'>;
@@ -134,7 +134,11 @@ export class ManagerProcess {
       // A session of its own: it must not end with this process or with the terminal.
       detached: true,
       stdio: ['ignore', output, output],
-      env: { ...process.env, ENXAME_CODE_CACHE: join(config.runDir, 'manager.code-cache') },
+      env: {
+        ...managerAllocatorVariables,
+        ...process.env,
+        ENXAME_CODE_CACHE: join(config.runDir, 'manager.code-cache'),
+      },
     });
     if (output !== 1) closeSync(output);
     child.once('error', (error) => {

@@ -9,7 +9,7 @@ import {
   type ServiceId,
   type TaskLoad,
 } from '#libs/model';
-import { Autoscaler, scalePeriodMs, type Verdict } from '#libs/orchestrator';
+import { Autoscaler, scalePeriodMs, scaleSettingsOf, type Verdict } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { LeaderLoop } from '../leader-loop.js';
@@ -29,6 +29,11 @@ export class ScalingLoop extends LeaderLoop {
       failure: 'cannot scale services',
       retryMs: { first: scalePeriodMs, max: 5 * scalePeriodMs },
       everyMs: scalePeriodMs,
+      runsAfter: (change) =>
+        change.table === 'services' &&
+        change.after !== undefined &&
+        this.isIdle() &&
+        scaleSettingsOf(change.after.spec) !== undefined,
     });
   }
 
@@ -54,6 +59,10 @@ export class ScalingLoop extends LeaderLoop {
   protected run(): Promise<void> {
     const { leaderStore, traffic, clock } = this.deps;
     return this.#write(this.#autoscaler.plan(leaderStore.view(), traffic, clock.nowMs()));
+  }
+
+  protected override isIdle(): boolean {
+    return !this.#autoscaler.hasServices;
   }
 
   verdictOf(id: ServiceId): Verdict | undefined {

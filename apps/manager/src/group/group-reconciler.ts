@@ -41,6 +41,11 @@ export class GroupReconciler extends LeaderLoop {
     }
   }
 
+  protected override isIdle(): boolean {
+    const { raft, store } = this.#options;
+    return raft.members().length === 1 && store.view().managers().length === 1;
+  }
+
   #next(): GroupStep | undefined {
     const { raft, store } = this.#options;
     const { id, peers, lastIndex } = raft.status();

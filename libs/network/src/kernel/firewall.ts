@@ -29,6 +29,7 @@ import {
 } from './iptables-plan.js';
 import { portsClosedByIptables } from './iptables-rules.js';
 import { containerPrefix, namedBridges, overlayPrefix } from './names.js';
+import type { RuleListings } from './rule-listings.js';
 import type { LocalNetworkItem, NodeNetworkOptions, NodePort } from '../contract.js';
 
 const lookIntervalMs = 5_000;
@@ -70,9 +71,12 @@ function programOf({ family, backend }: Pick<IptablesTable, 'family' | 'backend'
 }
 
 /** Undefined where iptables is not installed, or cannot read the table because somebody has changed it with nft. */
-async function listIptables(table: Omit<IptablesTable, 'listing'>): Promise<IptablesTable | undefined> {
+async function listIptables(
+  table: Omit<IptablesTable, 'listing'>,
+  run = runCommand,
+): Promise<IptablesTable | undefined> {
   try {
-    const { code, stdout } = await runCommand(programOf(table), ['-w', '5', '-t', table.name, '-S']);
+    const { code, stdout } = await run(programOf(table), ['-w', '5', '-t', table.name, '-S']);
     return code === 0 && /^-P /m.test(stdout) ? { ...table, listing: stdout } : undefined;
   } catch (error) {
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT') return undefined;
@@ -92,20 +96,23 @@ async function listLegacyTables(): Promise<IptablesTable[]> {
 }
 
 /** Every chain is in one of the two lists. `listing`: what `nft -j list chains` prints. */
-async function readFirewalls(listing: string): Promise<{ chains: SeenChain[]; iptables: IptablesTable[] }> {
+async function readFirewalls(
+  listing: string,
+  rules: RuleListings,
+): Promise<{ chains: SeenChain[]; iptables: IptablesTable[] }> {
   const chains: SeenChain[] = [];
   const iptables = await listLegacyTables();
   for (const base of foreignBaseChains(listing)) {
     const place = iptablesTableOf(base);
     if (place !== undefined) {
       if (iptables.some((each) => programOf(each) === programOf(place) && each.name === place.name)) continue;
-      const table = await listIptables(place);
+      const table = await listIptables(place, (program, args) => rules.list(program, args));
       if (table !== undefined) {
         iptables.push(table);
         continue;
       }
     }
-    const { code, stdout } = await runCommand('nft', ['-j', '-t', 'list', 'table', base.family, base.table]);
+    const { code, stdout } = await rules.list('nft', ['-j', '-t', 'list', 'table', base.family, base.table]);
     // The table may have gone since the chains were listed.
     if (code === 0) chains.push({ base, table: tableOf(stdout) });
   }
@@ -121,6 +128,7 @@ function closedWarning(whom: string, closed: readonly NodePort[], chain: string)
 }
 
 export class Firewall {
+  readonly #rules: RuleListings;
   readonly #passage: () => Passage;
   readonly #warn: (reason: string) => void;
   #timer: NodeJS.Timeout | undefined;
@@ -130,7 +138,8 @@ export class Firewall {
   #complaint = '';
 
   /** `passage`: as it is at each look. `warn`: told once about each failure. */
-  constructor(passage: () => Passage, warn: (reason: string) => void) {
+  constructor(rules: RuleListings, passage: () => Passage, warn: (reason: string) => void) {
+    this.#rules = rules;
     this.#passage = passage;
     this.#warn = warn;
   }
@@ -204,9 +213,9 @@ export class Firewall {
 
   async #edit(edits: Edits): Promise<void> {
     try {
-      const { stdout, code } = await runCommand('nft', ['-j', 'list', 'chains']);
+      const { stdout, code } = await this.#rules.list('nft', ['-j', 'list', 'chains']);
       if (code !== 0) return;
-      this.#seen = await readFirewalls(stdout);
+      this.#seen = await readFirewalls(stdout, this.#rules);
       const { chains, iptables } = this.#seen;
       for (const { base, table } of chains) {
         if (base.table !== firewalldTable)

@@ -9,6 +9,7 @@ import { mustRun, runCommand } from './command.js';
 import { isContainerDevice } from './host-routes.js';
 import { containerPrefix, overlayPrefix } from './names.js';
 import { PacedWork } from './paced-work.js';
+import type { RuleListings } from './rule-listings.js';
 
 /** The kernel takes 256 with one command. */
 const devicesPerCommandMax = 200;
@@ -51,30 +52,32 @@ export function watchesPackets(objects: readonly NftObject[]): boolean {
   );
 }
 
-async function list(...what: string[]): Promise<NftObject[]> {
-  const text = await mustRun('nft', ['-j', '-t', 'list', ...what]);
-  return (JSON.parse(text) as { nftables: NftObject[] }).nftables;
+async function list(rules: RuleListings, ...what: string[]): Promise<NftObject[]> {
+  const { code, stdout, stderr } = await rules.list('nft', ['-j', '-t', 'list', ...what]);
+  if (code !== 0) throw new Error(stderr);
+  return (JSON.parse(stdout) as { nftables: NftObject[] }).nftables;
 }
 
 /** Rules of the machine's administrator, whichever program set them, that packets in the flow table would not meet. */
-async function hasOtherRules(): Promise<boolean> {
+async function hasOtherRules(rules: RuleListings): Promise<boolean> {
   // There when tables of the kernel's older packet filter are.
   const older = await readFile('/proc/self/net/ip_tables_names', 'utf8').catch(() => '');
   if (/^(?!nat$)./m.test(older)) return true;
   // Not `list tables`, for which nft 1.0.6 reads every rule of the balancer.
   const seen = new Set<string>();
-  for (const { chain } of await list('chains')) {
+  for (const { chain } of await list(rules, 'chains')) {
     const { family = '', table = '' } = chain ?? {};
     if (!['ip', 'inet'].includes(family) || table.startsWith(tableName('')) || seen.has(`${family} ${table}`))
       continue;
     seen.add(`${family} ${table}`);
-    if (watchesPackets(await list('table', family, table))) return true;
+    if (watchesPackets(await list(rules, 'table', family, table))) return true;
   }
   return false;
 }
 
 export class FlowTable {
   readonly #tag: string;
+  readonly #rules: RuleListings;
   readonly #changed: () => void;
   #isThere: Promise<boolean> | undefined;
   #use: BalancerProgram['flowTable'];
@@ -86,7 +89,8 @@ export class FlowTable {
   readonly #work = new PacedWork(() => this.#addDevices());
 
   /** `changed`: what `use` says is no longer what it said. */
-  constructor(tag: string, changed: () => void) {
+  constructor(tag: string, rules: RuleListings, changed: () => void) {
+    this.#rules = rules;
     this.#tag = tag;
     this.#changed = changed;
   }
@@ -103,7 +107,7 @@ export class FlowTable {
   async #look(): Promise<void> {
     const before = this.#use;
     // Where they cannot be read there may be some. The balancer must not wait for it.
-    this.#use = (await hasOtherRules().catch(() => true)) ? 'closed' : 'open';
+    this.#use = (await hasOtherRules(this.#rules).catch(() => true)) ? 'closed' : 'open';
     if (before !== undefined && before !== this.#use) this.#changed();
   }
 

@@ -11,6 +11,7 @@ import { desiredKernelState, desiredLocalState, emptyKernelState } from './desir
 import type { KernelState } from './desired-state.js';
 import type { EncryptedLinks } from './encrypted-links.js';
 import { emptyFlowTable, FlowTable } from './flow-table.js';
+import type { RuleListings } from './rule-listings.js';
 import { hostRoutesKey, isFreeOnHost, isFreeOnSite, readHostRoutes } from './host-routes.js';
 import { claimBridges } from './interface-managers.js';
 import { partsOf } from '../subnet-parts.js';
@@ -47,6 +48,7 @@ export interface NetworkReconcilerOptions {
   routing: RoutingGuard;
   connections: ConnectionTable;
   sharedPorts: SharedPorts;
+  listings: RuleListings;
   logGroupFor(program: NetworkProgram): Promise<number | undefined>;
   /** The kernel has this program; `whole`: with what this node refuses. */
   done(program: NetworkProgram, whole: NetworkProgram): void;
@@ -90,7 +92,11 @@ export class NetworkReconciler {
       ipv4: new StaleFlows('ipv4', options.connections, warn),
       ipv6: new StaleFlows('ipv6', options.connections, warn),
     };
-    this.#flows = new FlowTable(node.tag, () => void this.reconcile().catch(() => undefined));
+    this.#flows = new FlowTable(
+      node.tag,
+      options.listings,
+      () => void this.reconcile().catch(() => undefined),
+    );
     this.#underlayGuard = new UnderlayGuard(node.tag, this.#nft);
     if (node.ports !== undefined && hasOwnIpv6()) this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
     this.#refused = new RefusedOverlays(
@@ -259,7 +265,14 @@ export class NetworkReconciler {
     if (this.#hostRoutes !== known) await this.reconcile();
     if (!this.#balancer || this.#work.isWorking || this.#closed) return;
     const { generation, tag } = this.#balancer.program;
-    const { stdout } = await runCommand('nft', ['-j', 'list', 'set', 'ip', tableName(tag), 'generation']);
+    const { stdout } = await this.#options.listings.list('nft', [
+      '-j',
+      'list',
+      'set',
+      'ip',
+      tableName(tag),
+      'generation',
+    ]);
     const devices = [...(this.#kernel?.devices.keys() ?? []), ...(this.#kernel?.parents.keys() ?? [])];
     if (this.#balancer.program.encrypted !== undefined) devices.push(this.#balancer.program.encrypted.device);
     const { rules = new Set<string>() } = this.#kernel ?? {};

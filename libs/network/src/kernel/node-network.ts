@@ -35,6 +35,7 @@ import { mustRun, runCommand } from './command.js';
 import { ConnectionTable } from './connection-table.js';
 import { EncryptedLinks } from './encrypted-links.js';
 import { Firewall, passageOf } from './firewall.js';
+import { RuleListings } from './rule-listings.js';
 import { claimInterfaces, releaseInterfaces } from './interface-managers.js';
 import { freeAddressPool, isFreeOnHost, readHostRoutes } from './host-routes.js';
 import { openIpv6Ports } from './ipv6-ports.js';
@@ -74,6 +75,7 @@ class KernelNodeNetwork implements NodeNetwork {
   readonly #peers: PeerWatch;
   readonly #sharedPorts: SharedPorts;
   readonly links: EncryptedLinks;
+  readonly #listings: RuleListings;
   readonly #firewall: Firewall;
   readonly #routing: RoutingGuard;
 
@@ -104,7 +106,9 @@ class KernelNodeNetwork implements NodeNetwork {
     });
     this.#sharedPorts = new SharedPorts({ ...options, local: () => this.#wanted.local, changed: reprogram });
     this.#routing = new RoutingGuard(options);
+    this.#listings = new RuleListings(options.ports?.binaryPath);
     this.#reconciler = new NetworkReconciler({
+      listings: this.#listings,
       sharedPorts: this.#sharedPorts,
       node: options,
       wanted: this.#wanted,
@@ -124,6 +128,7 @@ class KernelNodeNetwork implements NodeNetwork {
       },
     });
     this.#firewall = new Firewall(
+      this.#listings,
       () => passageOf(options, this.#wanted.local.networks, linksOf(this.links.device, this.#wanted.program)),
       (reason) => options.warn?.(reason),
     );
@@ -175,6 +180,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.#reconciler.close();
     await this.#waker.close();
     await this.#firewall.stop();
+    this.#listings.close();
     await this.#saved.settled();
     await this.#names.close();
   }
@@ -183,6 +189,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.close();
     const { tag, stateDir, linkLocalGateway } = this.#options;
     await this.#firewall.remove();
+    this.#listings.close();
     await this.links.destroy();
     await this.#local.destroy();
     await this.#reconciler.destroy();

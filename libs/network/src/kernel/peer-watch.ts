@@ -47,6 +47,7 @@ export class PeerWatch {
   #byAddress = new Map<string, Peer>();
   #unreachable: ReadonlySet<string> = new Set();
   #round = 0;
+  #isOn = false;
   #isReadingUnanswered = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -58,19 +59,28 @@ export class PeerWatch {
   /** The kernel has the routes of this program. */
   follow(program: NetworkProgram): void {
     this.#program = program;
+    if (this.#isOn) this.start();
   }
 
   start(): void {
+    this.#isOn = true;
     this.#timer ??= setInterval(() => this.#runRound(), this.#roundMs).unref();
   }
 
   stop(): void {
+    this.#isOn = false;
+    this.#pause();
+  }
+
+  /** Until the next program arrives. */
+  #pause(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
   #runRound(): void {
     this.#index();
+    if (this.#peers.size === 0) return this.#pause();
     this.#round++;
     const idle = [...this.#peers.values()].filter(({ isBeingChecked }) => !isBeingChecked);
     if (this.#peers.size > checksPerRoundMax) {
@@ -162,7 +172,7 @@ export class PeerWatch {
   }
 
   #publish(): void {
-    if (this.#timer === undefined) return;
+    if (!this.#isOn) return;
     const { self, peers = [] } = this.#indexed ?? {};
     const failing = [...this.#peers.values()].filter(({ result }) => result !== 'answered');
     // This node's own tasks are probed as a control: if nobody at all answers, its firewall probably drops the probes.

@@ -136,6 +136,11 @@ export class Autoscaler {
     return { ...load, isWarmingUp: warmUpMs > 0 && ageMs < warmUpMs };
   }
 
+  /** Whether any service was autoscaled in the last view. */
+  get hasServices(): boolean {
+    return this.#scaled.size > 0;
+  }
+
   #follow({ services }: ClusterView, nowMs: number): void {
     if (services === this.#services) return;
     this.#services = services;

@@ -33,6 +33,8 @@ import { lastIndexOf, recover } from './recovery.js';
 import { Replica } from './replica.js';
 import { Snapshots } from './snapshots.js';
 
+const idleSlowdown = 50;
+
 export function createRaftNode(options: RaftNodeOptions): RaftNode {
   const { id, origin, transport } = options;
   if (origin.kind === 'bootstrap' && !origin.members.includes(id)) {
@@ -69,6 +71,7 @@ class Driver implements RaftNode {
 
   readonly #inputs: Input[] = [];
   #isStepping = false;
+  #ticker: { isIdle: boolean; stop(): void } | undefined;
 
   #leader: MemberId | 'self' | undefined;
   readonly #replica: Replica;
@@ -163,8 +166,12 @@ class Driver implements RaftNode {
   }
 
   #connect(): void {
-    const { clock, transport } = this.#options;
-    this.#stoppers.push(clock.every(this.#limits.tickMs, () => this.#tick()));
+    const { transport } = this.#options;
+    this.#setTickRate();
+    this.#stoppers.push(() => {
+      this.#ticker?.stop();
+      this.#ticker = undefined;
+    });
     if (transport === undefined) return;
     const stop = transport.listen({
       message: (from, message) => this.#receive(from, message),
@@ -175,7 +182,19 @@ class Driver implements RaftNode {
     this.#stoppers.push(stop);
   }
 
+  /** A sole member with nothing to write has no heartbeat to send and no timeout to keep, so it wakes its process less often. */
+  #setTickRate(): void {
+    const status =
+      this.#leader === 'self' && this.#core?.peers().length === 0 ? this.#core.status() : undefined;
+    const isIdle = status !== undefined && status.applied === status.lastIndex;
+    if (this.#ticker?.isIdle === isIdle) return;
+    this.#ticker?.stop();
+    const periodMs = this.#limits.tickMs * (isIdle ? idleSlowdown : 1);
+    this.#ticker = { isIdle, stop: this.#options.clock.every(periodMs, () => this.#tick()) };
+  }
+
   #tick(): void {
+    this.#setTickRate();
     this.#step({ kind: 'tick' });
     this.#proposer.tick();
     this.#reader.tick();
@@ -365,6 +384,7 @@ class Driver implements RaftNode {
         }
         this.#replica.drain();
       }
+      if (this.#ticker?.isIdle) this.#setTickRate();
     } catch (cause) {
       // A broken invariant: going on could only make it worse.
       this.#inputs.length = 0;

@@ -5,7 +5,7 @@
  */
 import { machineCas, send } from '#libs/http';
 import { describeError, EnxameError } from '#libs/model';
-import { readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import type { RequestOptions } from 'node:https';
 import { join, parse } from 'node:path';
@@ -82,6 +82,8 @@ export class PluginClient {
   async names(): Promise<string[]> {
     const names = new Set<string>();
     for (const folder of [...this.#sockets, ...this.#addresses]) {
+      // Most nodes have none of these directories, and a failed read costs much more than this check.
+      if (!existsSync(folder)) continue;
       for (const file of await readdir(folder).catch(() => [])) names.add(parse(file).name);
     }
     const found = await Promise.all(
