@@ -21,6 +21,21 @@ groups:
         expr: max(swarm_manager_tasks_total{state="pending"}) > 0
         for: 5m
         annotations: { summary: "{{ $value }} tasks find no node: docker service ps says why" }
+  - name: problems
+    rules:
+      # Everything that "enxame status" reports, except what another problem or a reboot explains.
+      # The range bridges the seconds in which a new leader reports nothing.
+      - alert: Problem
+        expr: max by (key, check, type, name, stack) (max_over_time(enxame_problem{cause=""}[1m]))
+        for: 2m
+        annotations: { summary: "{{ $labels.type }} {{ $labels.name }} has a problem ({{ $labels.check }}): run enxame status" }
+      - alert: ProblemsNotReported
+        expr: absent(enxame_problems)
+        for: 5m
+        annotations: { summary: "No leader reports the cluster's problems" }
+      - alert: UpdateRolledBack
+        expr: max by (service, stack) (enxame_service_rolled_back) > max by (service, stack) (enxame_service_rolled_back offset 10m)
+        annotations: { summary: "An update was rolled back: run enxame why {{ $labels.service }}" }
   - name: machines
     rules:
       - alert: DiskNearlyFull

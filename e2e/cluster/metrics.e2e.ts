@@ -147,7 +147,11 @@ describe('Prometheus', function () {
     const asked = [
       ...panels.flatMap(({ targets }) => targets.map(({ expr }) => expr)),
       // An alert finds nothing while all is well: what it compares has to be there.
-      ...rules.flatMap((rule) => rule.query.match(/\b(up|(swarm|node|container)_\w+)(\{[^}]*\})?/g) ?? []),
+      ...rules.flatMap(
+        (rule) =>
+          rule.query.match(/\b(up|enxame_problems|(swarm|node|container|enxame_service)_\w+)(\{[^}]*\})?/g) ??
+          [],
+      ),
     ];
     const isEmpty = async (words: string): Promise<boolean> =>
       (await query(words)).every(({ value }) => value[1] === 'NaN');

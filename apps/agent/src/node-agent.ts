@@ -40,6 +40,7 @@ import { selfTestRoutes } from './self-test/self-test-routes.js';
 import { SelfTest } from './self-test/self-test.js';
 import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
+import { ContainerHealth } from './node/container-health.js';
 import { shutdownRoute, stopAllContainers } from './node/shutdown.js';
 import { TaskRecords } from './tasks/task-records.js';
 import { FollowedCluster } from './session/followed-cluster.js';
@@ -156,6 +157,7 @@ export class NodeAgent {
         isUpToDate: this.#cluster.session?.connected === true,
       }),
       links: this.#links,
+      containerHealth: new ContainerHealth(runtime, () => options.nowMs()),
       portConflicts: () => network.portConflicts(),
       probeStart: () => options.runtime.probeStart(),
       counts: () => this.#engine.counts(),
@@ -246,7 +248,7 @@ export class NodeAgent {
 
   async #clusterCounts(): Promise<SwarmCounts | undefined> {
     if (this.#swarm.status().role !== 'manager') return undefined;
-    const call = { method: 'GET', path: '/_enxame/counts', waitMs: countsWaitMs } as const;
+    const call = { method: 'GET', path: '/_enxame/counts?gauges=1', waitMs: countsWaitMs } as const;
     try {
       const { status, body } = await callManager(this.#options.config.managerSocket, call);
       return status === 200 ? (body as SwarmCounts) : undefined;

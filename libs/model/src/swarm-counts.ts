@@ -10,4 +10,8 @@ export interface SwarmCounts extends Record<(typeof swarmCountNouns)[number], nu
   tasks: Record<string, number>;
   /** How long the manager's work took, by Swarm's name of it. Absent: from a manager of an earlier version. */
   latencies?: Record<string, HistogramState>;
+  /** Facts about the whole cluster, which only the leader sends, and only for `?gauges=1`. */
+  gauges?: Gauge[];
 }
+
+export type Gauge = [name: string, labels: Record<string, string>, value: number];

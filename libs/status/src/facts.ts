@@ -5,6 +5,7 @@ import type {
   GatheredHealth,
   LinkFault,
   NodeHealth,
+  PortConfig,
   ServiceHealth,
   TrafficEncryption,
 } from '#libs/model';
@@ -82,6 +83,7 @@ export interface ServiceFacts {
   updateMessage?: string;
   isJob?: true;
   isGlobal?: true;
+  ports?: PortConfig[];
   /** The temporary job of `enxame run`, whose user sees the result. */
   isCommandRun?: true;
   /** Absent if the manager runs an earlier version. */
@@ -94,6 +96,8 @@ export interface NodeAloneFacts {
   nowMs: number;
   name: string;
   version: string;
+  /** The SSH host through which the user reached it. Absent on the node itself. */
+  sshHost?: string;
   /** Docker's LocalNodeState. */
   state: 'inactive' | 'pending' | 'active' | 'error' | 'locked';
   error?: string;

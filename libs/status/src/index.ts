@@ -11,3 +11,4 @@ export * from './problem.js';
 export * from './observations.js';
 export { gateway } from './findings/gateway.js';
 export { displacedVolumes, splitVolumes } from './findings/volumes.js';
+export { republish } from './findings/ports.js';

@@ -7,6 +7,7 @@ import {
   stackLabel,
   type ClusterHealth,
   type GatheredHealth,
+  type PortConfig,
   type ServiceHealth,
 } from '#libs/model';
 import { blockedWays } from './blocked-ways.js';
@@ -41,7 +42,12 @@ export interface Info {
 }
 
 interface ShownService {
-  Spec: { Name: string; Mode?: object; Labels?: Record<string, string> };
+  Spec: {
+    Name: string;
+    Mode?: object;
+    EndpointSpec?: { Ports?: PortConfig[] };
+    Labels?: Record<string, string>;
+  };
   ServiceStatus: { RunningTasks: number; DesiredTasks: number };
   UpdateStatus?: { State: string; Message?: string };
 }
@@ -191,6 +197,7 @@ export function serviceFacts(
     ...(Spec.Labels?.[stackLabel] && { stack: Spec.Labels[stackLabel] }),
     ...('ReplicatedJob' in mode || 'GlobalJob' in mode || health?.isScheduled ? { isJob: true } : {}),
     ...(isCommandRun(Spec) && { isCommandRun: true }),
+    ...(Spec.EndpointSpec?.Ports && { ports: Spec.EndpointSpec.Ports }),
     ...('Global' in mode ? { isGlobal: true } : {}),
     ...(health === undefined ? {} : { health }),
     running: ServiceStatus.RunningTasks,

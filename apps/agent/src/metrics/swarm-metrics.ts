@@ -20,6 +20,7 @@ export function addSwarm(
   for (const [state, count] of Object.entries(cluster.nodes)) gauge('swarm_manager_nodes', count, { state });
   for (const [state, count] of Object.entries(cluster.tasks))
     gauge('swarm_manager_tasks_total', count, { state });
+  for (const [name, labels, value] of cluster.gauges ?? []) gauge(name, value, labels);
   for (const noun of swarmCountNouns) gauge(`swarm_manager_${noun}_total`, cluster[noun]);
   for (const [name, latency] of Object.entries(cluster.latencies ?? {})) out.addHistogram(name, {}, latency);
 }

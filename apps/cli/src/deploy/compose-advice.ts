@@ -28,9 +28,12 @@ export function inComposeTerms(advice: string): string {
   return advice
     .replace('create the service with --mode replicated-job', 'set restart: "no"')
     .replace(/docker service update --with-registry-auth \S+/, 'enxame deploy --with-registry-auth')
-    .replace(/docker service update((?: --[a-z-]+ [^\s"]+)+) [\w-]+/g, (command, flags: string) => {
-      const keys = new Set(Array.from(flags.matchAll(flagPattern), ([, flag]) => keyOf(flag)));
-      return keys.has(undefined) ? command : `change ${[...keys].join(' or ')} in the Compose file`;
-    })
+    .replace(
+      /docker service update((?: --[a-z-]+ (?:'[^']*'|[^\s"]+))+) [\w-]+/g,
+      (command, flags: string) => {
+        const keys = new Set(Array.from(flags.matchAll(flagPattern), ([, flag]) => keyOf(flag)));
+        return keys.has(undefined) ? command : `change ${[...keys].join(' or ')} in the Compose file`;
+      },
+    )
     .replace(/(?<=\b(?:[Ss]et|[Uu]se|with|or) |\()--([a-z-]+)/g, (text, flag: string) => keyOf(flag) ?? text);
 }

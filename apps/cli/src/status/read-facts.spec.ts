@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { clusterHealth, type ClusterHealth, type NodeId } from '#libs/model';
+import { findingsOf } from '#libs/status';
 import { expect } from 'chai';
 import { readFacts } from './read-facts.js';
 
@@ -61,6 +62,15 @@ describe('facts of a cluster', () => {
   after(() => {
     server.close();
     rmSync(folder, { recursive: true });
+  });
+
+  it('have the IDs of nodes that share a name, for the suggested commands', async () => {
+    const nodes = answers['/nodes'];
+    answers[clusterHealth] = healthOf(0);
+    answers['/nodes'] = [node('m1'), { ...node('m1'), ID: 'former', Status: { State: 'down' } }];
+    const findings = findingsOf(await readFacts({ host: `unix://${socket}` }));
+    answers['/nodes'] = nodes;
+    expect(findings.flatMap(({ commands }) => commands).join()).to.contain('docker node rm --force former ');
   });
 
   it('have no blocked way that is open by now', async () => {

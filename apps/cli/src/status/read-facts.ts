@@ -55,6 +55,7 @@ export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Fa
     kind: 'node',
     nowMs: Date.parse(info.SystemTime),
     name: info.Name,
+    ...(endpoint.host.startsWith('ssh://') && { sshHost: new URL(endpoint.host).hostname }),
     version: product.Version,
     state,
     ...(error === '' ? {} : { error }),

@@ -1,5 +1,8 @@
 import type { GatheredHealth, LinkFault, NodeId } from '#libs/model';
 import {
+  aboutService,
+  problem,
+  problemsOf,
   blockedPorts,
   blockedWays,
   findingsOf,
@@ -120,7 +123,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         '! Node m2 is down: the machine does not respond. It is powered off, disconnected or blocked by a firewall.',
-        'ping 10.0.1.12   # power on m2 or fix its network; Enxame starts at boot',
+        'ping -c 3 10.0.1.12   # power on m2 or fix its network; Enxame starts at boot',
         'docker node rm --force m2   # if the machine is permanently lost',
       ],
       [
@@ -137,7 +140,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       [
         `! The certificate of m2 is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
           "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.",
-        'timedatectl set-ntp true   # on every manager',
+        'ssh root@10.0.1.11 timedatectl set-ntp true',
         'ssh root@10.0.1.12 timedatectl set-ntp true',
       ],
     ],
@@ -150,7 +153,6 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       [
         `! The certificate of m1 is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
           "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.",
-        'timedatectl set-ntp true   # on every manager',
         'ssh root@10.0.1.11 timedatectl set-ntp true',
       ],
     ],
@@ -165,7 +167,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [
       [
         '+ Traffic between nodes is not encrypted, although m1 and m3 have public addresses.',
-        'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
+        'ssh root@10.0.1.11 enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
       ],
     ],
   ],
@@ -414,6 +416,43 @@ describe('enxame status', () => {
     expect(finding?.commands).to.deep.equal(['ssh -t ana@10.0.1.11 sudo docker image prune -a']);
     expect(findingsOf(none, login)[0]?.commands).to.deep.equal(['sudo systemctl start enxame']);
     expect(screenOf(alone, [], login)).to.contain('ssh -t ana@10.0.1.11 sudo enxame status');
+  });
+
+  it('traces problems to a rebooting node, but not those of other stacks', () => {
+    const tasks = {
+      name: 'db',
+      completed: 0,
+      abandoned: 0,
+      isCrashLooping: false,
+      tasks: [],
+      lostNode: 'm2',
+    };
+    const found = problemsOf({
+      ...withNodes(manager(1), silent(node(2, { state: 'down', isRebooting: true }))),
+      services: [
+        { name: 'db', stack: 'shop', running: 0, wanted: 1, health: tasks },
+        { name: 'web', stack: 'shop', running: 1, wanted: 1 },
+        { name: 'blog', running: 1, wanted: 1 },
+      ],
+      observed: ['web', 'blog'].map((name) => aboutService('requests', name, problem('Requests fail.'))),
+    });
+    expect(
+      found.map(({ key, stack, causeKey, isPlanned }) => [key, stack, causeKey, isPlanned]),
+    ).to.deep.equal([
+      ['node/node/m2', undefined, undefined, true],
+      ['tasks/service/db', 'shop', 'node/node/m2', true],
+      ['requests/service/web', 'shop', 'node/node/m2', true],
+      ['requests/service/blog', undefined, undefined, undefined],
+    ]);
+  });
+
+  it('keeps the key of a disk from the forecast until it is full', () => {
+    const filling = { ...health, disk: { ...health.disk, fullInMs: dayMs / 2 } };
+    const [soon, full] = [filling, withDisk(0)].flatMap((each) =>
+      problemsOf(withNodes(manager(1, { health: each }))),
+    );
+    expect(soon?.message).to.contain('will be full in about 12 hours');
+    expect([soon?.key, full?.key]).to.deep.equal(['disk/node/m1', 'disk/node/m1']);
   });
 
   it('shows the cluster on one screen', () => {

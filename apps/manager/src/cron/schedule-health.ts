@@ -1,6 +1,6 @@
 /** What `enxame status` and `enxame why` say about a service's schedule. Pure. */
-import type { ClusterView, ScheduleNote, Service } from '#libs/model';
-import { cronPauses, hasLostSchedule, readCron, runsOf, whyStuck } from '#libs/orchestrator';
+import { formatSpan, type ClusterView, type ScheduleNote, type Service } from '#libs/model';
+import { cronPauses, hasLostSchedule, readCron, runsOf, whyStuck, type CronRun } from '#libs/orchestrator';
 
 export function scheduleNotes(view: ClusterView, service: Readonly<Service>, nowMs: number): ScheduleNote[] {
   const { Name: name } = service.spec;
@@ -10,7 +10,11 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
     ];
     return [{ kind: 'stopped', text: 'It is stopped because its schedule was removed', fixes }];
   }
-  const { job } = readCron(view, service.spec);
+  const { job, error } = readCron(view, service.spec);
+  if (error !== undefined) {
+    const fixes = [{ purpose: 'Look at its labels', command: `docker service inspect --pretty ${name}` }];
+    return [{ kind: 'stuck', text: `It does not run on its schedule: ${error}`, fixes }];
+  }
   if (job === undefined) return [];
   const notes: ScheduleNote[] = [];
   const cron = (purpose: string, verb: string) => ({ purpose, command: `enxame cron ${verb} ${name}` });
@@ -30,7 +34,7 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
   if (last?.state === 'failed')
     notes.push({
       kind: 'failed',
-      text: `Run ${last.number} failed: ${last.reason}`,
+      text: `Run ${last.number} failed: ${last.reason}${failureStreak(runs, nowMs)}`,
       fixes: [cron('See the earlier runs', 'history'), cron('Run the service again now', 'run --wait')],
     });
   const pause = cronPauses.rows(view).get(service.id);
@@ -41,4 +45,16 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
       fixes: [cron('Resume the schedule', 'resume')],
     });
   return notes;
+}
+
+function failureStreak(runs: readonly Readonly<CronRun>[], nowMs: number): string {
+  const success = runs.findLast(({ state }) => state === 'succeeded');
+  const { length } = runs.filter(
+    ({ state, number }) => state === 'failed' && number > (success?.number ?? 0),
+  );
+  if (length < 2) return '';
+  const since = success
+    ? `, and the last success was ${formatSpan(Math.max(nowMs - success.updatedAtMs, 0))} ago`
+    : '';
+  return `. ${length} runs in a row have failed${since}`;
 }

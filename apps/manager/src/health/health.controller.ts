@@ -19,6 +19,7 @@ import { Permission } from '../api/routing/index.js';
 import { presentClusterInfo } from '../swarm/swarm.presenter.js';
 import { gatherHealth } from './cluster-health.js';
 import { testCluster } from './cluster-self-test.js';
+import { ProblemWatch } from './problem-watch.js';
 
 const infoWaitMsMax = 1_000;
 
@@ -27,6 +28,7 @@ export class HealthController {
   constructor(
     @Inject(dependenciesToken) private readonly deps: ApiDependencies,
     @Inject(EngineClient) private readonly client: EngineClient,
+    @Inject(ProblemWatch) private readonly watch: ProblemWatch,
   ) {}
 
   @Get(clusterHealth)
@@ -44,8 +46,9 @@ export class HealthController {
 
   @Get('_enxame/counts')
   @Permission('local')
-  counts(): SwarmCounts {
-    return presentCounts(this.deps.store.view(), this.deps);
+  counts(@Query() query: Record<string, string>): SwarmCounts {
+    const gauges = queryFlag(new URLSearchParams(query), 'gauges') ? this.watch.gauges() : undefined;
+    return { ...presentCounts(this.deps.store.view(), this.deps), gauges };
   }
 
   @Get(managerLoops)

@@ -27,7 +27,7 @@ export class NodePoll {
     this.#client = client;
   }
 
-  /** Call when a node has come or gone. */
+  /** Call when a node has come or gone, or published ports have changed. */
   markStale(): void {
     this.#isStale = true;
   }

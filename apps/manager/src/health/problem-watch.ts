@@ -2,7 +2,14 @@
  * Runs the checks of `enxame status` on the leader every 10 s, for alerts and metrics. It also keeps the observations: the findings
  * that need a memory of the recent past, which `enxame status` and `enxame why` fetch from here.
  */
-import { describeError, isEnxameError, type AppliedChange, type ClusterView, type Usage } from '#libs/model';
+import {
+  describeError,
+  isEnxameError,
+  type AppliedChange,
+  type ClusterView,
+  type Gauge,
+  type Usage,
+} from '#libs/model';
 import {
   about,
   machineFacts,
@@ -15,6 +22,7 @@ import {
   type Problem,
 } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
+import { isDeepStrictEqual } from 'node:util';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import { LeaderClient } from '../api/engine/leader-client.js';
@@ -32,6 +40,7 @@ import { ScalingTroubles } from './observations/scaling-troubles.js';
 import { routeAndVolumeFacts, type RouteAndVolumeFacts } from './route-and-volume-facts.js';
 import { ServiceSurvey } from './service-survey.js';
 import type { ObservationsDto } from './status.dto.js';
+import { gatewayGauges, problemGauges, serviceGauges } from './gauges.js';
 
 const passMs = 10_000;
 /** A new leader has more urgent work, and the nodes have yet to report to it. */
@@ -92,6 +101,17 @@ export class ProblemWatch extends LeaderLoop {
 
   addSource(source: ProblemSource): void {
     this.#sources.push(source);
+  }
+
+  /** For Prometheus. Empty where `current` is undefined. */
+  gauges(): Gauge[] {
+    const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
+    if (term?.problems === undefined) return [];
+    return [
+      ...problemGauges(term.problems),
+      ...serviceGauges(view, term.services.facts, term.crashes.restarts(view, nowMs)),
+      ...gatewayGauges(view),
+    ];
   }
 
   /** True if the problem with this key may still exist although `current` does not list it. */
@@ -175,8 +195,14 @@ export class ProblemWatch extends LeaderLoop {
       const { before, after } = change;
       if (after?.status.state === 'failed' && before?.status.state !== 'failed')
         term.crashes.note(store.view(), after, clock.nowMs());
+      if (after?.status.state !== 'running' || before?.status.state === 'running') return;
+      const facts = term.services.facts.get(after.serviceId);
+      // The errors so far came from having no task.
+      if (facts?.running === 0 && facts.wanted > 0) term.requests.reset(after.serviceId, clock.nowMs());
     } else if (change.table === 'services') {
       const { id, before, after } = change;
+      if (!isDeepStrictEqual(before?.endpoint?.ports ?? [], after?.endpoint?.ports ?? []))
+        term.nodes.markStale();
       if (before?.spec !== after?.spec || before?.updateStatus?.state !== after?.updateStatus?.state)
         term.requests.reset(id, clock.nowMs());
     } else if (change.table === 'nodes' && change.before?.status.state !== change.after?.status.state)
@@ -216,7 +242,7 @@ export class ProblemWatch extends LeaderLoop {
       observed: await this.#observe(term, view, nowMs),
       redisProblem: telemetry.health().problem,
     });
-    // Errors from the time when a service had no tasks must not become a problem of their own once the tasks are back.
+    // Errors that another problem explained must not become a problem of their own when that one is over.
     const explained = new Set(
       term.problems?.filter(({ check, causeKey }) => check === 'requests' && causeKey).map(({ key }) => key),
     );

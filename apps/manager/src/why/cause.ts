@@ -1,4 +1,6 @@
 /** Building blocks of an explanation. */
+import type { ClusterView, PortConfig, Service } from '#libs/model';
+import { republish } from '#libs/status';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
 
 export function cause(
@@ -13,9 +15,15 @@ export function suggest(text: string, command?: string): SuggestionDto {
   return command === undefined ? { text } : { text, command };
 }
 
-export function otherPort(service: string): SuggestionDto {
+export function otherPort(
+  view: ClusterView,
+  { spec, endpoint }: Readonly<Service>,
+  isTaken: (port: PortConfig) => boolean,
+): SuggestionDto {
+  const port = endpoint?.ports.find(isTaken);
+  const published = [...view.services.all()].flatMap((each) => each.endpoint?.ports ?? []);
   return suggest(
-    'Stop the other program, or publish a different port (TARGET is the container port)',
-    `docker service update --publish-rm TARGET --publish-add NEW_PORT:TARGET ${service}`,
+    'Stop the other program, or publish a different port',
+    port && republish(spec.Name, port, published),
   );
 }

@@ -30,6 +30,8 @@ export interface ServiceFacts {
   /** Those of `suspectsOf`, with what their nodes say about them. */
   suspects: readonly Suspect[];
   portConflicts: readonly NodePortConflict[];
+  /** Those of `statusCauses`. */
+  others: readonly CauseDto[];
 }
 
 /** The few tasks that show what is wrong. After a rollback, the first is the one that failed in the abandoned version. */
@@ -53,7 +55,7 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
   const { RunningTasks: running, DesiredTasks: desired } = serviceStatus(view, service);
   const causes = [
     ...suspects.map((suspect) => taskCause(view, service, suspect)),
-    ...portCauses(name, portConflicts),
+    ...portCauses(view, service, portConflicts),
     ...(health.rolloutWait
       ? [rolloutWaitCause(name, health.rolloutWait)]
       : rolloutCauses(service, suspects.length > 0)),
@@ -67,6 +69,11 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
     : `Service ${name} has ${running}/${desired} replicas running`;
   if (causes.length === 0 && !runsToCompletion && running + health.completed < desired)
     causes.push(cause('starting', 'Its tasks are being created or replaced.'));
+  const crashed = causes.find(({ kind }) => ['exit', 'out-of-memory', 'unhealthy'].includes(kind));
+  for (const other of facts.others) {
+    if (other.kind === 'crashes' && crashed !== undefined) crashed.details.push(other.message);
+    else causes.push(other);
+  }
   const outlook =
     health.abandoned > 0
       ? `: ${health.abandoned} failed and will not be restarted`
@@ -96,8 +103,14 @@ function rolloutCauses(
             }),
           ]
         : [];
-    case 'paused':
     case 'rollback_paused':
+      return [
+        cause('rollout', 'The rollback is paused, because the previous version fails too.', {
+          details,
+          suggestions: [suggest('Deploy a fix, or try again', `docker service update --force ${name}`)],
+        }),
+      ];
+    case 'paused':
       return [
         cause('rollout', 'The update is paused until you deploy a fix or roll back.', {
           details,
@@ -107,7 +120,11 @@ function rolloutCauses(
   }
 }
 
-function portCauses(service: string, conflicts: readonly NodePortConflict[]): CauseDto[] {
+function portCauses(
+  view: ClusterView,
+  service: Readonly<Service>,
+  conflicts: readonly NodePortConflict[],
+): CauseDto[] {
   // Clients outside never use a loopback address, and a program that came later does not take the port from the service.
   const harmful = conflicts.filter(({ isKept, address }) => isKept && !address?.startsWith('127.'));
   const portOf = ({ port, protocol }: PortConflict): string => `${port}/${protocol}`;
@@ -116,7 +133,7 @@ function portCauses(service: string, conflicts: readonly NodePortConflict[]): Ca
       details: harmful
         .filter((each) => portOf(each) === port)
         .map(({ node, holder }) => `${node}: used by ${holder}`),
-      suggestions: [otherPort(service)],
+      suggestions: [otherPort(view, service, (each) => `${each.PublishedPort}/${each.Protocol}` === port)],
     }),
   );
 }

@@ -1,6 +1,13 @@
 /** Which filter refused which nodes, and what to try about each. Pure. */
-import type { ClusterView, Node } from '#libs/model';
+import {
+  parseConstraint,
+  satisfiesConstraints,
+  type ClusterView,
+  type Node,
+  type ServiceSpec,
+} from '#libs/model';
 import { whyNodeRefuses } from '#libs/scheduler';
+import { shellWord } from '#libs/status';
 import { suggest } from './cause.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
 
@@ -8,40 +15,47 @@ import type { CauseDto, SuggestionDto } from './why.dto.js';
 const nodesExplainedMax = 50;
 const reasonsShownMax = 8;
 const namesShownMax = 5;
+const labelPrefix = 'node.labels.';
 
-/** By filter name. */
-const fixes: Readonly<Record<string, (service: string) => SuggestionDto[]>> = {
-  ready: () => [
-    suggest(
-      'Start the nodes that are down, or make paused and drained nodes active',
-      'docker node update --availability active NODE',
-    ),
+interface Refused {
+  node: Readonly<Node>;
+  /** The node's name, or its ID if another node has that name too. */
+  reference: string;
+  placement: ServiceSpec['TaskTemplate']['Placement'];
+}
+
+/** By filter name. `node` is the first one that the filter refused. */
+const fixes: Readonly<Record<string, (service: string, facts: Refused) => SuggestionDto[]>> = {
+  ready: (_, { node, reference }) => [
+    node.spec.Availability === 'active'
+      ? suggest('Find out why nodes are down', 'enxame status')
+      : suggest('Let the node take tasks again', `docker node update --availability active ${reference}`),
   ],
   starts: () => [suggest('Find out why containers do not start', 'enxame check')],
   resources: (service) => [
     suggest(
-      'Reserve less CPU or memory, or add a node',
-      `docker service update --reserve-cpu CPUS --reserve-memory SIZE ${service}`,
+      'Add a node, reserve less, or remove the reservations',
+      `docker service update --reserve-cpu 0 --reserve-memory 0 ${service}`,
     ),
   ],
-  plugins: () => [suggest('Install the volume plugin on a node', 'docker plugin install PLUGIN')],
-  constraints: (service) => [
-    suggest('Add the missing label to a node', 'docker node update --label-add KEY=VALUE NODE'),
-    suggest('Remove the constraint', `docker service update --constraint-rm CONSTRAINT ${service}`),
-  ],
+  plugins: () => [suggest('Install the volume plugin on a node with "docker plugin install"')],
+  constraints: constraintFixes,
   platform: () => [suggest("Build the image for the nodes' platform")],
-  'encrypted networks': () => [
-    suggest('Load the WireGuard kernel module on the nodes', 'modprobe wireguard'),
+  'encrypted networks': (_, { node }) => [
+    suggest(
+      'Load the WireGuard kernel module on the nodes',
+      `ssh root@${node.status.address} modprobe wireguard`,
+    ),
   ],
   'host port': () => [
     suggest(
       'Only one task per node can use a host-mode port: run fewer replicas, or publish the port in ingress mode',
     ),
   ],
-  'max replicas': (service) => [
+  'max replicas': (service, { placement }) => [
     suggest(
       'Allow more replicas per node, or add a node',
-      `docker service update --replicas-max-per-node N ${service}`,
+      `docker service update --replicas-max-per-node ${(placement?.MaxReplicas ?? 0) + 1} ${service}`,
     ),
   ],
   near: (service) => [
@@ -65,11 +79,11 @@ export function explainRefusals(
   const own = view.nodes.get(task.nodeId ?? '');
   const nodes = own === undefined ? [...view.nodes.all()].sort(byHostname) : [own];
   const namesByReason = new Map<string, string[]>();
-  const filters = new Set<string>();
+  const filters = new Map<string, Readonly<Node>>();
   for (const node of nodes.slice(0, nodesExplainedMax)) {
     const refusal = whyNodeRefuses(view, task, node);
     if (refusal === undefined) continue;
-    filters.add(refusal.filter);
+    if (!filters.has(refusal.filter)) filters.set(refusal.filter, node);
     namesByReason.set(refusal.reason, [
       ...(namesByReason.get(refusal.reason) ?? []),
       node.description.hostname,
@@ -84,9 +98,32 @@ export function explainRefusals(
   const service = view.services.get(task.serviceId)?.spec.Name ?? '';
   return {
     details,
-    filters: [...filters],
-    suggestions: [...filters].flatMap((name) => fixes[name]?.(service) ?? []),
+    filters: [...filters.keys()],
+    suggestions: [...filters].flatMap(([name, node]) => {
+      const { hostname } = node.description;
+      const isAmbiguous = [...view.nodes.all()].some(
+        (other) => other !== node && other.description.hostname === hostname,
+      );
+      const placement = view.revisions.get(task.revisionId)?.taskTemplate.Placement;
+      return fixes[name]?.(service, { node, reference: isAmbiguous ? node.id : hostname, placement }) ?? [];
+    }),
   };
+}
+
+function constraintFixes(service: string, { node, reference, placement }: Refused): SuggestionDto[] {
+  const unmet = (placement?.Constraints ?? []).filter((text) => !satisfiesConstraints(node, [text]));
+  const labels = unmet.flatMap((text) => {
+    const parsed = parseConstraint(text);
+    if ('error' in parsed || parsed.operator !== '==' || !parsed.key.startsWith(labelPrefix)) return [];
+    return `--label-add ${shellWord(`${parsed.key.slice(labelPrefix.length)}=${parsed.value}`)}`;
+  });
+  const removals = unmet.map((text) => `--constraint-rm ${shellWord(text)}`);
+  return [
+    ...(labels.length === 0
+      ? []
+      : [suggest('Add the missing label to a node', `docker node update ${labels.join(' ')} ${reference}`)]),
+    suggest('Remove the constraint', `docker service update ${removals.join(' ')} ${service}`),
+  ];
 }
 
 function byHostname(a: Readonly<Node>, b: Readonly<Node>): number {

@@ -16,6 +16,7 @@ import { dataWaitOf } from '#libs/scheduler';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
+import { moreMemory } from '../health/memory-advice.js';
 
 export interface Suspect {
   task: Readonly<Task>;
@@ -58,10 +59,13 @@ function ended(facts: Case): CauseDto {
   if (exitCode === undefined) return couldNotStart(facts, kind);
   if (kind === 'unhealthy') return unhealthy(facts, message);
   if (kind === 'out-of-memory') {
+    const { purpose, command } = moreMemory(
+      facts.view,
+      service,
+      facts.view.revisions.get(facts.task.revisionId)?.taskTemplate,
+    );
     return cause('out-of-memory', `${subject} ran out of memory${where} and was killed.`, {
-      suggestions: [
-        suggest("Raise the service's memory limit", `docker service update --limit-memory SIZE ${service}`),
-      ],
+      suggestions: [suggest(purpose, command)],
     });
   }
   return cause('exit', message, {
@@ -75,7 +79,14 @@ function couldNotStart(
 ): CauseDto {
   const error = trouble.error ?? 'no reason was reported';
   const message = `${subject} could not start${where}: ${error}`;
-  if (kind === 'port') return cause('port', message, { suggestions: [otherPort(service)] });
+  if (kind === 'port')
+    return cause('port', message, {
+      suggestions: [
+        otherPort(view, view.services.get(task.serviceId)!, ({ PublishedPort }) =>
+          new RegExp(`\\b${PublishedPort}\\b`).test(error),
+        ),
+      ],
+    });
   if (kind === 'volume') {
     return cause('volume', message, {
       suggestions: [
@@ -87,15 +98,12 @@ function couldNotStart(
   if (kind === 'image') {
     return cause('image', `${subject} could not get the image ${image}${where}: ${error}`, {
       suggestions: [
-        suggest("Check the image's name and tag", `docker service update --image IMAGE ${service}`),
+        suggest("Check the image's name and tag, and correct them with --image"),
         suggest(
           'For a private image, run "docker login" and send the credentials to the nodes',
           `docker service update --with-registry-auth ${service}`,
         ),
-        suggest(
-          'If the image is not in a registry, build or load it on a manager',
-          'docker load -i IMAGE.tar',
-        ),
+        suggest('If the image is not in a registry, run "docker build" or "docker load" on a manager'),
       ],
     });
   }

@@ -1,3 +1,4 @@
+import { fromObservation } from '#libs/status';
 import { findService } from '#libs/docker-api';
 import { nodeHealth, type ClusterStore, type ClusterView, type NodeHealth, type Service } from '#libs/model';
 import { Controller, Get, Inject, Param } from '@nestjs/common';
@@ -10,6 +11,9 @@ import { troubleOf } from '../health/service-health.js';
 import { readEvidence } from '../health/task-evidence.js';
 import { explainService, suspectsOf, type NodePortConflict } from './explain-service.js';
 import { ExplanationDto } from './why.dto.js';
+import { ProblemWatch } from '../health/problem-watch.js';
+import { VolumeHomesService } from '../volumes/volume-homes.service.js';
+import { statusCauses } from './status-causes.js';
 
 const nodesAskedMax = 32;
 const answerWaitMs = 3_000;
@@ -20,6 +24,8 @@ export class WhyController {
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(EngineClient) private readonly client: EngineClient,
+    @Inject(ProblemWatch) private readonly watch: Pick<ProblemWatch, 'observations'>,
+    @Inject(VolumeHomesService) private readonly homes: Pick<VolumeHomesService, 'list'>,
   ) {}
 
   @Get(':id/why')
@@ -38,15 +44,22 @@ export class WhyController {
       const evidence = permittedEvidence(access, await readEvidence(this.client, trouble));
       return { task, trouble: { ...trouble, ...evidence }, logLines: evidence.logLines };
     });
-    const [suspects, conflicts] = await Promise.all([
+    const [suspects, conflicts, { findings }, homes] = await Promise.all([
       Promise.all(examined),
       this.#portConflicts(view, service),
+      this.watch.observations(),
+      this.homes.list(access, { withSizes: false }),
     ]);
     // What else runs on a node is outside every stack.
     const portConflicts = conflicts.map((each) =>
       access.stacks === undefined ? each : { ...each, holder: 'another program' },
     );
-    return explainService({ view, service, nowMs, suspects, portConflicts });
+    const others = statusCauses(view, service, {
+      homes,
+      observed: findings.map(fromObservation),
+      seesCluster: access.stacks === undefined,
+    });
+    return explainService({ view, service, nowMs, suspects, portConflicts, others });
   }
 
   /** Only the nodes know of other programs on a port that the service publishes. */

@@ -14,13 +14,18 @@ const causeKinds = [
   'rollout',
   'placement',
   'schedule',
+  'requests',
+  'route',
+  'autoscaling',
+  'crashes',
+  'other',
 ] as const;
 
 export class SuggestionDto {
   @Field('string') text!: string;
   @Field('string', {
     optional: true,
-    description: 'A command to run. Words in capitals are placeholders for the user to fill in',
+    description: 'A command to run',
   })
   command?: string;
 }

@@ -1,3 +1,4 @@
+import { aboutService, problem, toObservation, type Identified } from '#libs/status';
 import type { ServiceSpec, TaskState } from '#libs/model';
 import { expect } from 'chai';
 import { rootAccess } from '../api/routing/index.js';
@@ -25,6 +26,7 @@ interface Scene {
   healthLog?: object[];
   portConflicts?: object[];
   access?: object;
+  observed?: Identified[];
 }
 
 function explain(tasks: object[], scene: Scene = {}): Promise<ExplanationDto> {
@@ -45,14 +47,22 @@ function explain(tasks: object[], scene: Scene = {}): Promise<ExplanationDto> {
     }),
     open: async () => Object.assign([Buffer.from('starting\r\nno DATABASE_URL\r\n')], { statusCode: 200 }),
   };
-  const controller = new WhyController(store, { nowMs: () => testTimeMs }, nodes as never);
+  const controller = new WhyController(
+    store,
+    { nowMs: () => testTimeMs },
+    nodes as never,
+    { observations: async () => ({ findings: (scene.observed ?? []).map(toObservation), restarts: [] }) },
+    { list: async () => [] },
+  );
   return controller.explainService({ ...rootAccess(), ...scene.access }, 'shop_web');
 }
 
 const exit = (code: number, reason = ''): object => task('failed', `task: non-zero exit (${code})${reason}`);
 const healthLog = [{ ExitCode: 7, Output: 'connection refused\n' }];
 const constrained = { TaskTemplate: { Placement: { Constraints: ['node.labels.disk==ssd'] } } };
-const publishing = { endpoint: { ports: [{ PublishedPort: 80, Protocol: 'tcp' }], virtualIps: [] } };
+const publishing = {
+  endpoint: { ports: [{ PublishedPort: 80, TargetPort: 80, Protocol: 'tcp' }], virtualIps: [] },
+};
 const conflict = { service: 'shop_web', port: 80, protocol: 'tcp', holder: 'nginx (pid 7)', isKept: true };
 const rolledBack = { updateStatus: { state: 'rollback_completed', message: 'rollback completed' } };
 
@@ -160,6 +170,16 @@ describe('why a service is not as declared', () => {
         'rollout: The last update was rolled back.',
       ],
     ],
+    [
+      'failing requests, but not those of another service',
+      [task('running')],
+      {
+        observed: ['shop_web', 'blog'].map((name) =>
+          aboutService('requests', name, problem(`${name} fails.`, 'enxame routes')),
+        ),
+      },
+      ['requests: shop_web fails.'],
+    ],
     ['a rollback on request', [task('running')], { service: rolledBack }, []],
   ];
   for (const [what, tasks, scene, expected] of cases) {
@@ -168,6 +188,8 @@ describe('why a service is not as declared', () => {
       expect(
         causes.flatMap(({ kind, message, details }) => [`${kind}: ${message}`, ...details]),
       ).to.deep.equal(expected);
+      for (const { command = '' } of causes.flatMap(({ suggestions }) => suggestions))
+        expect(command, 'a placeholder').not.to.match(/\b([A-Z_]+|undefined)\b/);
       expect(asDeclared).to.equal(expected.length === 0);
       if (!asDeclared) expect(causes[0]!.suggestions).to.not.deep.equal([]);
     });

@@ -78,7 +78,7 @@ export interface BackupTargetStatus {
 }
 
 export interface Cause {
-  kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule';
+  kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule' | 'requests' | 'route' | 'autoscaling' | 'crashes' | 'other';
   message: string;
   /** The task's name, such as web.2 */
   task?: string;
@@ -880,7 +880,7 @@ export interface Status {
 
 export interface Suggestion {
   text: string;
-  /** A command to run. Words in capitals are placeholders for the user to fill in */
+  /** A command to run */
   command?: string;
 }
 

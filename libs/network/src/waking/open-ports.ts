@@ -1,8 +1,10 @@
 /** Tells whether a container's program has opened a port that other containers can reach. */
+import type { ListeningPort } from '#libs/model';
 import { readFile } from 'node:fs/promises';
 
 /** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
 const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
+const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)/gm;
 const states = { listening: '0A', unconnected: '07' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
 const clientPortMin = 32_768;
@@ -15,9 +17,19 @@ export async function hasOpenPort(pid: number): Promise<boolean> {
   return false;
 }
 
+export async function listeningPorts(pid: number): Promise<ListeningPort[]> {
+  const tables = await Promise.all([
+    readFile(`/proc/${pid}/net/tcp`, 'latin1'),
+    readFile(`/proc/${pid}/net/tcp6`, 'latin1').catch(() => ''),
+  ]);
+  return [...tables.join('\n').matchAll(socketLine)].flatMap(([, address = '', port = '', state]) =>
+    state === states.listening ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address) } : [],
+  );
+}
+
 /** `table` is the text of /proc/net/tcp or of one of its siblings. */
 export function listsOpenPort(table: string): boolean {
-  return [...table.matchAll(/^ *\d+: (\w+):(\w+) \S+ (\w+)/gm)].some(
+  return [...table.matchAll(socketLine)].some(
     ([, address = '', port = '', state]) =>
       !loopback.test(address) &&
       (state === states.listening ||

@@ -1,7 +1,7 @@
 /** Checks of the cluster's root certificate, backups and Redis. */
 import { formatSpan } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
-import { advice, problem, type Found } from './finding.js';
+import { advice, onNode, problem, type Found } from './finding.js';
 
 const dayMs = 24 * 3_600_000;
 const rootWarningMs = 90 * dayMs;
@@ -35,12 +35,14 @@ export function backupAge({ backup: plan, nowMs }: ClusterFacts): Found[] {
   ];
 }
 
-export function redis({ redisProblem }: ClusterFacts): Found[] {
+export function redis({ redisProblem, nodes }: ClusterFacts): Found[] {
   if (redisProblem === undefined) return [];
   return [
     problem(
       `Redis is not storing events and stats: ${redisProblem.replace(/\.$/, '')}. Services are not affected, but past events and stats will be lost if another manager becomes the leader.`,
-      'redis-cli -u URL info memory   # URL is the "redis" setting in /etc/enxame/config.json on the leader',
+      ...nodes
+        .filter(({ role }) => role === 'leader')
+        .map((node) => onNode(node, 'grep redis /etc/enxame/config.json   # shows which server to check')),
     ),
   ];
 }

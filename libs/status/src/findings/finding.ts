@@ -85,6 +85,10 @@ export const because = (reason: string | undefined): string => (reason ? `: ${re
 /** `a, b and c`. */
 export const listed = (names: readonly string[]): string => names.join(', ').replace(/, ([^,]*)$/, ' and $1');
 
+/** Quotes a user's text for a suggested command, if a shell would interpret it. */
+export const shellWord = (text: string): string =>
+  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
 export function sshCommand({ address, command }: RemoteCommand, login: string): string {
   // sudo needs a terminal to ask for a password.
   return login === 'root' ? `ssh root@${address} ${command}` : `ssh -t ${login}@${address} sudo ${command}`;

@@ -38,23 +38,30 @@ export function noNode({ socket, reason, hasService, localClusters }: NoNodeFact
   return [problem(what, sudo + start, ...local)];
 }
 
-export function membership({ name, state, error, managers: [manager] }: NodeAloneFacts): Found[] {
+export function membership({ name, state, error, sshHost, managers: [manager] }: NodeAloneFacts): Found[] {
   if (state === 'inactive') return [];
   if (state === 'locked') return [problem(`The manager on ${name} is locked.`, 'docker swarm unlock')];
   if (state === 'error')
-    return [problem(`Node ${name} cannot join its cluster${because(error)}`, 'journalctl -u enxame')];
+    return [
+      problem(`Node ${name} cannot join its cluster${because(error)}`, at(sshHost, 'journalctl -u enxame')),
+    ];
   if (state !== 'pending' && !error) return [];
-  const next = manager === undefined ? 'journalctl -u enxame' : statusOnManager(manager);
+  const next = manager === undefined ? at(sshHost, 'journalctl -u enxame') : statusOnManager(manager);
   return [problem(`Node ${name} is waiting to connect to its cluster${because(error)}`, next)];
 }
+
+const at = (address: string | undefined, command: string): string | RemoteCommand =>
+  address === undefined ? command : { address, command };
 
 /** `manager`: host:port. */
 export function statusOnManager(manager: string): RemoteCommand {
   return onNode({ address: manager.replace(/:\d+$/, '') }, 'enxame status');
 }
 
-export function localHealth({ name, health, nowMs }: NodeAloneFacts): Found[] {
-  return health === undefined ? [] : diskAndCertificate({ name, health, nowMs, at: (command) => command });
+export function localHealth({ name, health, nowMs, sshHost }: NodeAloneFacts): Found[] {
+  return health === undefined
+    ? []
+    : diskAndCertificate({ name, health, nowMs, at: (command) => at(sshHost, command) });
 }
 
 /** The warnings of `docker info`. */

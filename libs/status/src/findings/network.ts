@@ -39,7 +39,7 @@ function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string)
       `Packets of ${packetBytes} bytes from ${from} do not reach ${into.name}, but smaller ones do.`,
       onNode(
         into,
-        "ip link set dev DEVICE mtu 1400   # DEVICE is the interface with the node's address; replace 1400 with the MTU between the nodes",
+        `ip address show to ${into.address}   # then lower that interface's MTU to the one between the nodes, with "ip link set"`,
       ),
     );
   }
@@ -64,7 +64,10 @@ export function encryption({ nodes, encryption: mode }: ClusterFacts): Identifie
         theCluster,
         advice(
           `Traffic between nodes is not encrypted, although ${listed(exposed)} ${have}.`,
-          'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
+          onNode(
+            nodes.find(({ role }) => role !== 'worker') ?? nodes[0]!,
+            'enxame up localhost --encryption auto   # needs 2378/udp open between all nodes',
+          ),
         ),
       ),
     ];

@@ -35,7 +35,7 @@ const silences = {
 /** The first step to bring back a node that does not answer. */
 export function revive(node: NodeFacts): string | RemoteCommand {
   return node.silence === 'unreachable'
-    ? `ping ${node.address}   # power on ${node.name} or fix its network; Enxame starts at boot`
+    ? `ping -c 3 ${node.address}   # power on ${node.name} or fix its network; Enxame starts at boot`
     : onNode(node, 'systemctl restart enxame');
 }
 
@@ -146,7 +146,9 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
         node,
         problem(
           text,
-          'timedatectl set-ntp true   # on every manager',
+          ...nodes
+            .filter((each) => each !== node && each.role !== 'worker')
+            .map((each) => onNode(each, 'timedatectl set-ntp true')),
           onNode(node, 'timedatectl set-ntp true'),
         ),
       );

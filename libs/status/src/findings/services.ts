@@ -8,7 +8,8 @@ export function serviceStates({ services }: ClusterFacts): Identified[] {
     if (service.isCommandRun) return [];
     const what = service.isJob ? jobProblem(service) : serviceProblem(service);
     if (what === undefined) return scheduleFindings(service);
-    const details = (service.health?.tasks ?? []).flatMap(taskLines);
+    const notes = (service.health?.scheduleNotes ?? []).map(({ text }) => `${text}.`);
+    const details = [...notes, ...(service.health?.tasks ?? []).flatMap(taskLines)];
     const { lostNode, abandoned = 0 } = service.health ?? {};
     return aboutService(service.isJob ? 'job' : 'tasks', service.name, {
       ...problem(what, ...commandsFor(service)),
@@ -96,8 +97,10 @@ function commandsFor(service: ServiceFacts): string[] {
   return [
     `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`docker service logs --tail 20 ${name}`] : []),
-    ...(isPaused(service) ? [`docker service rollback ${name}`] : []),
-    ...(health?.abandoned ? [`${runAgain} ${name}   # run the failed tasks again`] : []),
+    ...(service.updateState === 'paused' ? [`docker service rollback ${name}`] : []),
+    ...(health?.abandoned || service.updateState === 'rollback_paused'
+      ? [`${runAgain} ${name}   # run the failed tasks again`]
+      : []),
   ];
 }
 

@@ -64,7 +64,7 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Iden
         ? problem(
             `The data of volume ${volume} is missing on ${node}, so its tasks wait.`,
             ...there(restore),
-            `enxame volume use ${volume} --on NODE   # if "enxame volume ls" shows a copy on another node`,
+            'enxame volume ls   # if another node has a copy, choose it with "enxame volume use"',
             `enxame volume forget ${volume}   # start with an empty volume`,
           )
         : problem(
@@ -84,13 +84,21 @@ export function splitVolumes({ volumeHomes = [] }: Pick<ClusterFacts, 'volumeHom
       ({ node, sizeBytes }) =>
         `${node} (${sizeBytes === undefined ? 'size unknown' : formatBytes(sizeBytes)})`,
     );
-    const service = services.length === 1 ? services[0] : 'SERVICE';
+    const label = (value: string): string =>
+      services
+        .map(
+          (name) => `docker service update --label-add ${serviceLabels.volumes.policy.name}=${value} ${name}`,
+        )
+        .join(' && ');
     const found = (isPinned ? problem : advice)(
       `Volume ${volume} is split: ${listed(places)} each have their own files. It is mounted by ${listed(services)}.`,
-      isPinned
-        ? `enxame volume use ${volume} --on NODE   # run all tasks on that copy; the other copies are kept`
-        : `docker service update --label-add ${serviceLabels.volumes.policy.name}=pinned ${service}   # then choose one copy`,
-      `docker service update --label-add ${serviceLabels.volumes.policy.name}=per-node ${service}   # if each node should have its own files`,
+      ...(isPinned
+        ? copies.map(
+            ({ node }) =>
+              `enxame volume use ${volume} --on ${node}   # run all tasks on that copy; the other copies are kept`,
+          )
+        : [`${label('pinned')}   # then choose one copy`]),
+      `${label('per-node')}   # if each node should have its own files`,
     );
     return [
       about(

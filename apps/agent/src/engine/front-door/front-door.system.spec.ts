@@ -105,6 +105,7 @@ describe('FrontDoor', () => {
       links: { look: async () => undefined, heard: async () => [] },
       probeStart: async () => undefined,
       warnings: () => [],
+      containerHealth: { report: async () => ({}) },
       portConflicts: async () => [],
       encrypted: () => undefined,
       pluginsFor: () => [],

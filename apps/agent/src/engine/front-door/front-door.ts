@@ -43,6 +43,7 @@ import {
 } from './peer.js';
 import { swarmRoutes, type SwarmVerbs } from './swarm-routes.js';
 import { openListener } from './listeners.js';
+import type { ContainerHealth } from '../../node/container-health.js';
 
 export interface FrontDoorOptions {
   config: NodeConfig;
@@ -55,6 +56,7 @@ export interface FrontDoorOptions {
   local: LocalContainers;
   swarm: SwarmVerbs;
   links: LinkTrials;
+  containerHealth: Pick<ContainerHealth, 'report'>;
   portConflicts(): Promise<PortConflict[]>;
   probeStart(): Promise<void>;
   status(): NodeStatus;
@@ -258,6 +260,8 @@ function createEngine(options: FrontDoorOptions, forward: ClusterForward): Route
       config,
       forward,
       links: options.links,
+      warnings: () => options.warnings(),
+      containers: options.containerHealth,
       portConflicts: () => options.portConflicts(),
       probeStart: () => options.probeStart(),
       nowMs: () => options.nowMs(),

@@ -15,6 +15,8 @@ import {
 import { readStoredIdentity } from '#libs/pki';
 import { statfs } from 'node:fs/promises';
 import type { ClusterForward } from './cluster-forward.js';
+import { DiskForecast } from './disk-forecast.js';
+import type { ContainerHealth } from '../../node/container-health.js';
 
 /** Leaves time for the manager, which waits for silent nodes. */
 const gatheringWaitMs = 60_000;
@@ -33,9 +35,12 @@ export function healthRoutes(options: {
   /** Starts a container of nothing; throws with the node's reason. */
   probeStart(): Promise<void>;
   portConflicts(): Promise<PortConflict[]>;
+  warnings(): string[];
+  containers: Pick<ContainerHealth, 'report'>;
   nowMs(): number;
 }): Route[] {
   const { config, forward, links, probeStart, nowMs } = options;
+  const forecast = new DiskForecast();
   return [
     {
       method: 'GET',
@@ -47,8 +52,13 @@ export function healthRoutes(options: {
           : undefined;
         // The rest of the report is still worth having.
         const portConflicts = await options.portConflicts().catch(() => []);
+        const stored = await healthIn(config.stateDir);
+        stored.disk.fullInMs = forecast.add({ atMs: nowMs(), freeBytes: stored.disk.freeBytes });
+        const warnings = options.warnings();
         const health: NodeHealth = {
-          ...(await healthIn(config.stateDir)),
+          ...stored,
+          ...(await options.containers.report(request.query.get('listeners'))),
+          ...(warnings.length > 0 && { warnings }),
           ...(report === undefined ? {} : { links: report }),
           heard: await links.heard(),
           ...(startFault === undefined ? {} : { startFault }),

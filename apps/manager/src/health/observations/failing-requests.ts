@@ -23,7 +23,7 @@ const routesPerServiceMax = 1_000;
 
 interface Watched {
   routes: Map<string, RequestWindow>;
-  /** When the counts of a failing service were dropped. */
+  /** When the counts were last dropped. */
   resetAtMs?: number;
   port?: { askedAtMs: number; fault: Promise<PortFault | undefined> };
 }

@@ -20,6 +20,7 @@ const autoscaled = remembered((services: ClusterView['services']) =>
 
 interface Trouble {
   found: Identified;
+  spec: ServiceSpec;
   firstAtMs: number;
   lastAtMs: number;
 }
@@ -44,10 +45,12 @@ export class ScalingTroubles {
       if (found)
         this.#troubles.set(id, {
           found: aboutService('autoscaling', spec.Name, found),
+          spec,
           firstAtMs: known?.firstAtMs ?? nowMs,
           lastAtMs: nowMs,
         });
-      else if (known && hasLasted(known) && nowMs - known.lastAtMs < steadyMs) this.#troubles.set(id, known);
+      else if (known?.spec === spec && hasLasted(known) && nowMs - known.lastAtMs < steadyMs)
+        this.#troubles.set(id, known);
     }
     return [...this.#troubles.values()].filter(hasLasted).map(({ found }) => found);
   }

@@ -18,7 +18,7 @@ export function isExplained(view: ClusterView, service: Readonly<Service>, nowMs
     trouble: troubleOf(view, service, task, nowMs),
     logLines: [],
   }));
-  const { causes } = explainService({ view, service, nowMs, suspects, portConflicts: [] });
+  const { causes } = explainService({ view, service, nowMs, suspects, portConflicts: [], others: [] });
   const standsStill =
     service.updateStatus?.state.endsWith('paused') || rolloutWaitOf(view, service) !== undefined;
   // "Starting" and "in progress" explain nothing that lasts.
