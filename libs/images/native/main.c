@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include "mirror.h"
 #include "pack.h"
 #include "source.h"
 
@@ -90,6 +91,8 @@ int main(int argc, char **argv) {
   if (argc == 3 && strcmp(argv[1], "sync") == 0) return sync_folder(argv[2]);
   if (argc == 3 && strcmp(argv[1], "remove") == 0) return remove_folder(argv[2]);
   if (argc >= 3 && strcmp(argv[1], "pack") == 0) return pack_layer(argv[2], argv + 3, argc - 3);
+  if (argc >= 6 && argc % 2 == 0 && strcmp(argv[1], "mirror") == 0) return mirror_trees(argc - 2, argv + 2);
+  if (argc == 3 && strcmp(argv[1], "measure") == 0) return measure_tree(argv[2]);
   int paths = 2;
   while (paths < argc && strcmp(argv[paths], "--") != 0) paths++;
   if (paths > 2 && paths + 2 == argc && strcmp(argv[1], "tree") == 0)
@@ -98,6 +101,7 @@ int main(int argc, char **argv) {
     return lookup_paths(argv + 2, paths - 2, argv + paths + 1, argc - paths - 1);
   fprintf(stderr,
           "usage: enxame-unpack remove|sync FOLDER\n       enxame-unpack pack FOLDER [PLACE...]\n       enxame-unpack "
-          "layer|growing FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n");
+          "layer|growing FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n"
+          "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n       enxame-unpack measure FOLDER\n");
   return exit_usage;
 }

@@ -9,6 +9,7 @@
  *   enxame-unpack pack FOLDER     writes the upper folder of an overlay as a layer to stdout
  *   enxame-unpack tree LAYER... -- PATH      writes what a container would see at PATH as a tar to stdout
  *   enxame-unpack lookup LAYER... -- PATH... tells where paths lead in what a container would see
+ *   enxame-unpack mirror|measure ...         copies volumes for snapshots: see mirror.h
  *
  * The archive is hostile until proven otherwise. Whatever it says, nothing outside FOLDER is reached:
  *   - the program is confined by chroot to FOLDER/fs before it reads the first byte;

@@ -93,6 +93,8 @@ export {
   type Manifest,
 } from './content/manifest.js';
 export { platformOf } from './content/platform-words.js';
+export { TreeMirror, type MirrorPass, type TreeSize } from './layers/tree-mirror.js';
+export { defaultUnpackProgram, removeTree } from './layers/unpack-program.js';
 export { exchange } from './outbound/exchange.js';
 export { Outbound, type OutboundOptions } from './outbound/outbound.js';
 export * from './contract.js';

@@ -13,6 +13,8 @@ import { Container } from './container/container.js';
 import { withRoot } from './container/container-root.js';
 import { killContainer, restartContainer, stopContainer } from './container/ending.js';
 import { startExec } from './container/exec-session.js';
+import { freezeWriters } from './container/freeze-writers.js';
+import { WriteGate } from './container/write-gate.js';
 import { findUser } from './container/launch-inputs.js';
 import type { RootView, UseRoot } from './container/held-root.js';
 import { withUsers, type UsersOfNode } from './container/choose-users.js';
@@ -41,6 +43,7 @@ import type {
   ContainerStats,
   ExecConfig,
   ExecSession,
+  FreezeRequest,
   LogLine,
   LogQuery,
   RunOptions,
@@ -67,6 +70,7 @@ class ShimRuntime implements ContainerRuntime {
   readonly #endedNetworks: EndedNetworks;
   readonly #containers = new Map<ContainerId, Container>();
   readonly #names = new ContainerNames();
+  readonly #gate = new WriteGate();
   readonly #listeners = new Set<(event: RuntimeEvent) => void>();
   #node: Node | undefined;
   #mayRestart = false;
@@ -217,6 +221,7 @@ class ShimRuntime implements ContainerRuntime {
       launcher: this.#launcher,
       volumeMounts: this.#volumeMounts,
       networkPlugins: this.#plugins.networks,
+      gate: this.#gate,
       endedNetworks: this.#endedNetworks,
       initProgram: join(dirname(launcherPath), 'enxame-init'),
       clock,
@@ -269,6 +274,18 @@ class ShimRuntime implements ContainerRuntime {
     return this.#find(id).unpause();
   }
 
+  freezeWriters<T>(
+    request: FreezeRequest,
+    work: (thawed: AbortSignal) => Promise<T>,
+  ): Promise<{ result: T; pauseMs: number }> {
+    const containers = (): Container[] => [...this.#containers.values()].filter((one) => !isPlugin(one));
+    return freezeWriters(
+      { gate: this.#gate, launcherPath: this.#options.launcherPath, containers },
+      request,
+      work,
+    );
+  }
+
   async rename(id: ContainerId, name: string): Promise<void> {
     const container = this.#find(id);
     const oldName = container.config.name;
@@ -317,7 +334,8 @@ class ShimRuntime implements ContainerRuntime {
   }
 
   exec(id: ContainerId, config: ExecConfig): Promise<ExecSession> {
-    return startExec(this.#find(id), config);
+    const container = this.#find(id);
+    return this.#gate.pass(container.config, () => startExec(container, config));
   }
 
   attach(id: ContainerId, options: { stdin: boolean; signal?: AbortSignal }): Promise<ContainerAttachment> {
@@ -365,7 +383,9 @@ class ShimRuntime implements ContainerRuntime {
   }
 
   async withRoot<T>(id: ContainerId, view: RootView, use: UseRoot<T>): Promise<T> {
-    return withRoot(this.#find(id), view, use);
+    const container = this.#find(id);
+    const open = (): Promise<T> => withRoot(container, view, use);
+    return view === 'whole' ? this.#gate.pass(container.config, open) : open();
   }
 
   probeStart(): Promise<void> {

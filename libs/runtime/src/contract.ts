@@ -447,6 +447,13 @@ export interface RunOptions {
   env?: readonly string[];
 }
 
+export interface FreezeRequest {
+  /** Paths on the node. */
+  directories: readonly string[];
+  /** Includes the time that the kernel takes to freeze the containers. */
+  maxPauseMs: number;
+}
+
 export interface ContainerRuntime {
   /** Connects to the launcher (starting it when needed) and adopts every container on disk. */
   start(): Promise<void>;
@@ -474,6 +481,14 @@ export interface ContainerRuntime {
   kill(id: ContainerId, signal: string): Promise<void>;
   pause(id: ContainerId): Promise<void>;
   unpause(id: ContainerId): Promise<void>;
+  /**
+   * Runs `work` while every container that can write to the directories is frozen. Their starts, stops, execs, file copies
+   * and health checks wait. They are thawed in time even if this process dies. `deadline-exceeded` if `work` took too long.
+   */
+  freezeWriters<T>(
+    request: FreezeRequest,
+    work: (thawed: AbortSignal) => Promise<T>,
+  ): Promise<{ result: T; pauseMs: number }>;
   /** `conflict` when the name is taken. */
   rename(id: ContainerId, name: string): Promise<void>;
   /** Takes effect at once on a container that runs. */

@@ -26,6 +26,8 @@ import { NetworkConfigs } from './networks/network-configs.js';
 import { NetworkMaker } from './networks/network-maker.js';
 import { watchNetworkUse, type PredefinedIds } from './networks/network-events.js';
 import { pluginRoutes, Plugins, ServicePlugins } from './plugins/index.js';
+import { Drills } from '../tasks/drills.js';
+import { Snapshots } from './volumes/snapshots.js';
 import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
@@ -71,6 +73,8 @@ export interface Engine {
   startNetworks(): void;
   plugins: Pick<Plugins, 'start' | 'stopAll' | 'namesFor'>;
   servicePlugins: ServicePlugins;
+  snapshots: Pick<Snapshots, 'withSnapshot'>;
+  drills: Pick<Drills, 'run'>;
   /** To be called once the runtime has started and before the routes are served. */
   start(): void;
   stop(): void;
@@ -144,6 +148,8 @@ export function createEngine(options: EngineOptions): Engine {
     nowMs,
     log: logWarning,
   });
+  const snapshots = new Snapshots({ runtime, volumes, nowMs, log });
+  const drills = new Drills({ runtime, volumes, images, containers, cluster: options.cluster, log });
   const stopEvents: (() => void)[] = [];
   const caches = new CacheFolders(join(options.stateDir, 'build-cache'));
   const inUse = (id: ImageId): ImageUse | undefined => {
@@ -226,6 +232,8 @@ export function createEngine(options: EngineOptions): Engine {
     networks: { list: networks, configs, maker, containers: containerNetworks, ofCluster: clusterNetworks },
     plugins: managed,
     servicePlugins: new ServicePlugins(managed),
+    snapshots,
+    drills,
     startNetworks() {
       managed.load();
       networks.load(options.log);
@@ -241,6 +249,8 @@ export function createEngine(options: EngineOptions): Engine {
       logs.start();
       history.start();
       containers.start();
+      snapshots.start();
+      drills.start();
       imageCleanup.start();
     },
     stop() {

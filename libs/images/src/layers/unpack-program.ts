@@ -96,7 +96,7 @@ async function feed(
   stdin.end();
 }
 
-function failure(what: string, { exitCode, signal, message }: Run): EnxameError {
+export function failure(what: string, { exitCode, signal, message }: Run): EnxameError {
   const words = message === '' ? `exited with ${signal ?? `code ${exitCode}`}` : message;
   const code =
     exitCode === exitBadArchive

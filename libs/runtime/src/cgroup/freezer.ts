@@ -9,6 +9,8 @@ const checkMs = 5;
 const freezeMsMax = 10_000;
 
 export interface Freezer {
+  /** Undefined: this node has no freezer. */
+  files: FreezerFiles | undefined;
   freeze(): Promise<void>;
   thaw(): Promise<void>;
   isFrozen(): Promise<boolean>;
@@ -23,7 +25,7 @@ export function freezerOf(
   const files = layout.version === 2 ? filesV2(layout.root, parent, id) : filesV1(layout.mounts, parent, id);
   const isFrozen = async (): Promise<boolean> => {
     try {
-      return files === undefined ? false : files.isFrozen(await readFile(files.state, 'utf8'));
+      return files !== undefined && (await readFile(files.state, 'utf8')).includes(files.frozenLine);
     } catch (error) {
       if (isOfNothing(error)) return false;
       throw error;
@@ -53,14 +55,14 @@ export function freezerOf(
       `timed out waiting for the container to ${frozen ? 'pause' : 'unpause'}`,
     );
   };
-  return { freeze: () => change(true), thaw: () => change(false), isFrozen };
+  return { files, freeze: () => change(true), thaw: () => change(false), isFrozen };
 }
 
-interface FreezerFiles {
+export interface FreezerFiles {
   control: string;
   words: readonly [string, string];
   state: string;
-  isFrozen(text: string): boolean;
+  frozenLine: string;
 }
 
 function filesV1(
@@ -74,7 +76,7 @@ function filesV1(
     control: file,
     words: ['FROZEN', 'THAWED'],
     state: file,
-    isFrozen: (text) => text.trim() === 'FROZEN',
+    frozenLine: 'FROZEN',
   };
 }
 
@@ -84,6 +86,6 @@ function filesV2(root: string, parent: string, id: string): FreezerFiles {
     control: join(folder, 'cgroup.freeze'),
     words: ['1', '0'],
     state: join(folder, 'cgroup.events'),
-    isFrozen: (text) => /^frozen 1$/m.test(text),
+    frozenLine: 'frozen 1',
   };
 }

@@ -56,12 +56,9 @@ export function startHealthCheck(options: {
         node: world.node().facts,
         killOnDisconnect: true,
       });
-      return runProbe({
-        shim,
-        plan: await execWithRuntime(config, paths, plan),
-        clock: world.clock,
-        timeoutMs,
-      });
+      return world.gate.probe(config, async () =>
+        runProbe({ shim, plan: await execWithRuntime(config, paths, plan), clock: world.clock, timeoutMs }),
+      );
     },
     onState: (changed) => options.onState(changed),
     onError: (error) => world.log(error, `cannot run the health check of container ${config.id}`),

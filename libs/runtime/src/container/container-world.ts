@@ -8,12 +8,14 @@ import type { VolumeMounts } from '../volumes/volume-mounts.js';
 import type { ContainerDisk } from './container-record.js';
 import type { EndedNetworks } from './network-hold.js';
 import type { Node } from './node-facts.js';
+import type { WriteGate } from './write-gate.js';
 
 export interface ContainerWorld {
   disk: ContainerDisk;
   launcher: LauncherClient;
   volumeMounts: VolumeMounts;
   networkPlugins: NetworkPlugins;
+  gate: WriteGate;
   endedNetworks: EndedNetworks;
   /** Process 1 of containers that other runtimes run, where they ask for one. */
   initProgram: string;

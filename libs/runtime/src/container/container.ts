@@ -49,6 +49,7 @@ export class Container {
   readonly kept: KeptRecord;
   readonly shim: ShimClient;
   readonly restarts: Restarts;
+  readonly pausing: Pausing;
   /** Readers of the container's files, which stay until the last has finished. */
   readonly roots = new Users();
   /** PID of the first process; 0 when the container does not run. */
@@ -57,7 +58,6 @@ export class Container {
   readonly #turns: Turns;
   readonly #files: ContainerFiles;
   readonly #attaches = new AttachQueue();
-  readonly #pausing: Pausing;
   readonly #networkHold: NetworkHold;
   readonly #cgroups: ContainerCgroups;
   readonly #ends = new EndListeners();
@@ -83,7 +83,7 @@ export class Container {
     this.#cgroups = new ContainerCgroups(world, record.config);
     this.#networkHold = new NetworkHold(world.endedNetworks);
     this.restarts = new Restarts(world.clock, this.kept);
-    this.#pausing = new Pausing(world, record.config);
+    this.pausing = new Pausing(world, record.config);
     this.paths = world.disk.pathsOf(record.config.id);
     this.#files = filesOf(this.paths);
     this.shim = createShimClient({ socketPath: this.paths.shimSocket, exitPath: this.paths.exitFile });
@@ -123,7 +123,7 @@ export class Container {
   }
 
   get isPaused(): boolean {
-    return this.#pausing.isPaused;
+    return this.pausing.isPaused;
   }
 
   /** Changes the container when nobody else does. */
@@ -155,7 +155,7 @@ export class Container {
       const status = await adoptedStatus(this.world, this.shim, launching);
       switch (status.phase) {
         case 'running':
-          await this.#pausing.adopt();
+          await this.pausing.adopt();
           this.world.volumeMounts.keep(this.id, this.config.mounts);
           return this.#becomeRunning(status.pid, status.startedAtMs, launching);
         case 'exited':
@@ -204,7 +204,11 @@ export class Container {
     return { config: { ...config, network: { ...config.network, interfaces: [...interfaces] } } };
   }
 
-  async #start(change: Partial<ContainerRecord>, options: RunOptions = {}): Promise<void> {
+  #start(change: Partial<ContainerRecord>, options: RunOptions = {}): Promise<void> {
+    return this.world.gate.pass(this.config, () => this.#launch(change, options));
+  }
+
+  async #launch(change: Partial<ContainerRecord>, options: RunOptions): Promise<void> {
     this.#networkHold.release();
     this.#cgroups.expect();
     let launched: Launched;
@@ -271,7 +275,7 @@ export class Container {
     this.pid = pid;
     if (mayHoldNetwork(this.config.network)) this.#networkHold.take(pid);
     if (isNew) {
-      this.#pausing.reset();
+      this.pausing.reset();
       this.kept.change(startedRecord(this.record, startedAtMs));
       // The container runs whether or not its record can be written: `launching` on disk makes the next agent look. So
       // nobody waits for the write.
@@ -306,7 +310,7 @@ export class Container {
     this.#memoryWatch.stop();
     this.pid = 0;
     this.#networkHold.releaseSoon();
-    this.#pausing.reset();
+    this.pausing.reset();
     const delayMs = this.restarts.delayMsAfter(exit);
     this.kept.change(endedRecord(this.record, exit));
     // The shim's own record of the exit is on disk: nobody waits for this one to hear of it.
@@ -335,7 +339,7 @@ export class Container {
   pause(): Promise<void> {
     return this.change(async () => {
       this.requireRunning();
-      await this.#pausing.pause();
+      await this.pausing.pause();
       this.#health?.stop();
       this.emit({ type: 'pause' });
     });
@@ -350,7 +354,7 @@ export class Container {
 
   /** Does nothing to a container that is not paused. */
   async thaw(): Promise<void> {
-    if (!(await this.#pausing.thaw())) return;
+    if (!(await this.pausing.thaw())) return;
     if (this.isRunning) this.#startHealth(this.record.startedAtMs ?? this.world.clock.nowMs());
     this.emit({ type: 'unpause' });
   }

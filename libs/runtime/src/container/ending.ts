@@ -29,7 +29,10 @@ export async function stopContainer(container: Container, request: StopOptions):
     return exit;
   }
   if (phase === 'created') return { exitCode: 0, oomKilled: false, finishedAtMs: world.clock.nowMs() };
-  const ended = await endProcess(container, request);
+  // A pause for a snapshot must not use up the grace period.
+  const ended = await world.gate.pass(container.config, () =>
+    container.isRunning ? endProcess(container, request) : container.wait(),
+  );
   container.emit({ type: 'stop' });
   return ended;
 }

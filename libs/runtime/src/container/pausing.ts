@@ -1,6 +1,7 @@
 /** Whether a container's processes stand still, and making them do so. */
 import { EnxameError } from '#libs/model';
-import { freezerOf, type Freezer } from '../cgroup/freezer.js';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { freezerOf, type Freezer, type FreezerFiles } from '../cgroup/freezer.js';
 import type { ContainerConfig } from '../contract.js';
 import { cgroupParentOf } from './container-cgroup.js';
 import type { ContainerWorld } from './container-world.js';
@@ -9,6 +10,7 @@ export class Pausing {
   readonly #world: ContainerWorld;
   readonly #config: ContainerConfig;
   #paused = false;
+  #isInSnapshot = false;
 
   constructor(world: ContainerWorld, config: ContainerConfig) {
     this.#world = world;
@@ -21,7 +23,35 @@ export class Pausing {
 
   /** A container found running may have been paused by an earlier agent. */
   async adopt(): Promise<void> {
+    if (this.#isInSnapshot) return;
+    await this.endSnapshot();
     this.#paused = await this.#freezer().isFrozen();
+  }
+
+  /** Returns the files for freezing it. Leaves a mark, by which the next agent tells this pause from `docker pause`. */
+  beginSnapshot(pid: number): FreezerFiles {
+    const { files } = this.#freezer();
+    // Later on, a missing cgroup is taken to mean that the container has ended.
+    if (files === undefined || (!existsSync(files.control) && existsSync(`/proc/${pid}/root/`)))
+      throw new EnxameError(
+        'failed-precondition',
+        `cannot pause container ${this.#config.name}: it has no cgroup freezer`,
+      );
+    writeFileSync(this.#snapshotMark, '');
+    this.#isInSnapshot = true;
+    return files;
+  }
+
+  /** The container is still frozen here only if the process that froze it was killed. */
+  async endSnapshot(): Promise<void> {
+    this.#isInSnapshot = false;
+    if (!existsSync(this.#snapshotMark)) return;
+    await this.#freezer().thaw();
+    rmSync(this.#snapshotMark, { force: true });
+  }
+
+  get #snapshotMark(): string {
+    return `${this.#world.disk.pathsOf(this.#config.id).shimSocket}.frozen`;
   }
 
   /** A new run, or none. */
@@ -31,15 +61,20 @@ export class Pausing {
 
   async pause(): Promise<void> {
     if (this.#paused) throw new EnxameError('conflict', `Container ${this.#config.id} is already paused`);
-    await this.#freezer().freeze();
-    this.#paused = true;
+    await this.#world.gate.pass(this.#config, async () => {
+      await this.endSnapshot();
+      await this.#freezer().freeze();
+      this.#paused = true;
+    });
   }
 
   /** False: it was not paused. */
   async thaw(): Promise<boolean> {
     if (!this.#paused) return false;
-    await this.#freezer().thaw();
-    this.#paused = false;
+    await this.#world.gate.pass(this.#config, async () => {
+      await this.#freezer().thaw();
+      this.#paused = false;
+    });
     return true;
   }
 

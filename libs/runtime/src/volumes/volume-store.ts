@@ -36,6 +36,8 @@ export interface VolumeStore {
   statusOf(volume: LocalVolume): Promise<Pick<PluginVolume, 'Mountpoint' | 'Status'>>;
   /** Bytes of what is in it. */
   sizeOf(name: string): Promise<number>;
+  /** A directory on the volumes' disk for temporary copies. Its user creates it, and clears it after a restart. */
+  scratchOf(use: (typeof scratchUses)[number]): string;
   /** Where a volume of this name is or would be. */
   sourceOf(name: string): string;
   /** The directory in which a copy from another node is assembled. Its parent is removed at the next start. */
@@ -52,6 +54,7 @@ export interface VolumeStore {
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** A name with a prefix must still be a file name. */
 const nameLengthMax = 200;
+const scratchUses = ['snapshots', 'drills'] as const;
 const recordFile = 'volume.json';
 
 export function createVolumeStore(options: {
@@ -86,7 +89,7 @@ class FolderVolumeStore implements VolumeStore {
     // Programs in there may run with their owner's rights, which are for containers alone.
     makeFolderSync(this.#folder);
     for (const entry of await readdir(this.#folder, { withFileTypes: true })) {
-      if (!entry.isDirectory()) continue;
+      if (!entry.isDirectory() || scratchUses.some((use) => entry.name === `.${use}`)) continue;
       // An unfinished removal or copy; such a name cannot be a volume's.
       if (entry.name.startsWith('.'))
         await rm(join(this.#folder, entry.name), { recursive: true, force: true });
@@ -223,6 +226,10 @@ class FolderVolumeStore implements VolumeStore {
 
   sizeOf(name: string): Promise<number> {
     return folderSize(this.sourceOf(name));
+  }
+
+  scratchOf(use: string): string {
+    return join(this.#folder, `.${use}`);
   }
 
   sourceOf(name: string): string {

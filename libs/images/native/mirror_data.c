@@ -1,0 +1,132 @@
+#define _GNU_SOURCE
+#include "mirror.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+enum {
+  page_bytes = 4096,
+  /* Both buffers stay in a core's cache between the read and the comparison. */
+  buffer_bytes = 128 << 10,
+  piece_bytes = 4 << 20,
+  space_check_bytes = 1 << 20,
+  reserved_inodes = 1024,
+};
+
+static int space_folder;
+static int64_t reserved_bytes;
+static atomic_llong claimed_bytes;
+
+void reserve_space(int folder, int64_t bytes) {
+  space_folder = folder;
+  reserved_bytes = bytes;
+}
+
+void claim_space(int64_t bytes) {
+  int64_t before = atomic_fetch_add(&claimed_bytes, bytes);
+  if (before > 0 && before / space_check_bytes == (before + bytes) / space_check_bytes) return;
+  struct statvfs disk;
+  if (fstatvfs(space_folder, &disk) < 0) fail_system("cannot read the disk's free space");
+  errno = ENOSPC;
+  if ((int64_t)(disk.f_bavail * disk.f_frsize) < reserved_bytes + space_check_bytes)
+    fail_system("the copy would fill the disk");
+  /* btrfs has no limit on inodes, and reports 0. */
+  if (disk.f_files > 0 && disk.f_favail < reserved_inodes) fail_system("the copy would use up the disk's inodes");
+}
+
+struct file_job {
+  struct crew crew;
+  int from, to;
+  const char *name;
+  /* `old_size`: of the copy before this pass. There is nothing to compare beyond it. */
+  off_t size, old_size;
+  pthread_mutex_t lock;
+  /* The start of the next piece, and the end of the run of data that contains it. */
+  off_t next, data_end;
+};
+
+static off_t seek(const struct file_job *job, int fd, off_t offset, int what) {
+  off_t found = lseek(fd, offset, what);
+  if (found < 0 && errno != ENXIO) fail_system("cannot read \"%s\"", job->name);
+  return found < 0 ? job->size : MIN(found, job->size);
+}
+
+static void skip_hole(struct file_job *job) {
+  off_t start = job->next, end = seek(job, job->from, start, SEEK_DATA);
+  if (end > start && seek(job, job->to, start, SEEK_DATA) < end &&
+      fallocate(job->to, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, start, end - start) < 0)
+    fail_system("cannot copy a hole of \"%s\"", job->name);
+  job->next = end;
+  job->data_end = seek(job, job->from, end, SEEK_HOLE);
+}
+
+static bool take_piece(struct file_job *job, off_t *start, off_t *end) {
+  pthread_mutex_lock(&job->lock);
+  if (job->next == job->data_end && job->next < job->size) skip_hole(job);
+  *start = job->next;
+  *end = job->next = *start + MIN(piece_bytes, job->data_end - *start);
+  pthread_mutex_unlock(&job->lock);
+  return *start < job->size;
+}
+
+static size_t read_at(const struct file_job *job, int fd, char *buffer, size_t length, off_t offset) {
+  ssize_t count = pread(fd, buffer, length, offset);
+  if (count < 0) fail_system("cannot read \"%s\"", job->name);
+  return count;
+}
+
+static void write_at(const struct file_job *job, const char *buffer, size_t start, size_t end, off_t offset) {
+  while (start < end) {
+    claim_space(end - start);
+    ssize_t count = pwrite(job->to, buffer + start, end - start, offset + start);
+    if (count < 0) fail_system("cannot copy \"%s\"", job->name);
+    start += count;
+  }
+}
+
+static void mirror_piece(const struct file_job *job, off_t offset, off_t end) {
+  _Alignas(64) char fresh[buffer_bytes], old[buffer_bytes];
+  while (offset < end) {
+    size_t length = read_at(job, job->from, fresh, MIN(buffer_bytes, end - offset), offset);
+    /* The file has been truncated meanwhile, which the next pass sees. */
+    if (length == 0) return;
+    size_t known = offset < job->old_size ? read_at(job, job->to, old, length, offset) : 0;
+    size_t differs_from = 0;
+    for (size_t at = 0; at < known; at += page_bytes) {
+      size_t count = MIN(page_bytes, known - at);
+      if (memcmp(fresh + at, old + at, count) != 0) continue;
+      write_at(job, fresh, differs_from, at, offset);
+      differs_from = at + count;
+    }
+    write_at(job, fresh, differs_from, length, offset);
+    offset += length;
+  }
+}
+
+static void mirror_pieces(void *argument) {
+  struct file_job *job = argument;
+  for (off_t start, end; take_piece(job, &start, &end);) {
+    /* Writes to one file wait for each other, so only comparing gains from more threads. */
+    if (MIN(job->size, job->old_size) - end >= piece_bytes) crew_grow(&job->crew);
+    mirror_piece(job, start, end);
+  }
+}
+
+void mirror_data(int from, int to, const char *name) {
+  struct stat source, copy;
+  if (fstat(from, &source) < 0 || fstat(to, &copy) < 0) fail_system("cannot read \"%s\"", name);
+  if (source.st_size != copy.st_size && ftruncate(to, source.st_size) < 0) fail_system("cannot copy \"%s\"", name);
+  struct file_job job = {
+      .from = from,
+      .to = to,
+      .name = name,
+      .size = source.st_size,
+      .old_size = copy.st_size,
+      .lock = PTHREAD_MUTEX_INITIALIZER,
+  };
+  crew_run(&job.crew, mirror_pieces, &job);
+}

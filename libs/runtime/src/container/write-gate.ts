@@ -1,0 +1,74 @@
+/** Keeps the pause for a snapshot apart from whatever would add a writer or disturb it: starts, stops, execs and `docker cp`. */
+import { untilAborted } from '#libs/concurrency';
+import { EnxameError } from '#libs/model';
+import type { ContainerConfig } from '../contract.js';
+
+type Mounter = Pick<ContainerConfig, 'name' | 'mounts'>;
+
+/** Bind mounts count too, also those of a directory above or below. */
+export function canWrite({ mounts }: Mounter, directories: readonly string[]): boolean {
+  const contains = (outer: string, inner: string): boolean =>
+    `${inner}/`.startsWith(outer.replace(/\/*$/, '/'));
+  return mounts.some(
+    (mount) =>
+      (mount.type === 'volume' || mount.type === 'bind') &&
+      !mount.readOnly &&
+      directories.some((directory) => contains(directory, mount.source) || contains(mount.source, directory)),
+  );
+}
+
+export class WriteGate {
+  readonly #passing = new Set<{ config: Mounter; done: Promise<unknown> }>();
+  readonly #probes = new Set<{ config: Mounter; wasPaused: boolean }>();
+  /** One pause at a time: two may share a container, and the end of one would thaw it for both. */
+  #closed: { directories: readonly string[]; done: Promise<unknown> } | undefined;
+
+  /** Runs `work` outside of any pause of this container. Calls may be nested. */
+  async pass<T>(config: Mounter, work: () => Promise<T>): Promise<T> {
+    while (this.#isClosedFor(config)) await this.#closed?.done;
+    const working = work().finally(() => this.#passing.delete(entry));
+    const entry = { config, done: working.catch(() => undefined) as Promise<unknown> };
+    this.#passing.add(entry);
+    return working;
+  }
+
+  /** Runs a health check, and repeats one that failed during a pause. A pause does not wait for it. */
+  async probe<T extends { exitCode: number } | undefined>(
+    config: Mounter,
+    run: () => Promise<T>,
+  ): Promise<T> {
+    for (;;) {
+      while (this.#isClosedFor(config)) await this.#closed?.done;
+      const entry = { config, wasPaused: false };
+      this.#probes.add(entry);
+      const result = await run().finally(() => this.#probes.delete(entry));
+      if (!entry.wasPaused || !result?.exitCode) return result;
+    }
+  }
+
+  /** Waits, until `patience` is aborted, for a moment when nothing passes. The gate stays open during that wait. */
+  async close<T>(directories: readonly string[], patience: AbortSignal, work: () => Promise<T>): Promise<T> {
+    const givenUp = untilAborted(patience);
+    for (;;) {
+      while (this.#closed !== undefined) await this.#closed.done;
+      const busy = [...this.#passing].find(({ config }) => canWrite(config, directories));
+      if (busy === undefined) break;
+      if (patience.aborted)
+        throw new EnxameError(
+          'conflict',
+          `cannot pause container ${busy.config.name}: it is still starting, stopping or in use by docker cp`,
+        );
+      await Promise.race([busy.done, givenUp]);
+    }
+    for (const probe of this.#probes) probe.wasPaused ||= canWrite(probe.config, directories);
+    const working = Promise.resolve()
+      .then(work)
+      .finally(() => (this.#closed = undefined));
+    this.#closed = { directories, done: working.catch(() => undefined) };
+    return working;
+  }
+
+  #isClosedFor(config: Mounter): boolean {
+    return this.#closed !== undefined && canWrite(config, this.#closed.directories);
+  }
+}
