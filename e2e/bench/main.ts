@@ -51,7 +51,7 @@ const benches: Record<string, () => Promise<void>> = {
   restart: benchRestart,
   deploy: () => benchDeploy(isQuick),
   data: () => benchData(isQuick),
-  soak: benchSoak,
+  soak: () => benchSoak(isQuick),
   gateway: () => benchGatewayChanges(isQuick).then(() => benchGatewaySpeed(isQuick)),
   'gateway-changes': () => benchGatewayChanges(isQuick),
   'gateway-speed': () => benchGatewaySpeed(isQuick),

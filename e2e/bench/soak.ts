@@ -1,14 +1,16 @@
 /**
  * `npm run bench -- soak`: three managers on test machines take random updates, scaling, drains and kills while a client outside
- * requests a published port on each. Reports failed requests, whether all converged, and what has grown.
+ * requests a published port on each. Reports failed requests, alerts, whether all converged, and what has grown.
  * ENXAME_SOAK_SEED (1) picks the actions and ENXAME_SOAK_SECONDS (900) the duration.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '#libs/sim';
+import { HttpReceiver } from '../harness/alert-receivers.js';
 import { demoImages } from '../harness/cluster.js';
 import { MachineCluster } from '../machines/cluster.js';
+import { clientAddress } from '../machines/network-segment.js';
 
 const port = 8090;
 const machines = [1, 2, 3];
@@ -92,12 +94,18 @@ async function measure(cluster: MachineCluster): Promise<Record<string, string>>
   return figures;
 }
 
-async function soak(cluster: MachineCluster, seed: number, seconds: number): Promise<void> {
+async function soak(
+  cluster: MachineCluster,
+  receiver: HttpReceiver,
+  seed: number,
+  seconds: number,
+): Promise<void> {
   const first = cluster.machine(1);
   for (const version of [1, 2])
     await cluster.load(readFileSync(join(demoImages, `enxame-demo-${version}.tar`)));
   await first.sh(`${create} --name web --replicas 3 -p ${port}:8080 enxame/demo:1`);
   await first.until(isConverged, settleMs);
+  await first.sh(`enxame alert add soak --webhook ${receiver.url}`);
   await sleep(10_000);
   const before = await measure(cluster);
 
@@ -129,23 +137,30 @@ async function soak(cluster: MachineCluster, seed: number, seconds: number): Pro
   );
   await sleep(30_000);
   const after = await measure(cluster);
+  // Silence counts only if a message from each manager would have arrived.
+  for (const number of machines) await cluster.machine(number).sh('enxame alert test soak');
+  const alerts = receiver.notices().filter(({ type }) => type !== 'test');
   const failures = results.flatMap((result) => result.failures);
   console.log(
     `${counts.actions} actions, ${counts.kills} of them kills, ${counts.refused} refused; ${outcome}`,
   );
   console.log(`${failures.length} of ${results.reduce((sum, { sent }) => sum + sent, 0)} requests failed`);
   for (const failure of new Set(failures)) console.log(`  ${failure}`);
+  console.log(`${alerts.length} alerts, and ${receiver.notices().length - alerts.length} test messages`);
+  for (const { type, message, details } of alerts)
+    console.log(`  ${type}: ${[message, ...details].join(' ')}`);
+  if (alerts.length > 0) console.log(await first.sh('enxame events --problems'));
   console.table(
     Object.fromEntries(
       Object.keys(measures).map((name) => [name, { before: before[name], after: after[name] }]),
     ),
   );
-  if (failures.length > 0 || outcome !== 'converged') process.exitCode = 1;
+  if (failures.length > 0 || alerts.length > 0 || outcome !== 'converged') process.exitCode = 1;
 }
 
-export async function benchSoak(): Promise<void> {
+export async function benchSoak(isQuick: boolean): Promise<void> {
   const seed = Number(process.env.ENXAME_SOAK_SEED ?? 1);
-  const seconds = Number(process.env.ENXAME_SOAK_SECONDS ?? 900);
+  const seconds = Number(process.env.ENXAME_SOAK_SECONDS ?? (isQuick ? 120 : 900));
   if (!Number.isInteger(seed) || !(seconds > 0))
     throw new Error('ENXAME_SOAK_SEED and ENXAME_SOAK_SECONDS must be numbers');
   console.log(`Soak with seed ${seed} for ${seconds} s`);
@@ -153,7 +168,8 @@ export async function benchSoak(): Promise<void> {
   try {
     await cluster.boot(machines.length);
     await cluster.form();
-    await soak(cluster, seed, seconds);
+    const receiver = await HttpReceiver.start(clientAddress, cluster.segment.client);
+    await soak(cluster, receiver, seed, seconds).finally(() => receiver.close());
   } finally {
     await cluster.end();
   }

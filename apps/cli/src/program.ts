@@ -1,5 +1,6 @@
 /** The `enxame` command. Its help, shell completions and man page are generated from these definitions. */
 import { productVersion } from '#libs/configuration';
+import { addAlertCommands } from './commands/alert.js';
 import { addAutoscaleCommand } from './commands/autoscale.js';
 import { addBackupCommands } from './commands/backup.js';
 import { CliCommand } from './commands/command.js';
@@ -37,6 +38,7 @@ addDeployCommand(program);
 addStatusCommands(program);
 addLogsCommand(program);
 addExecCommands(program);
+addAlertCommands(program);
 addGatewayCommands(program);
 addRolloutCommands(program);
 addAutoscaleCommand(program);

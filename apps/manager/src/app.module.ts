@@ -1,5 +1,6 @@
 /** The manager's features: one directory and one module each. */
 import { Module } from '@nestjs/common';
+import { AlertsModule } from './alerts/alerts.module.js';
 import { AutoscalingModule } from './autoscaling/autoscaling.module.js';
 import { BackupModule } from './backup/backup.module.js';
 import { CertificatesModule } from './certificates/certificates.module.js';
@@ -28,6 +29,7 @@ import { WhyModule } from './why/why.module.js';
 
 @Module({
   imports: [
+    AlertsModule,
     AutoscalingModule,
     BackupModule,
     CertificatesModule,

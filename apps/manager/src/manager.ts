@@ -6,6 +6,7 @@ import type { Reconciler } from '#libs/concurrency';
 import { engineVersion } from '#libs/configuration';
 import { throttled, type Log } from '#libs/log';
 import {
+  eventsDirectory,
   historyOf,
   leaderOfNode,
   sharedBy,
@@ -35,6 +36,7 @@ import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js
 import { volumeItemKinds } from './volumes/volume-items.js';
 import { loadRequests } from './autoscaling/load-requests.js';
 import { certificateItemKinds } from './certificates/certificate-items.js';
+import { EventHistory } from './events/event-history.js';
 import { EventPublisher } from './events/event-publisher.js';
 import { gatewayItemKinds } from './gateway/gateway-items.js';
 import {
@@ -94,6 +96,7 @@ export class Manager {
   readonly #leaders: Leaders;
   readonly #latencies = new Latencies(steadyClock);
   readonly #telemetry: Telemetry;
+  readonly #history: EventHistory;
   readonly #membership: Membership;
   readonly #peers: GroupPeers;
   readonly #reports = new NodeReports();
@@ -172,6 +175,7 @@ export class Manager {
         ...(config.telemetryUrl === undefined ? {} : { url: config.telemetryUrl }),
       }),
     );
+    this.#history = new EventHistory(join(config.stateDir, eventsDirectory), clock, log);
     this.#keys = new RaftSettingsReconciler({
       stateDir: config.stateDir,
       opened,
@@ -258,6 +262,8 @@ export class Manager {
   /** Resolves when the API answers. */
   async start(): Promise<void> {
     await this.#telemetry.start();
+    // Before Raft, which replays its log as it starts.
+    this.#history.start(this.#store);
     this.#membership.start();
     const begun = this.#hasBegun;
     // A restarted manager answers the others while it still reads its log.
@@ -298,6 +304,7 @@ export class Manager {
     this.#keys.stop();
     await this.#raft.stop();
     this.#transport.close();
+    await this.#history.stop();
     await this.#telemetry.close();
   }
 
@@ -330,6 +337,7 @@ export class Manager {
         randomBytes: (length) => random.bytes(length),
         leadership: this.#leaders,
         telemetry: this.#telemetry,
+        history: this.#history,
         stats: this.#stats,
         reports: this.#reports,
         traffic: this.#traffic,

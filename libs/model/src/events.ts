@@ -13,3 +13,6 @@ export interface ClusterEvent {
   /** The node it happened on, for events of containers and images. */
   nodeId?: NodeId;
 }
+
+/** In a manager's state directory: its copy of the cluster's history. */
+export const eventsDirectory = 'events';

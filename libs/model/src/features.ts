@@ -10,6 +10,7 @@ import type { Node } from './objects.js';
  * the feature, so a new entry needs a version that no earlier build has had. Names are stored: never change one.
  */
 export const features = {
+  alerts: '0.6.0',
   'api-tokens': '0.3.0',
   'backup-target': '0.6.0',
   'built-images': '0.5.0',
@@ -18,6 +19,8 @@ export const features = {
   'certificate-moves': '0.5.0',
   // `enxame exec`, `run` and `forward`. It has no table.
   commands: '0.6.0',
+  // Files beside the Raft log, and no table. It tells managers which of them keep a copy.
+  'event-history': '0.6.0',
   gateway: '0.4.0',
   // Stores nothing. It tells the leader which nodes can wake a service.
   waking: '0.5.0',

@@ -4,6 +4,7 @@
  */
 import { untilAborted } from '#libs/concurrency';
 import {
+  eventsDirectory,
   describeError,
   managerLockedFile,
   restoredFile,
@@ -313,7 +314,9 @@ function hasManagerState(stateDir: string): boolean {
 
 /** The manager process must have ended. */
 function removeManagerState(stateDir: string): void {
-  for (const name of managerState) rmSync(join(stateDir, name), { recursive: true, force: true });
+  // The history is not in `managerState`: versions before 0.6.0 leave it behind, and that must not block a join.
+  for (const name of [eventsDirectory, ...managerState])
+    rmSync(join(stateDir, name), { recursive: true, force: true });
 }
 
 /** State of a member of a cluster, beside `swarm.json`. */
@@ -324,5 +327,6 @@ export function memberStateIn(stateDir: string): string[] {
 }
 
 export function removeMemberState(stateDir: string): void {
-  for (const name of memberState) rmSync(join(stateDir, name), { recursive: true, force: true });
+  for (const name of [eventsDirectory, ...memberState])
+    rmSync(join(stateDir, name), { recursive: true, force: true });
 }

@@ -52,6 +52,7 @@ export const takenFolders: readonly string[] = [
   'certificates',
   'containers',
   'containers-leaving',
+  'events',
   'images',
   'network',
   'node',

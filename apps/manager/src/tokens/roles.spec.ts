@@ -21,6 +21,7 @@ const promised = {
     'POST /build,POST /containers/:id/exec,POST /exec/:id/start,POST /containers/:id/attach',
   admin:
     'POST /nodes/:id/update,DELETE /nodes/:id,GET /swarm/unlockkey,POST /swarm/unlock,POST /swarm/update,' +
+    'POST /enxame/v1/alerts/destinations,DELETE /enxame/v1/alerts/destinations/:name,GET /enxame/v1/events/hours/:hour,' +
     'GET /enxame/v1/tokens,POST /enxame/v1/tokens,DELETE /enxame/v1/tokens/:name,GET /enxame/v1/audit',
 };
 

@@ -8,6 +8,75 @@ export interface Acme {
   dnsProvider?: string;
 }
 
+export interface AddAlertDestination {
+  name: string;
+  kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat';
+  /** For mail, the SMTP server. It cannot be retrieved later */
+  url: string;
+  /** The recipient of mail */
+  to?: string;
+  /** The sender of mail */
+  from?: string;
+  /** Send only what affects these stacks */
+  stacks?: Array<string>;
+  /** How long a problem must last. The default is 60 */
+  afterSeconds?: number;
+}
+
+export interface AddedAlertDestination {
+  name: string;
+  /** A webhook's signing secret. It cannot be retrieved later */
+  secret?: string;
+  warnings: Array<string>;
+}
+
+export interface Alert {
+  /** The key of the problem */
+  key: string;
+  message: string;
+  /** RFC 3339 */
+  since: string;
+  service?: string;
+  /** The destinations that it was delivered to */
+  sentTo: Array<string>;
+  /** RFC 3339 */
+  mutedUntil?: string;
+}
+
+export interface AlertDestination {
+  name: string;
+  kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat';
+  /** The URL's host or the recipient of mail. Only for admins */
+  target?: string;
+  stacks?: Array<string>;
+  afterSeconds: number;
+  /** The number of messages that are not delivered yet */
+  waiting: number;
+  /** Why the last delivery failed */
+  failure?: string;
+}
+
+export interface AlertList {
+  alerts: Array<Alert>;
+  /** Empty for tokens that are limited to stacks */
+  destinations: Array<AlertDestination>;
+  /** Empty for tokens that are limited to stacks */
+  mutes: Array<AlertMute>;
+}
+
+export interface AlertMute {
+  /** Omitted if all alerts are muted */
+  target?: string;
+  /** RFC 3339 */
+  until: string;
+  author: string;
+}
+
+export interface AlertTest {
+  delivered: boolean;
+  error?: string;
+}
+
 export interface AuditEntry {
   id: string;
   /** When the request arrived, in RFC 3339 format */
@@ -211,6 +280,22 @@ export interface DiskPoint {
   time: string;
   bytes: number;
   freeBytes: number;
+}
+
+export interface EventHour {
+  records: Array<Record<string, unknown>>;
+}
+
+export interface EventHours {
+  /** A checksum for each hour, such as 2026-03-01T12 */
+  digests: Record<string, string>;
+}
+
+export interface EventList {
+  /** Newest first */
+  events: Array<StoredEvent>;
+  /** The range has older events beyond the limit */
+  truncated: boolean;
 }
 
 export interface ExecCommand {
@@ -433,6 +518,13 @@ export interface MoveRequest {
   from?: string;
   /** Whether to rename a non-empty volume of the same name on the target node. If false, the move fails when such a volume exists */
   replace?: boolean;
+}
+
+export interface MuteAlerts {
+  /** A service, stack, node or destination, or an open alert's key. The default is all alerts */
+  target?: string;
+  /** 0 ends the mute */
+  seconds: number;
 }
 
 export interface NamedRates {
@@ -878,6 +970,24 @@ export interface Status {
   restarts: Array<Restarts>;
 }
 
+export interface StoredEvent {
+  id: string;
+  /** When it last happened, in RFC 3339 format */
+  time: string;
+  /** When the first of the folded repeats happened */
+  firstTime: string;
+  count: number;
+  /** Such as service, task, job, node or problem */
+  kind: string;
+  name: string;
+  level: 'info' | 'problem' | 'resolved';
+  message: string;
+  /** May contain log lines, so viewers do not get them */
+  details?: Array<string>;
+  service?: string;
+  node?: string;
+}
+
 export interface Suggestion {
   text: string;
   /** A command to run */
@@ -1135,6 +1245,43 @@ export interface WaitingTask {
 }
 
 export interface Operations {
+  /** Send a test message from this manager */
+  testAlertDestination: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: AlertTest;
+  };
+  /** Remove a destination and its undelivered messages */
+  removeAlertDestination: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: void;
+  };
+  /** Add a destination for alerts */
+  addAlertDestination: {
+    request: {
+      body: AddAlertDestination;
+    };
+    response: AddedAlertDestination;
+  };
+  /** Hold back alerts for a while */
+  muteAlerts: {
+    request: {
+      body: MuteAlerts;
+    };
+    response: AlertMute;
+  };
+  /** List open alerts, destinations and mutes */
+  listAlerts: {
+    request: object;
+    response: AlertList;
+  };
   /** List changes and refused requests, newest first */
   listAudit: {
     request: {
@@ -1269,6 +1416,43 @@ export interface Operations {
   listCronJobs: {
     request: object;
     response: CronJobList;
+  };
+  /** Read one hour of the history as it is stored */
+  getEventHour: {
+    request: {
+      params: {
+        hour: string;
+      };
+    };
+    response: EventHour;
+  };
+  /** List the hours in this manager's copy of the history */
+  listEventHours: {
+    request: {
+      query?: {
+        /** The caller is a manager with events that this one should fetch */
+        hasNews?: boolean;
+      };
+    };
+    response: EventHours;
+  };
+  /** List the events and problems of the last 30 days, with repeats folded */
+  listEvents: {
+    request: {
+      query?: {
+        /** RFC 3339. The default is 24 hours before `until` */
+        since?: string;
+        /** RFC 3339. The default is now */
+        until?: string;
+        /** The name of a service or stack, which may have been removed */
+        service?: string;
+        /** Only failures, problems and their resolution */
+        problems?: boolean;
+        /** The default is 500 */
+        limit?: number;
+      };
+    };
+    response: EventList;
   };
   /** List the features that need a minimum Enxame version on every manager */
   listFeatures: {
@@ -1703,6 +1887,11 @@ export interface Operations {
 }
 
 export const routes = {
+  testAlertDestination: ['POST', '/enxame/v1/alerts/destinations/{name}/test'],
+  removeAlertDestination: ['DELETE', '/enxame/v1/alerts/destinations/{name}'],
+  addAlertDestination: ['POST', '/enxame/v1/alerts/destinations'],
+  muteAlerts: ['POST', '/enxame/v1/alerts/mute'],
+  listAlerts: ['GET', '/enxame/v1/alerts'],
   listAudit: ['GET', '/enxame/v1/audit'],
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
   revealRecoveryKey: ['POST', '/enxame/v1/backup-target/key'],
@@ -1718,6 +1907,9 @@ export const routes = {
   listCronTimes: ['GET', '/enxame/v1/cron/next'],
   setSwarmCronjob: ['PUT', '/enxame/v1/cron/swarm-cronjob'],
   listCronJobs: ['GET', '/enxame/v1/cron'],
+  getEventHour: ['GET', '/enxame/v1/events/hours/{hour}'],
+  listEventHours: ['GET', '/enxame/v1/events/hours'],
+  listEvents: ['GET', '/enxame/v1/events'],
   listFeatures: ['GET', '/enxame/v1/features'],
   retryOrders: ['POST', '/enxame/v1/gateway/acme/retry'],
   removeAcme: ['DELETE', '/enxame/v1/gateway/acme'],

@@ -12,6 +12,7 @@ import type {
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
 import type { Clock } from '../../clock.js';
+import type { EventHistory } from '../../events/event-history.js';
 import type { Duty } from '../../leader-duties.js';
 import type { NodeReports } from '../../sessions/node-reports.js';
 import type { StatsCollector } from '../../stats/stats-collector.js';
@@ -61,6 +62,7 @@ export interface ApiDependencies {
   randomBytes: RandomBytes;
   leadership: Leadership;
   telemetry: Telemetry;
+  history: EventHistory;
   stats: Pick<StatsCollector, 'current' | 'watch' | 'serviceTraffic' | 'clusterTraffic'>;
   reports: NodeReports;
   traffic: TrafficFeed;

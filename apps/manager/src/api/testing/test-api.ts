@@ -21,6 +21,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createApiListener, type ApiListener } from '../api-listener.js';
 import type { ApiDependencies, EngineDirectory } from '../edge/providers.js';
+import { EventHistory } from '../../events/event-history.js';
 import type { Duty } from '../../leader-duties.js';
 import { NodeReports } from '../../sessions/node-reports.js';
 import { StatsCollector } from '../../stats/stats-collector.js';
@@ -132,6 +133,7 @@ export async function smallCluster(): Promise<PlainObjects> {
 export interface TestApi {
   store: MemoryStore;
   telemetry: Telemetry;
+  history: EventHistory;
   stats: StatsCollector;
   traffic: TrafficFeed;
   socketPath: string;
@@ -158,6 +160,8 @@ export async function openTestApi(
   const reports = more.reports ?? new NodeReports();
   const traffic = new TrafficFeed({ store, reports, clock });
   const stats = new StatsCollector({ store, telemetry, traffic, clock });
+  const history = new EventHistory(join(folder, 'events'), clock, () => undefined);
+  history.start(store);
   const duties: Duty[] = [traffic];
   const listener: ApiListener = await createApiListener({
     // As the manager shares it.
@@ -173,6 +177,7 @@ export async function openTestApi(
       current: () => Promise.resolve(),
     },
     telemetry,
+    history,
     stats,
     reports,
     traffic,
@@ -193,6 +198,7 @@ export async function openTestApi(
   return {
     store,
     telemetry,
+    history,
     stats,
     traffic,
     socketPath,
@@ -203,6 +209,7 @@ export async function openTestApi(
     async close() {
       for (const duty of duties) await duty.stop();
       await listener.close();
+      await history.stop();
       await telemetry.close();
       rmSync(folder, { recursive: true, force: true });
     },

@@ -1,0 +1,64 @@
+/** Queues messages after each of the leader's checks for problems. */
+import type { ClusterView } from '#libs/model';
+import { runsOf } from '#libs/orchestrator';
+import { about, problem, type Problem } from '#libs/status';
+import { Inject, Injectable } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { ProblemWatch } from '../health/problem-watch.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { destinations, openAlerts } from './alert-tables.js';
+import { AlertPlanner } from './plan-alerts.js';
+
+@Injectable()
+export class AlertLoop extends LeaderLoop {
+  #planner = new AlertPlanner();
+
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(ProblemWatch) private readonly watch: ProblemWatch,
+  ) {
+    super({ ...deps, name: 'alerts', failure: 'cannot queue alerts' });
+    watch.addSource((view) =>
+      [...destinations.rows(view).all()].flatMap(({ name, failure }) => {
+        if (failure === undefined) return [];
+        const found = problem(
+          `Alerts cannot be delivered to ${name}: ${failure}.`,
+          `enxame alert test ${name}`,
+          `enxame alert rm ${name}   # if its address has changed; then add it again`,
+        );
+        return about('delivery', { type: 'destination', name }, found);
+      }),
+    );
+  }
+
+  protected override begin(): (() => void)[] {
+    this.#planner = new AlertPlanner();
+    return [this.watch.subscribe(() => this.reconciler.kick('problems were checked'))];
+  }
+
+  protected async run(): Promise<void> {
+    const { leaderStore, clock, history } = this.deps;
+    const view = leaderStore.view();
+    const problems = this.watch.current();
+    if (problems === undefined || destinations.rows(view).size + openAlerts.rows(view).size === 0) {
+      this.#planner = new AlertPlanner();
+      return;
+    }
+    const changes = this.#planner.plan({
+      view,
+      nowMs: clock.nowMs(),
+      problems: problems.filter((each) => !isIncident(each, view)),
+      incidents: history.incidents,
+      mayBeHidden: (key) => this.watch.mayBeHidden(key),
+    });
+    if (changes.length > 0) await leaderStore.propose(changes);
+  }
+}
+
+/** Rollbacks and scheduled runs are sent from the history, which misses none between two checks. Jobs without a schedule are not in it. */
+function isIncident({ isEvent, service: name = '' }: Problem, view: ClusterView): boolean {
+  if (!isEvent) return false;
+  const service = view.serviceByName(name);
+  const mode = service?.spec.Mode;
+  return !(service && (mode?.ReplicatedJob || mode?.GlobalJob) && runsOf(view, service.id).length === 0);
+}

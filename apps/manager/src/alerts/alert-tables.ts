@@ -1,0 +1,79 @@
+/** What the cluster stores about alerts. Nothing is written before the first destination is added. */
+import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
+import type { Notice, Subject } from './notice.js';
+
+export const destinationKinds = ['webhook', 'slack', 'discord', 'ntfy', 'email', 'heartbeat'] as const;
+export type DestinationKind = (typeof destinationKinds)[number];
+
+export interface Destination extends ObjectMeta {
+  id: string;
+  name: string;
+  kind: DestinationKind;
+  /** A secret that the API never returns. For mail, it is the SMTP server. */
+  url: string;
+  /** Signs a webhook's requests. */
+  secret?: string;
+  mail?: { from: string; to: string };
+  /** Absent: the whole cluster. */
+  stacks?: string[];
+  /** How long a problem must last before it is sent. */
+  afterMs: number;
+  /** Writer: the alert loop. Rollbacks and failed runs up to this log index are dealt with. */
+  handledIndex: number;
+  /** Writer: whoever tried the last delivery. Why it failed, in words that viewers may see. */
+  failure?: string | undefined;
+}
+
+export const destinations = new FeatureTable<Destination, 'name'>({
+  name: 'alerts/destination',
+  unique: { name: ({ name }) => name },
+});
+
+/** A problem that was sent, or soon will be. Writer: the alert loop. */
+export interface OpenAlert extends ObjectMeta {
+  /** The problem's key. */
+  id: string;
+  subject: Subject;
+  sinceMs: number;
+  /** When the last message was queued, by destination ID. */
+  sentAtMs: Record<string, number>;
+}
+
+export const openAlerts = new FeatureTable<OpenAlert>({ name: 'alerts/alert' });
+
+/** Queued in the transaction that changes its alert, and deleted once delivered, so a new leader neither repeats nor forgets it. */
+export interface QueuedMessage extends ObjectMeta {
+  /** `DESTINATION ID/POSITION` */
+  id: string;
+  notice: Notice;
+}
+
+export const queuedMessages = new FeatureTable<QueuedMessage>({ name: 'alerts/message' });
+
+/** Oldest first. */
+export function queueOf(view: ClusterView, destinationId: string): readonly Readonly<QueuedMessage>[] {
+  return queuedMessages.rows(view).startingWith(`${destinationId}/`);
+}
+
+export const everything = '*';
+
+export interface Mute extends ObjectMeta {
+  /** The name of a service, stack, node or destination, a problem's key, or `everything`. */
+  id: string;
+  untilMs: number;
+  author: string;
+}
+
+export const mutes = new FeatureTable<Mute>({ name: 'alerts/mute' });
+
+/** 0 if no mute applies. */
+export function mutedUntilMs(
+  view: ClusterView,
+  { key, service, stack, node }: Subject,
+  destination?: string,
+): number {
+  const names = [everything, key, service, stack, node, destination];
+  return Math.max(
+    ...names.map((name) => (name === undefined ? 0 : (mutes.rows(view).get(name)?.untilMs ?? 0))),
+  );
+}

@@ -1,0 +1,159 @@
+import { EnxameError, invalidArgument, stackLabel, type ClusterView } from '#libs/model';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { authorOf, Caller, Operation, Permission, type Access } from '../api/routing/index.js';
+import { destinations, everything, mutes, openAlerts, type Destination } from './alert-tables.js';
+import {
+  AddAlertDestinationDto,
+  AddedAlertDestinationDto,
+  AlertListDto,
+  AlertMuteDto,
+  AlertTestDto,
+  MuteAlertsDto,
+} from './alerts.dto.js';
+import { presentAlerts, presentMute } from './alerts.presenter.js';
+import { Courier } from './courier.js';
+import { parseAddress } from './destination-rules.js';
+import { secretPrefix } from './formats.js';
+
+const destinationsMax = 50;
+
+@Controller('enxame/v1/alerts')
+export class AlertsController {
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(Courier) private readonly courier: Courier,
+  ) {}
+
+  @Get()
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: 'List open alerts, destinations and mutes', response: AlertListDto })
+  listAlerts(@Caller() access: Access): AlertListDto {
+    return presentAlerts(this.deps.store.view(), access, this.deps.clock.nowMs());
+  }
+
+  @Post('destinations')
+  @Permission('admin')
+  @Operation({ summary: 'Add a destination for alerts', response: AddedAlertDestinationDto })
+  async addAlertDestination(
+    @Caller() access: Access,
+    @Body() body: AddAlertDestinationDto,
+  ): Promise<AddedAlertDestinationDto> {
+    const { store, newId, randomBytes } = this.deps;
+    const { name, kind, stacks, afterSeconds } = body;
+    access.audit.object = `alert destination ${name}`;
+    const view = store.view();
+    if (destinations.find(view, 'name', name))
+      throw new EnxameError(
+        'conflict',
+        `alert destination ${name} already exists: to change it, remove it first`,
+      );
+    if (destinations.rows(view).size >= destinationsMax)
+      throw invalidArgument(`a cluster can have at most ${destinationsMax} alert destinations`);
+    const secret =
+      kind === 'webhook' ? secretPrefix + Buffer.from(randomBytes(32)).toString('base64') : undefined;
+    await store.propose([
+      destinations.put({
+        id: newId<never>(),
+        name,
+        kind,
+        ...parseAddress(body),
+        ...(secret && { secret }),
+        ...(stacks && { stacks }),
+        afterMs: (afterSeconds ?? 60) * 1_000,
+        handledIndex: view.index,
+      }),
+    ]);
+    const unknown = (stacks ?? []).filter((stack) => !hasStack(view, stack));
+    return { name, secret, warnings: unknown.map((stack) => `the cluster has no stack named ${stack} yet`) };
+  }
+
+  @Delete('destinations/:name')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({ summary: 'Remove a destination and its undelivered messages' })
+  async removeAlertDestination(@Caller() access: Access, @Param('name') name: string): Promise<void> {
+    await this.deps.store.propose([destinations.delete(this.#find(access, name).id)]);
+  }
+
+  @Post('destinations/:name/test')
+  @HttpCode(200)
+  @Permission('admin')
+  @Operation({ summary: 'Send a test message from this manager', response: AlertTestDto })
+  async testAlertDestination(@Caller() access: Access, @Param('name') name: string): Promise<AlertTestDto> {
+    const { store, clock, newId } = this.deps;
+    const destination = this.#find(access, name);
+    const atMs = clock.nowMs();
+    const subject = {
+      key: `test/destination/${name}`,
+      message: `Alerts reach ${name}.`,
+      details: [],
+      commands: [],
+    };
+    const failure = await this.courier.send(destination, {
+      ...subject,
+      id: newId<never>(),
+      type: 'test',
+      sinceMs: atMs,
+      atMs,
+    });
+    const changes = this.courier.outcomeChanges(destination.id, failure);
+    if (changes.length > 0) await store.propose(changes);
+    if (failure === undefined) return { delivered: true };
+    return {
+      delivered: false,
+      error: failure.detail ? `${failure.reason} (${failure.detail})` : failure.reason,
+    };
+  }
+
+  @Post('mute')
+  @HttpCode(200)
+  @Permission('operator')
+  @Operation({ summary: 'Hold back alerts for a while', response: AlertMuteDto })
+  async muteAlerts(
+    @Caller() access: Access,
+    @Body() { target, seconds }: MuteAlertsDto,
+  ): Promise<AlertMuteDto> {
+    const { store, clock } = this.deps;
+    const view = store.view();
+    const id = target ?? everything;
+    access.audit.object = `alerts of ${target ?? 'the cluster'}`;
+    const stored = mutes.rows(view).get(id);
+    if (!stored && seconds === 0)
+      throw new EnxameError(
+        'not-found',
+        `${target ?? 'the cluster as a whole'} is not muted: "enxame alert ls" lists the mutes`,
+      );
+    if (!stored && !canBeMuted(view, id))
+      throw new EnxameError(
+        'not-found',
+        `no service, stack, node, open alert or destination of alerts is named ${id}`,
+      );
+    const fields = { untilMs: clock.nowMs() + seconds * 1_000, author: authorOf(access) };
+    await store.propose([stored ? mutes.patch(stored, fields) : mutes.put({ id, ...fields })]);
+    return presentMute({ id, ...fields });
+  }
+
+  #find(access: Access, name: string): Readonly<Destination> {
+    access.audit.object = `alert destination ${name}`;
+    const destination = destinations.find(this.deps.store.view(), 'name', name);
+    if (destination === undefined) throw new EnxameError('not-found', `alert destination ${name} not found`);
+    return destination;
+  }
+}
+
+function hasStack(view: ClusterView, name: string): boolean {
+  return [...view.services.all()].some(({ spec }) => spec.Labels?.[stackLabel] === name);
+}
+
+function canBeMuted(view: ClusterView, name: string): boolean {
+  const destination = destinations.find(view, 'name', name);
+  return (
+    name === everything ||
+    (destination !== undefined && destination.kind !== 'heartbeat') ||
+    view.serviceByName(name)?.spec.Name === name ||
+    openAlerts.rows(view).get(name) !== undefined ||
+    hasStack(view, name) ||
+    [...view.nodes.all()].some(({ description }) => description.hostname === name)
+  );
+}

@@ -1,0 +1,16 @@
+/** Tells people about problems: by webhook, chat, push message or mail. */
+import { Module } from '@nestjs/common';
+import { EventsModule } from '../events/events.module.js';
+import { HealthModule } from '../health/health.module.js';
+import { AlertLoop } from './alert-loop.js';
+import { AlertsController } from './alerts.controller.js';
+import { Courier } from './courier.js';
+import { DeliveryLoop } from './delivery-loop.js';
+import { QuorumAlarm } from './quorum-alarm.js';
+
+@Module({
+  imports: [EventsModule, HealthModule],
+  controllers: [AlertsController],
+  providers: [AlertLoop, Courier, DeliveryLoop, QuorumAlarm],
+})
+export class AlertsModule {}

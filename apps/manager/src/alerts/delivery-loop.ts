@@ -1,0 +1,101 @@
+/** Sends the queued messages in order, and the heartbeats. Each destination has a lane of its own, so a slow one delays no other. */
+import { Inject, Injectable } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { destinations, queuedMessages, queueOf, type Destination } from './alert-tables.js';
+import { Courier } from './courier.js';
+
+const heartbeatIntervalMs = 60_000;
+const retryMs = { first: 2_000, max: 60_000 };
+/** A message that the server keeps rejecting must not block those behind it. */
+const rejectionsMax = 5;
+
+interface Lane {
+  isBusy: boolean;
+  notBeforeMs: number;
+  failures: number;
+  rejections: number;
+  /** If deleting a delivered message fails, only the deletion is repeated. */
+  deliveredId?: string;
+}
+
+@Injectable()
+export class DeliveryLoop extends LeaderLoop {
+  readonly #lanes = new Map<string, Lane>();
+
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(Courier) private readonly courier: Courier,
+  ) {
+    super({
+      ...deps,
+      name: 'alert delivery',
+      failure: 'cannot deliver alerts',
+      runsAfter: ({ table }) => table === queuedMessages.name || table === destinations.name,
+    });
+  }
+
+  protected async run(): Promise<void> {
+    const { leaderStore, clock } = this.deps;
+    const view = leaderStore.view();
+    const isRemoved = (id: string): boolean => destinations.rows(view).get(id) === undefined;
+    const waits: number[] = [];
+    for (const id of this.#lanes.keys()) if (isRemoved(id)) this.#lanes.delete(id);
+    for (const destination of destinations.rows(view).all()) {
+      const { id, kind, failure } = destination;
+      const lane = this.#lanes.get(id) ?? { isBusy: false, notBeforeMs: 0, failures: 0, rejections: 0 };
+      this.#lanes.set(id, lane);
+      if (lane.isBusy || (kind !== 'heartbeat' && queueOf(view, id).length === 0)) continue;
+      const hasPassedTest = lane.failures > 0 && failure === undefined;
+      if (lane.notBeforeMs > clock.nowMs() && !hasPassedTest) waits.push(lane.notBeforeMs);
+      else void this.#advance(destination, lane);
+    }
+    this.wakeAt(waits.length === 0 ? undefined : Math.min(...waits));
+    const orphans = [...queuedMessages.rows(view).all()].filter(({ id }) => isRemoved(id.split('/')[0]!));
+    if (orphans.length > 0) await leaderStore.propose(orphans.map(({ id }) => queuedMessages.delete(id)));
+  }
+
+  async #advance(destination: Readonly<Destination>, lane: Lane): Promise<void> {
+    const { clock, log } = this.deps;
+    lane.isBusy = true;
+    const pauseMs = await this.#sendNext(destination, lane).catch((error: unknown) => {
+      log('warn', 'cannot record the delivery of an alert', { destination: destination.name, error });
+      lane.failures = 0;
+      return retryMs.first;
+    });
+    lane.notBeforeMs = clock.nowMs() + pauseMs;
+    lane.isBusy = false;
+    this.reconciler.kick('a delivery ended');
+  }
+
+  /** Returns the pause before the lane's next delivery. */
+  async #sendNext(destination: Readonly<Destination>, lane: Lane): Promise<number> {
+    const { store, leadership, log } = this.deps;
+    // A leader that is cut off must neither send what its successor sends, nor tell a monitor that all is well.
+    await leadership.current();
+    const [message] = queueOf(store.view(), destination.id);
+    if (!this.reconciler.isOn || (!message && destination.kind !== 'heartbeat')) return 0;
+    const isDelivered = message !== undefined && message.id === lane.deliveredId;
+    const failure = isDelivered ? undefined : await this.courier.send(destination, message?.notice);
+    if (!failure) lane.deliveredId = message?.id;
+    lane.failures = failure ? lane.failures + 1 : 0;
+    lane.rejections = failure?.isRejected ? lane.rejections + 1 : 0;
+    const changes = this.courier.outcomeChanges(destination.id, failure);
+    if (message && (!failure || lane.rejections >= rejectionsMax)) {
+      if (failure)
+        log('warn', 'dropped an alert that its destination rejects', {
+          destination: destination.name,
+          key: message.notice.key,
+        });
+      lane.rejections = 0;
+      changes.push(queuedMessages.delete(message.id));
+    }
+    // Not the leader's store: the outcome holds even if the term has ended meanwhile.
+    if (changes.length > 0) await store.propose(changes);
+    if (!failure) return message ? 0 : heartbeatIntervalMs;
+    return Math.max(
+      failure.retryAfterMs ?? 0,
+      Math.min(retryMs.first * 2 ** (lane.failures - 1), retryMs.max),
+    );
+  }
+}

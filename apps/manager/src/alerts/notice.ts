@@ -1,0 +1,47 @@
+/** What an alert says, whatever its destination. Pure. */
+import type { Problem } from '#libs/status';
+import { shortened } from '../events/event-record.js';
+
+export interface Subject {
+  key: string;
+  message: string;
+  details: string[];
+  commands: string[];
+  service?: string;
+  stack?: string;
+  node?: string;
+  /** It happened once, so it gets no reminder and no recovery message. */
+  isEvent?: boolean;
+}
+
+export interface Notice extends Subject {
+  /** The same in every attempt to deliver it. */
+  id: string;
+  type: 'problem' | 'reminder' | 'resolved' | 'event' | 'test';
+  sinceMs: number;
+  atMs: number;
+}
+
+export const reminderMs = 24 * 3_600_000;
+
+export function subjectOf({
+  key,
+  message,
+  details,
+  commands,
+  service,
+  stack,
+  object,
+  isEvent,
+}: Problem): Subject {
+  return {
+    key,
+    message: shortened(message, 1_000),
+    details: details.slice(0, 10).map((line) => shortened(line, 500)),
+    commands: commands.slice(0, 10),
+    service,
+    stack,
+    node: object.type === 'node' ? object.name : undefined,
+    isEvent,
+  };
+}

@@ -1,0 +1,153 @@
+import type { Change } from '#libs/model';
+import type { Problem } from '#libs/status';
+import { viewOf, withChanges } from '#libs/store';
+import { expect } from 'chai';
+import type { Incident } from '../events/event-history.js';
+import { destinations, mutes, openAlerts, queuedMessages, type Destination } from './alert-tables.js';
+import type { Notice } from './notice.js';
+import { AlertPlanner, queueLengthMax } from './plan-alerts.js';
+
+const broken = (name: string, more: Partial<Problem> = {}): Problem => ({
+  key: name,
+  check: 'tasks',
+  object: { type: 'service', name },
+  service: name,
+  message: `${name} is broken.`,
+  details: [],
+  commands: [],
+  ...more,
+});
+const deadNode = broken('node-2', { object: { type: 'node', name: 'node-2' }, service: undefined });
+
+class Story {
+  view = viewOf({});
+  nowMs = 0;
+  planner = new AlertPlanner();
+  incidents: Incident[] = [];
+  isHidden = false;
+  delivers = true;
+  readonly notices: Notice[] = [];
+
+  constructor(all: Record<string, Partial<Destination>> = { ops: {} }) {
+    for (const [id, more] of Object.entries(all))
+      this.apply([
+        destinations.put({
+          id,
+          name: id,
+          kind: 'webhook',
+          url: '',
+          afterMs: 60_000,
+          handledIndex: 1,
+          ...more,
+        }),
+      ]);
+  }
+
+  apply(changes: Change[]): void {
+    if (changes.length > 0)
+      this.view = withChanges(this.view, changes, { index: this.view.index + 1, atMs: this.nowMs });
+  }
+
+  /** Checks every 10 s, and returns what was sent. */
+  pass(seconds: number, ...problems: Problem[]): string[] {
+    const sent: string[] = [];
+    for (const endMs = this.nowMs + seconds * 1_000; this.nowMs < endMs; this.nowMs += 10_000) {
+      const { view, nowMs, incidents } = this;
+      this.apply(this.planner.plan({ view, nowMs, incidents, problems, mayBeHidden: () => this.isHidden }));
+      for (const { id, notice } of this.delivers ? queuedMessages.rows(this.view).all() : []) {
+        sent.push(`${nowMs / 1_000} ${id.split('/')[0]} ${notice.type} ${notice.key}`);
+        this.notices.push(notice);
+        this.apply([queuedMessages.delete(id)]);
+      }
+    }
+    return sent;
+  }
+}
+
+describe('planning alerts', () => {
+  it('sends after a minute, reminds daily, and says when it is over, with no writes in between', () => {
+    const story = new Story();
+    expect(story.pass(90_000, broken('web'))).to.deep.equal(['60 ops problem web', '86460 ops reminder web']);
+    expect(story.pass(600)).to.deep.equal(['90120 ops resolved web']);
+    expect(openAlerts.rows(story.view).size).to.equal(0);
+    expect(story.view.index).to.be.below(10);
+  });
+
+  it('ignores short problems, and short recoveries', () => {
+    const story = new Story();
+    const flap = (): string[] => [...story.pass(50, broken('web')), ...story.pass(20)];
+    expect([...flap(), ...flap()]).to.deep.equal([]);
+    expect([...story.pass(70, broken('web')), ...flap(), ...flap()]).to.deep.equal(['200 ops problem web']);
+  });
+
+  it('neither repeats nor forgets when the leader keeps changing', () => {
+    const story = new Story();
+    const sent = [1, 2, 3, 4].flatMap(() => {
+      story.planner = new AlertPlanner();
+      return story.pass(40, broken('web'));
+    });
+    expect(sent).to.deep.equal(['60 ops problem web']);
+    story.isHidden = true;
+    expect(story.pass(300)).to.deep.equal([]);
+    story.isHidden = false;
+    expect(story.pass(300)).to.deep.equal(['580 ops resolved web']);
+  });
+
+  it("sends a dead node once, and tells a stack's destination only about its own services", () => {
+    const story = new Story({
+      ops: {},
+      shop: { stacks: ['shop'] },
+      wiki: { stacks: ['wiki'] },
+      beat: { kind: 'heartbeat' },
+    });
+    const effects = [broken('shop_db', { causeKey: 'node-2' }), broken('blog', { causeKey: 'shop_db' })];
+    expect(story.pass(100, ...effects, deadNode)).to.deep.equal([
+      '60 ops problem node-2',
+      '60 shop problem node-2',
+    ]);
+    expect(story.notices.flatMap(({ details }) => details)).to.deep.equal([
+      'Affected services: shop_db, blog.',
+      'Affected services: shop_db.',
+    ]);
+    expect(story.pass(50, broken('shop_db')), 'while it starts again').to.deep.equal([]);
+  });
+
+  it('is quiet during a planned reboot, until the node is overdue', () => {
+    const story = new Story();
+    const db = broken('db', { causeKey: 'node-2' });
+    expect(story.pass(300, { ...deadNode, isPlanned: true }, db)).to.deep.equal([]);
+    expect(story.pass(100, deadNode, db)).to.deep.equal(['360 ops problem node-2']);
+  });
+
+  it('holds back a muted problem until the mute ends', () => {
+    const story = new Story();
+    story.apply([mutes.put({ id: 'shop', untilMs: 200_000, author: 'root' })]);
+    expect(story.pass(300, broken('db', { stack: 'shop' }), broken('blog'))).to.deep.equal([
+      '60 ops problem blog',
+      '200 ops problem db',
+    ]);
+    expect(mutes.rows(story.view).size).to.equal(0);
+  });
+
+  it('sends a rollback or failed job once, and none from before the destination', () => {
+    const story = new Story();
+    story.incidents = [1, 2].map((index) => ({ index, key: `rollback-${index}`, atMs: 0 }) as Incident);
+    expect(story.pass(100, broken('job', { isEvent: true }))).to.deep.equal([
+      '0 ops event rollback-2',
+      '60 ops event job',
+    ]);
+    story.planner = new AlertPlanner();
+    expect(story.pass(300)).to.deep.equal([]);
+  });
+
+  it('limits the queue of a dead destination, and catches up afterwards', () => {
+    const story = new Story();
+    const many = Array.from({ length: 250 }, (_, number) => broken(`web${number}`));
+    story.delivers = false;
+    story.pass(100, ...many);
+    expect(queuedMessages.rows(story.view).size).to.equal(queueLengthMax);
+    story.delivers = true;
+    story.pass(100, ...many);
+    expect(story.notices.map(({ key }) => key)).to.have.members(many.map(({ key }) => key));
+  });
+});

@@ -1,0 +1,181 @@
+/** Decides which messages the current problems call for. Pure. */
+import type { Change, ClusterView } from '#libs/model';
+import type { Problem } from '#libs/status';
+import { isDeepStrictEqual } from 'node:util';
+import type { Incident } from '../events/event-history.js';
+import { isInStacks } from '../events/event-record.js';
+import {
+  destinations,
+  mutedUntilMs,
+  mutes,
+  openAlerts,
+  queuedMessages,
+  queueOf,
+  type Destination,
+  type OpenAlert,
+} from './alert-tables.js';
+import { reminderMs, subjectOf, type Notice } from './notice.js';
+
+export interface AlertInput {
+  view: ClusterView;
+  nowMs: number;
+  problems: readonly Problem[];
+  incidents: readonly Incident[];
+  /** True while the absence of a problem proves nothing. */
+  mayBeHidden(key: string): boolean;
+}
+
+/** While a destination's queue is full, its further messages stay due. */
+export const queueLengthMax = 100;
+/** Keeps one log entry small. The rest follows in the next pass. */
+const changesMax = 200;
+/** From this age on a problem is stored, so that leaders that keep changing cannot put its alert off for ever. */
+const storedAfterMs = 30_000;
+const recoveryWaitMsMax = 120_000;
+
+/** One planner serves one term as leader. */
+export class AlertPlanner {
+  #seenAtMs = new Map<string, number>();
+  #goneAtMs = new Map<string, number>();
+
+  plan(input: AlertInput): Change[] {
+    const { view, nowMs, problems } = input;
+    const pass = new Pass(input);
+    const causes = groupByCause(problems);
+    const present = new Set(problems.map(({ key }) => key));
+    const others = [...openAlerts.rows(view).all()].filter(({ id }) => !causes.has(id));
+    const gone = others.filter(({ id }) => !present.has(id) && !input.mayBeHidden(id));
+    this.#seenAtMs = new Map([...causes.keys()].map((key) => [key, this.#seenAtMs.get(key) ?? nowMs]));
+    this.#goneAtMs = new Map(gone.map(({ id }) => [id, this.#goneAtMs.get(id) ?? nowMs]));
+
+    pass.sendIncidents();
+    for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!);
+    for (const alert of gone) pass.resolve(alert, this.#goneAtMs.get(alert.id)!);
+    // A problem that something else explains now has to last its full time again afterwards.
+    for (const { id, sentAtMs } of others)
+      if (present.has(id) && Object.keys(sentAtMs).length === 0) pass.changes.push(openAlerts.delete(id));
+    for (const { id, untilMs, version } of mutes.rows(view).all())
+      if (untilMs <= nowMs) pass.changes.push(mutes.delete(id, version));
+    return pass.changes;
+  }
+}
+
+interface Group {
+  cause: Problem;
+  effects: Problem[];
+}
+
+/** The problems that nothing else explains and nobody planned, each with the problems that follow from it. */
+function groupByCause(problems: readonly Problem[]): Map<string, Group> {
+  const byKey = new Map(problems.map((problem) => [problem.key, problem]));
+  const groups = new Map<string, Group>();
+  for (const problem of problems) {
+    const chain = [problem];
+    for (let next; (next = byKey.get(chain[0]!.causeKey ?? '')) && !chain.includes(next); )
+      chain.unshift(next);
+    if (chain.some(({ isPlanned }) => isPlanned)) continue;
+    const cause = chain[0]!;
+    if (!groups.has(cause.key)) groups.set(cause.key, { cause, effects: [] });
+    if (problem !== cause) groups.get(cause.key)!.effects.push(problem);
+  }
+  return groups;
+}
+
+class Pass {
+  readonly changes: Change[] = [];
+  readonly #input: AlertInput;
+  readonly #destinations: Readonly<Destination>[];
+  readonly #lengths: Map<string, number>;
+
+  constructor(input: AlertInput) {
+    this.#input = input;
+    this.#destinations = [...destinations.rows(input.view).all()].filter(({ kind }) => kind !== 'heartbeat');
+    this.#lengths = new Map(this.#destinations.map(({ id }) => [id, queueOf(input.view, id).length]));
+  }
+
+  sendIncidents(): void {
+    const { view, incidents } = this.#input;
+    for (const destination of this.#destinations) {
+      let { handledIndex } = destination;
+      for (const { index, key, message, commands, service, stack, atMs } of incidents) {
+        if (index <= destination.handledIndex) continue;
+        // The incidents of one log entry go together, because the index cannot tell them apart.
+        if (index > handledIndex && !this.#hasRoom(destination)) break;
+        handledIndex = index;
+        const subject = { key, message, details: [], commands, service, stack };
+        if (isInStacks(subject, destination.stacks) && mutedUntilMs(view, subject, destination.name) <= atMs)
+          this.#queue(destination, { ...subject, type: 'event', sinceMs: atMs, atMs });
+      }
+      if (handledIndex !== destination.handledIndex)
+        this.changes.push(destinations.patch(destination, { handledIndex }));
+    }
+  }
+
+  raise({ cause, effects }: Group, seenAtMs: number): void {
+    const { view, nowMs } = this.#input;
+    if (this.#destinations.length === 0 || this.changes.length >= changesMax) return;
+    const stored = openAlerts.rows(view).get(cause.key);
+    const sinceMs = stored?.sinceMs ?? seenAtMs;
+    const subject = subjectOf(cause);
+    const sentAtMs = { ...stored?.sentAtMs };
+    for (const destination of this.#destinations) {
+      const { id, name, stacks, afterMs } = destination;
+      const lastMs = sentAtMs[id];
+      const isDue =
+        lastMs === undefined ? nowMs - sinceMs >= afterMs : !cause.isEvent && nowMs - lastMs >= reminderMs;
+      if (!isDue || !this.#hasRoom(destination) || mutedUntilMs(view, subject, name) > nowMs) continue;
+      if (cause.object.type === 'destination' && cause.object.name === name) continue;
+      const affected = effects.filter((effect) => isInStacks(effect, stacks));
+      if (!isInStacks(cause, stacks) && affected.length === 0) continue;
+      const details = [...affectedLine(cause, affected), ...subject.details];
+      const type = cause.isEvent ? 'event' : lastMs === undefined ? 'problem' : 'reminder';
+      this.#queue(destination, { ...subject, details, type, sinceMs, atMs: nowMs });
+      sentAtMs[id] = nowMs;
+    }
+    const wasSent = !isDeepStrictEqual(sentAtMs, { ...stored?.sentAtMs });
+    if (stored && wasSent) this.changes.push(openAlerts.patch(stored, { subject, sentAtMs }));
+    else if (!stored && (wasSent || nowMs - sinceMs >= storedAfterMs))
+      this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs }));
+  }
+
+  /** A mute does not hold this back: whoever heard of a problem hears of its end. */
+  resolve(alert: Readonly<OpenAlert>, goneAtMs: number): void {
+    const { subject, sinceMs } = alert;
+    const sentAtMs: Record<string, number> = {};
+    for (const destination of this.#destinations) {
+      const lastMs = alert.sentAtMs[destination.id];
+      if (lastMs === undefined) continue;
+      const waitMs = Math.min(2 * destination.afterMs, recoveryWaitMsMax);
+      if (this.#input.nowMs - goneAtMs < waitMs || !this.#hasRoom(destination))
+        sentAtMs[destination.id] = lastMs;
+      else if (!subject.isEvent)
+        this.#queue(destination, { ...subject, type: 'resolved', sinceMs, atMs: goneAtMs });
+    }
+    const left = Object.keys(sentAtMs).length;
+    if (left === 0) this.changes.push(openAlerts.delete(alert.id));
+    else if (left < Object.keys(alert.sentAtMs).length)
+      this.changes.push(openAlerts.patch(alert, { sentAtMs }));
+  }
+
+  #hasRoom({ id }: Readonly<Destination>): boolean {
+    return this.#lengths.get(id)! < queueLengthMax && this.changes.length < changesMax;
+  }
+
+  #queue({ id }: Readonly<Destination>, notice: Omit<Notice, 'id'>): void {
+    const { view, nowMs } = this.#input;
+    const number = this.changes.length;
+    const position = `${String(view.index).padStart(16, '0')}-${String(number).padStart(5, '0')}`;
+    this.#lengths.set(id, this.#lengths.get(id)! + 1);
+    this.changes.push(
+      queuedMessages.put({ id: `${id}/${position}`, notice: { ...notice, id: `${id}-${nowMs}-${number}` } }),
+    );
+  }
+}
+
+function affectedLine(cause: Problem, effects: readonly Problem[]): string[] {
+  const names = [
+    ...new Set(effects.flatMap(({ service }) => (service && service !== cause.service ? service : []))),
+  ];
+  const more = names.length > 10 ? ` and ${names.length - 10} more` : '';
+  return names.length === 0 ? [] : [`Affected services: ${names.slice(0, 10).join(', ')}${more}.`];
+}

@@ -1,0 +1,155 @@
+/**
+ * Reports a lost quorum, which no leader can. It runs on every manager, with the destinations that the manager last knew. Raft takes
+ * no writes then, so a file remembers what was sent: the repair often restarts this manager.
+ */
+import { Turns } from '#libs/concurrency';
+import { makeFolderSync, replaceDurably } from '#libs/files';
+import type { Problem } from '#libs/status';
+import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { HistoryExchange } from '../events/history-exchange.js';
+import { beginningOf, endOf } from '../events/problem-recorder.js';
+import { ProblemWatch } from '../health/problem-watch.js';
+import { rebootWaitMs } from '../sessions/node-states.js';
+import { destinations, mutedUntilMs, type Destination } from './alert-tables.js';
+import { Courier } from './courier.js';
+import { reminderMs, subjectOf, type Notice } from './notice.js';
+
+const checkIntervalMs = 10_000;
+
+interface Outage {
+  problem: Problem;
+  sinceMs: number;
+  endedAtMs?: number;
+  /** When each destination was last told, by its ID. */
+  sentAtMs: Record<string, number>;
+}
+
+@Injectable()
+export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
+  readonly #file: string;
+  readonly #saves = new Turns();
+  /** By destination ID. Infinite while a delivery is under way. */
+  readonly #notBeforeMs = new Map<string, number>();
+  #outage: Outage | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(ProblemWatch) private readonly watch: Pick<ProblemWatch, 'withoutLeader'>,
+    @Inject(Courier) private readonly courier: Pick<Courier, 'send'>,
+    @Inject(HistoryExchange) private readonly exchange: Pick<HistoryExchange, 'announce'>,
+  ) {
+    this.#file = join(deps.history.files.directory, 'quorum.json');
+  }
+
+  async onModuleInit(): Promise<void> {
+    this.#outage = await readFile(this.#file, 'utf8')
+      .then((text) => (JSON.parse(text) as { outage?: Outage }).outage)
+      .catch(() => undefined);
+    this.#timer = setTimeout(() => {
+      void this.check()
+        .catch((error: unknown) => this.deps.log('warn', 'cannot check the quorum', { error }))
+        .then(() => this.#timer?.refresh());
+    }, checkIntervalMs).unref();
+  }
+
+  async onModuleDestroy(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    await this.#saves.idle();
+  }
+
+  async check(): Promise<void> {
+    const { leadership, store, clock } = this.deps;
+    if (this.#outage === undefined && leadership.leaderId() !== undefined) return;
+    const atMs = clock.nowMs();
+    // This waits for some seconds, which is enough for an ordinary election.
+    await leadership.current().then(
+      () => this.#noteEnd(atMs),
+      () => this.#noteLoss(atMs),
+    );
+    const outage = this.#outage;
+    if (outage === undefined) return;
+    const all = [...destinations.rows(store.view()).all()].filter(({ kind }) => kind !== 'heartbeat');
+    for (const destination of all) {
+      const type = this.#dueFor(destination, outage);
+      if (type !== undefined) void this.#send(destination, outage, type);
+    }
+    const isOwed = ({ id }: Destination): boolean =>
+      id in outage.sentAtMs || this.#notBeforeMs.get(id) === Infinity;
+    if (outage.endedAtMs === undefined || all.some(isOwed)) return;
+    this.#outage = undefined;
+    await this.#save();
+  }
+
+  async #noteLoss(atMs: number): Promise<void> {
+    const problem = (await this.watch.withoutLeader()).find(({ check }) => check === 'quorum');
+    if (problem === undefined) return;
+    if (this.#outage && this.#outage.endedAtMs === undefined) {
+      this.#outage.problem = problem;
+      return;
+    }
+    this.#outage = { problem, sinceMs: atMs, sentAtMs: this.#outage?.sentAtMs ?? {} };
+    this.deps.history.add(beginningOf(problem, atMs));
+    await this.#save();
+  }
+
+  async #noteEnd(atMs: number): Promise<void> {
+    const outage = this.#outage;
+    if (outage === undefined || outage.endedAtMs !== undefined) return;
+    outage.endedAtMs = atMs;
+    this.deps.history.add(endOf(beginningOf(outage.problem, outage.sinceMs), atMs));
+    this.exchange.announce();
+    await this.#save();
+  }
+
+  /** A lost quorum concerns every stack, so a destination's stacks do not matter. */
+  #dueFor({ id, name, afterMs }: Readonly<Destination>, outage: Outage): Notice['type'] | undefined {
+    const [view, nowMs, lastMs] = [this.deps.store.view(), this.deps.clock.nowMs(), outage.sentAtMs[id]];
+    if (nowMs < (this.#notBeforeMs.get(id) ?? 0)) return undefined;
+    if (outage.endedAtMs !== undefined) return lastMs === undefined ? undefined : 'resolved';
+    if (mutedUntilMs(view, subjectOf(outage.problem), name) > nowMs) return undefined;
+    if (lastMs !== undefined) return nowMs - lastMs >= reminderMs ? 'reminder' : undefined;
+    const isPlanned = view.managers().some(({ status }) => status.stopping === 'reboot');
+    return nowMs - outage.sinceMs >= Math.max(afterMs, isPlanned ? rebootWaitMs : 0) ? 'problem' : undefined;
+  }
+
+  async #send(destination: Readonly<Destination>, outage: Outage, type: Notice['type']): Promise<void> {
+    const { clock, log } = this.deps;
+    const { id, name } = destination;
+    const { problem, sinceMs, sentAtMs, endedAtMs: atMs = clock.nowMs() } = outage;
+    this.#notBeforeMs.set(id, Infinity);
+    const notice = {
+      ...subjectOf(problem),
+      id: `${id}-${sentAtMs[id] ?? sinceMs}-${type}`,
+      type,
+      sinceMs,
+      atMs,
+    };
+    const failure = await this.courier.send(destination, notice);
+    this.#notBeforeMs.set(id, failure ? clock.nowMs() + (failure.retryAfterMs ?? 2 * checkIntervalMs) : 0);
+    if (failure)
+      return log('warn', 'cannot deliver an alert about the quorum', {
+        destination: name,
+        reason: failure.reason,
+      });
+    if (type === 'resolved') delete sentAtMs[id];
+    else sentAtMs[id] = atMs;
+    await this.#save();
+  }
+
+  /** Never rejects, because a full disk must not silence the alarm. */
+  #save(): Promise<void> {
+    return this.#saves
+      .take(async () => {
+        makeFolderSync(this.deps.history.files.directory);
+        await replaceDurably(this.#file, JSON.stringify({ outage: this.#outage }));
+      })
+      .catch((error: unknown) =>
+        this.deps.log('warn', 'cannot store the state of the quorum alert', { error }),
+      );
+  }
+}

@@ -1,0 +1,224 @@
+/** Turns changes of the store into sentences. Every manager derives the same ones from the same log entry. Pure. */
+import {
+  failureOf,
+  isCommandRun,
+  stackLabel,
+  wantedReplicas,
+  withoutExitCode,
+  type AppliedChange,
+  type ClusterView,
+  type FeatureRow,
+  type Node,
+  type RowChange,
+  type Service,
+  type StoreEvent,
+  type Task,
+} from '#libs/model';
+import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
+import { shortened, type EventRecord } from './event-record.js';
+
+export interface DescribedChange extends EventRecord {
+  /** Set if the event is sent to alert destinations. */
+  alert?: { key: string; commands: string[] };
+}
+
+type Described = Omit<DescribedChange, 'id' | 'atMs'>;
+type Sentence = Pick<Described, 'level' | 'message' | 'alert'>;
+
+/** Failures of a job that follow each other more closely than this are one alert. */
+const streakGapMs = 12 * 3_600_000;
+const messageLengthMax = 1_000;
+
+const info = (message: string): Sentence => ({ level: 'info', message });
+const bad = (message: string): Sentence => ({ level: 'problem', message });
+const because = (reason: string | undefined): string => (reason ? `: ${reason.replace(/\.$/, '')}.` : '.');
+const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** `view` is the state right after the entry. */
+export function describeChanges({ index, atMs, changes }: StoreEvent, view: ClusterView): DescribedChange[] {
+  return changes.flatMap((change, position) =>
+    describe(change, view).map((each, part) => ({
+      // A restored cluster uses the indexes after its backup again, so the time is part of the ID.
+      id: `${atMs}-${index}-${position}-${part}`,
+      atMs,
+      ...each,
+      message: shortened(each.message, messageLengthMax),
+    })),
+  );
+}
+
+function describe(change: AppliedChange, view: ClusterView): Described[] {
+  switch (change.table) {
+    case 'tasks':
+      return ofTask(change, view);
+    case 'services': {
+      const { Name: name, Labels } = (change.after ?? change.before)!.spec;
+      if (isCommandRun({ Labels })) return [];
+      const subject = { kind: 'service', name, service: name, stack: Labels?.[stackLabel] };
+      return [...ofService(name, change)].map((sentence) => ({ ...subject, ...sentence }));
+    }
+    case 'nodes': {
+      const name = (change.after ?? change.before)!.description.hostname || change.id;
+      return [...ofNode(name, change)].map((sentence) => ({ kind: 'node', name, node: name, ...sentence }));
+    }
+    case 'networks':
+    case 'secrets':
+    case 'configs': {
+      if (change.before && change.after) return [];
+      const { Name: name, Labels } = (change.after ?? change.before)!.spec;
+      const kind = change.table.slice(0, -1);
+      const sentence = info(`${capitalized(kind)} ${name} was ${change.after ? 'created' : 'removed'}.`);
+      return [{ kind, name, stack: Labels?.[stackLabel], ...sentence }];
+    }
+    case 'revisions':
+    case 'clusters':
+    case 'attachments':
+      return [];
+    default: {
+      const [run] = cronRuns.changesIn({ changes: [change] });
+      return run ? ofRun(run, view) : ofFeatureRow(change, view);
+    }
+  }
+}
+
+function* ofService(name: string, { before, after }: RowChange<Service>): Generator<Sentence> {
+  if (after === undefined) return yield info(`Service ${name} was removed.`);
+  const author = after.release?.number === before?.release?.number ? undefined : after.release?.author;
+  const by = author === undefined ? '' : ` by ${author}`;
+  if (before === undefined) return yield info(`Service ${name} was created${by}.`);
+
+  const status = after.updateStatus;
+  const hasNewSpec = !isDeepStrictEqual(before.spec, after.spec);
+  const isNewState = status?.state !== before.updateStatus?.state;
+  // A rollback that has no task to replace is complete in the entry that starts it.
+  if (hasNewSpec && status?.state.startsWith('rollback')) {
+    if (author !== 'enxame') return yield info(`Service ${name} was rolled back${by}.`);
+    const reason = status.reason ?? /due to (.*)/s.exec(status.message)?.[1];
+    const commands = [
+      `enxame rollout history ${name}`,
+      `enxame events ${name}`,
+      `enxame logs ${name} --tail 50`,
+    ];
+    return yield {
+      ...bad(`The update of ${name} failed and was rolled back${because(reason)}`),
+      alert: { key: `rollback/service/${name}`, commands },
+    };
+  }
+  const [from, to] = [wantedReplicas(before), wantedReplicas(after)];
+  if (before.revisionId !== after.revisionId || (hasNewSpec && from === to)) {
+    const image = imageOf(after) === imageOf(before) ? '' : ` to ${imageOf(after)}`;
+    yield info(`Service ${name} was updated${image}${by}.`);
+  }
+  if (from !== to && from !== undefined && to !== undefined) {
+    const decision = after.scaleDecisions?.at(-1);
+    const reason = isDeepStrictEqual(decision, before.scaleDecisions?.at(-1)) ? undefined : decision?.reason;
+    yield info(`Service ${name} was scaled from ${from} to ${to}${because(reason)}`);
+  }
+  if (status === undefined) return;
+  if (isNewState && status.state.endsWith('paused')) yield bad(`Service ${name}${because(status.message)}`);
+  else if (isNewState && status.state.endsWith('completed'))
+    yield info(`The ${status.state === 'completed' ? 'update' : 'rollback'} of ${name} is complete.`);
+  else if (after.rollout && status.message !== before.updateStatus?.message)
+    yield info(`Rollout of ${name}${because(status.message)}`);
+}
+
+function imageOf({ spec }: Readonly<Service>): string | undefined {
+  return spec.TaskTemplate.ContainerSpec?.Image?.replace(/(sha256:\w{12})\w+/, '$1');
+}
+
+function* ofNode(name: string, { before, after }: RowChange<Node>): Generator<Sentence> {
+  if (after === undefined) return yield info(`Node ${name} was removed from the cluster.`);
+  if (before === undefined) return yield info(`Node ${name} joined the cluster.`);
+  const { state, stopping, message } = after.status;
+  if (stopping && stopping !== before.status.stopping)
+    yield info(`Node ${name} is ${stopping === 'reboot' ? 'rebooting' : 'shutting down'}.`);
+  if (state === 'down' && before.status.state !== 'down')
+    yield (stopping ? info : bad)(`Node ${name} went down${because(message)}`);
+  if (state === 'ready' && before.status.state === 'down') yield info(`Node ${name} is back.`);
+  const { Availability, Role } = after.spec;
+  if (Availability !== before.spec.Availability) yield info(`Node ${name} was set to ${Availability}.`);
+  if (Role !== before.spec.Role) yield info(`Node ${name} became a ${Role}.`);
+  const [was, is] = [before, after].map(({ description }) => description.engine.version.split('+enxame.')[1]);
+  if (was && is && was !== is) yield info(`Node ${name} now runs Enxame ${is}.`);
+}
+
+function ofTask({ before, after }: RowChange<Task>, view: ClusterView): Described[] {
+  const failure = after && after.status.state !== before?.status.state && failureOf(after.status);
+  const revision = failure && view.revisions.get(after.revisionId);
+  if (!failure || !revision) return [];
+  const { serviceName: name, serviceLabels } = revision;
+  if (isCommandRun({ Labels: serviceLabels })) return [];
+  const node = after.nodeId && view.nodes.get(after.nodeId)?.description.hostname;
+  const reason = because(withoutExitCode(after.status.error ?? ''));
+  const endings: Partial<Record<typeof failure.kind, string>> = {
+    exit: `exited with code ${failure.exitCode}${reason}`,
+    'out-of-memory': 'ran out of memory and was killed.',
+    unhealthy: 'failed its health check and was stopped.',
+  };
+  const message = `A task of ${name}${node ? ` on ${node}` : ''} ${endings[failure.kind] ?? `failed${reason}`}`;
+  const labels = view.services.get(after.serviceId)?.spec.Labels ?? serviceLabels;
+  return [{ kind: 'task', name, service: name, stack: labels[stackLabel], node, ...bad(message) }];
+}
+
+function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): Described[] {
+  if (run === undefined || run.state === before?.state) return [];
+  const { service: name, state, reason } = run;
+  const subject = { kind: 'job', name, ...ownerOf(name, view) };
+  if (state !== 'failed') {
+    const verbs = {
+      running: 'started',
+      succeeded: 'succeeded',
+      replaced: 'was replaced',
+      skipped: 'was skipped',
+    };
+    return [{ ...subject, ...info(`A run of ${name} ${verbs[state]}${because(reason)}`) }];
+  }
+  if (isCancelled(run)) return [{ ...subject, ...info(`A run of ${name} was ${reason}.`) }];
+  const previous = runsOf(view, run.serviceId).findLast(
+    (each) => each.number < run.number && ['failed', 'succeeded'].includes(each.state) && !isCancelled(each),
+  );
+  const isRepeat = previous?.state === 'failed' && run.updatedAtMs - previous.updatedAtMs < streakGapMs;
+  const commands = [`enxame cron history ${name}`, `enxame logs ${name} --tail 50`];
+  const alert = isRepeat ? undefined : { key: `failed-run/service/${name}`, commands };
+  return [{ ...subject, ...bad(`A run of ${name} failed${because(reason)}`), alert }];
+}
+
+const isCancelled = ({ reason }: Readonly<CronRun>): boolean => reason?.startsWith('cancelled by ') === true;
+
+/** Rows of any table that declares `events`. A type without a sentence of its own lists its attributes. */
+function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterView): Described[] {
+  const shown = (after ?? before)?.shownAs;
+  if (!shown || (shown.isHistory && !after) || isDeepStrictEqual(before?.shownAs, after?.shownAs)) return [];
+  const { name = '', service, ...facts } = shown.attributes;
+  switch (shown.type) {
+    case 'cron': {
+      const verb = after ? `paused by ${facts['paused.by']}` : 'resumed';
+      if (view.serviceByName(name) === undefined) return [];
+      return [{ kind: 'job', name, ...ownerOf(name, view), ...info(`The schedule of ${name} was ${verb}.`) }];
+    }
+    case 'rebalance': {
+      const { task, from, to, state, error, reason } = facts;
+      const message = `Move of task ${task} from ${from} to ${to} (${state})${because(error ?? reason)}`;
+      return [{ kind: 'rebalance', name, ...ownerOf(name, view), ...(error ? bad : info)(message) }];
+    }
+    case 'volume-location': {
+      const { node, warning } = facts;
+      const sentence = warning
+        ? bad(`Volume ${name}${because(warning)}`)
+        : info(`Volume ${name} is on ${node}.`);
+      return after ? [{ kind: 'volume', name, node, ...ownerOf(service, view), ...sentence }] : [];
+    }
+    default: {
+      const subject = `${capitalized(shown.type.replaceAll('-', ' '))} ${name}`;
+      const listed = Object.entries(facts).map((fact) => fact.join(' '));
+      const message = after ? subject + because(listed.join(', ') || 'created') : `${subject} was removed.`;
+      const sentence = (after && (facts['error'] || facts['state'] === 'failed') ? bad : info)(message);
+      return [{ kind: shown.type, name, ...ownerOf(service, view), ...sentence }];
+    }
+  }
+}
+
+function ownerOf(service: string | undefined, view: ClusterView): Pick<Described, 'service' | 'stack'> {
+  return { service, stack: service && view.serviceByName(service)?.spec.Labels?.[stackLabel] };
+}

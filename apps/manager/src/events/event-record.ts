@@ -1,0 +1,42 @@
+/** An entry of the cluster's history, as the managers store it. */
+
+export const eventLevels = ['info', 'problem', 'resolved'] as const;
+
+export interface EventRecord {
+  /** The same on every manager, so that copies can be merged. */
+  id: string;
+  atMs: number;
+  /** What `name` is the name of: `service`, `task`, `job`, `node`, `problem` and so on. */
+  kind: string;
+  name: string;
+  level: (typeof eventLevels)[number];
+  /** A whole sentence. It has no run number or task ID, so that repeats can be folded. */
+  message: string;
+  /** May contain a container's output. */
+  details?: string[];
+  service?: string;
+  stack?: string;
+  node?: string;
+  /** The key of the problem that began or ended. */
+  problemKey?: string;
+}
+
+export function isEventRecord(value: unknown): value is EventRecord {
+  const { id, atMs, kind, name, level, message } = (value ?? {}) as Partial<EventRecord>;
+  return Number.isFinite(atMs) && [id, kind, name, level, message].every((text) => typeof text === 'string');
+}
+
+/** At most `lengthMax` UTF-16 units, and never half a character. */
+export function shortened(text: string, lengthMax: number): string {
+  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
+}
+
+/** As for tokens, a service without a stack label belongs to the stack that its name starts with. No `stacks` means no limit. */
+export function isInStacks(
+  { service, stack }: Pick<EventRecord, 'service' | 'stack'>,
+  stacks: readonly string[] | undefined,
+): boolean {
+  return (
+    stacks?.some((each) => (stack === undefined ? service?.startsWith(`${each}_`) : each === stack)) ?? true
+  );
+}

@@ -1,0 +1,99 @@
+/** Adds to the history when each problem began and ended. A new leader learns from the history which ones are open. */
+import type { Problem } from '#libs/status';
+import { Inject, Injectable } from '@nestjs/common';
+import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { ProblemWatch } from '../health/problem-watch.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { shortened, type EventRecord } from './event-record.js';
+import { HistoryExchange } from './history-exchange.js';
+
+/** A change that only one check saw, such as tasks that were just starting, is left out. */
+const steadyMs = 5_000;
+
+@Injectable()
+export class ProblemRecorder extends LeaderLoop {
+  #open: Map<string, EventRecord> | undefined;
+  /** Since when a problem's presence has differed from `#open`. */
+  #changedAtMs = new Map<string, number>();
+
+  constructor(
+    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(ProblemWatch) private readonly watch: ProblemWatch,
+    @Inject(HistoryExchange) private readonly exchange: HistoryExchange,
+  ) {
+    super({ ...deps, name: 'problem history', failure: 'cannot record problems', mayOutlastTerm: true });
+  }
+
+  protected override begin(): (() => void)[] {
+    this.#open = undefined;
+    this.#changedAtMs.clear();
+    return [this.watch.subscribe(() => this.reconciler.kick('problems were checked'))];
+  }
+
+  protected async run(): Promise<void> {
+    if (this.watch.current() === undefined) return;
+    const open = (this.#open ??= await this.#readOpen());
+    // Rollbacks, failed runs and reboots are events already.
+    const problems = this.watch
+      .current()
+      ?.filter(({ isEvent, isPlanned, key }) => open.has(key) || !(isEvent || isPlanned));
+    if (problems === undefined) return;
+    const present = new Map(problems.map((problem) => [problem.key, problem]));
+    const changed = [
+      ...[...present.keys()].filter((key) => !open.has(key)),
+      ...[...open.keys()].filter((key) => !present.has(key) && !this.watch.mayBeHidden(key)),
+    ];
+    const nowMs = this.deps.clock.nowMs();
+    this.#changedAtMs = new Map(changed.map((key) => [key, this.#changedAtMs.get(key) ?? nowMs]));
+    for (const [key, atMs] of this.#changedAtMs) {
+      if (nowMs - atMs < steadyMs) continue;
+      const began = open.get(key);
+      const record = began ? endOf(began, atMs) : beginningOf(present.get(key)!, atMs);
+      if (began) open.delete(key);
+      else open.set(key, record);
+      this.#changedAtMs.delete(key);
+      this.deps.history.add(record);
+      this.exchange.announce();
+    }
+  }
+
+  async #readOpen(): Promise<Map<string, EventRecord>> {
+    // The old leader may be gone for good.
+    await this.exchange.fetch().catch(() => undefined);
+    const latest = new Map<string, EventRecord>();
+    for await (const records of this.deps.history.read({ containing: '"problemKey"' }))
+      for (const record of records)
+        if (record.problemKey && !latest.has(record.problemKey)) latest.set(record.problemKey, record);
+    return new Map([...latest].filter(([, { level }]) => level === 'problem'));
+  }
+}
+
+export function beginningOf(
+  { key, object, message, details, service, stack }: Problem,
+  atMs: number,
+): EventRecord {
+  return {
+    id: `${atMs}-${key}`,
+    atMs,
+    kind: 'problem',
+    name: object.name,
+    level: 'problem',
+    message: shortened(message, 1_000),
+    details: details.slice(0, 10).map((line) => shortened(line, 500)),
+    service,
+    stack,
+    node: object.type === 'node' ? object.name : undefined,
+    problemKey: key,
+  };
+}
+
+export function endOf({ details: _details, ...began }: EventRecord, atMs: number): EventRecord {
+  return {
+    ...began,
+    id: `${began.id}-resolved`,
+    // The manager that saw the beginning may have a faster clock.
+    atMs: Math.max(atMs, began.atMs + 1),
+    level: 'resolved',
+    message: `Resolved: ${began.message}`,
+  };
+}
