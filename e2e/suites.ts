@@ -58,6 +58,7 @@ export const mainFiles = ['first-use', 'managers', 'traffic'];
 /** Few changes affect them, so only `npm run test:release` runs them. */
 export const releaseFiles = [
   'api-versions',
+  'backup-faults',
   'build-sources',
   'clients',
   'generic-resources',

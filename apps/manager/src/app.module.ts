@@ -24,6 +24,7 @@ import { StatsModule } from './stats/stats.module.js';
 import { SwarmModule } from './swarm/swarm.module.js';
 import { TasksModule } from './tasks/tasks.module.js';
 import { TokensModule } from './tokens/tokens.module.js';
+import { VolumeBackupsModule } from './volume-backups/volume-backups.module.js';
 import { VolumesModule } from './volumes/volumes.module.js';
 import { WhyModule } from './why/why.module.js';
 
@@ -53,6 +54,7 @@ import { WhyModule } from './why/why.module.js';
     SwarmModule,
     TasksModule,
     TokensModule,
+    VolumeBackupsModule,
     VolumesModule,
     WhyModule,
   ],

@@ -24,6 +24,7 @@ export const features = {
   gateway: '0.4.0',
   // Stores nothing. It tells the leader which nodes can wake a service.
   waking: '0.5.0',
+  'volume-backups': '0.6.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
   // Locks on volumes, and the fields of a move that copies while its tasks run.

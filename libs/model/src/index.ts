@@ -47,3 +47,4 @@ export * from './traffic.js';
 export * from './units.js';
 export * from './traffic-encryption.js';
 export * from './node-volumes.js';
+export * from './volume-backups.js';

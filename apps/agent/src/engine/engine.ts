@@ -31,6 +31,7 @@ import { Snapshots } from './volumes/snapshots.js';
 import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
+import { backupRoutes } from './volume-backups/backup-routes.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
 
@@ -227,6 +228,16 @@ export function createEngine(options: EngineOptions): Engine {
       logSearchRoute(history),
       ...distributionRoutes({ images, cluster: options.cluster }),
       ...transferRoutes({ volumes, staging, runtime, log }),
+      ...backupRoutes({
+        volumes,
+        staging,
+        snapshots,
+        drills,
+        images,
+        runtime,
+        stateDir: options.stateDir,
+        nowMs,
+      }),
     ],
     local: containers.local,
     networks: { list: networks, configs, maker, containers: containerNetworks, ofCluster: clusterNetworks },

@@ -1,9 +1,10 @@
 /** Commands for volumes across nodes. */
 import { cancelMove, forgetVolume, listVolumes, moveVolumes, useVolume } from '../volumes/volumes.js';
 import type { CliCommand } from './command.js';
+import { addVolumeBackupCommands } from './volume-backups.js';
 
 export function addVolumeCommands(program: CliCommand): void {
-  const volume = program.command('volume').description('List volumes and move them between nodes');
+  const volume = program.command('volume').description('List, back up, restore and move volumes');
 
   volume
     .command('ls')
@@ -11,6 +12,8 @@ export function addVolumeCommands(program: CliCommand): void {
     .option('--json', 'Print JSON', false)
     .example('enxame volume ls')
     .action(listVolumes);
+
+  addVolumeBackupCommands(volume);
 
   volume
     .command('move')
@@ -30,8 +33,8 @@ export function addVolumeCommands(program: CliCommand): void {
 
   volume
     .command('cancel')
-    .description('Cancel a volume move and restart the tasks on the source node')
-    .argument('<volume>', 'Volume that is being moved')
+    .description('Cancel the move, backup, drill or restore of a volume')
+    .argument('<volume>', 'Volume name')
     .example('enxame volume cancel shop_db')
     .action(cancelMove);
 

@@ -8,6 +8,7 @@ import { callEndpoint, unreachable } from '../endpoint/call-endpoint.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { isClientOnly } from '../node/client-only.js';
 import { UserError } from '../user-error.js';
+import type { BackupState } from './volume-backup-lines.js';
 
 /** Long: `enxame check` waits for ports that do not answer. */
 const answerWaitMs = 90_000;
@@ -63,6 +64,15 @@ export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Fa
     ...(health === undefined ? {} : { health }),
     warnings: info.Warnings ?? [],
   };
+}
+
+/** The volumes in use that have a schedule or a backup. Managers before 0.6.0 report none. */
+export async function readVolumeBackups(endpoint: Endpoint): Promise<BackupState[]> {
+  const { volumes = [] } =
+    (await tryRead<{ volumes: BackupState[] }>(endpoint, '/enxame/v1/volume-backups')) ?? {};
+  return volumes.filter(
+    ({ services, schedule, lastBackup }) => services.length > 0 && (schedule ?? lastBackup),
+  );
 }
 
 function absent(socket: string, reason: NoNodeFacts['reason']): NoNodeFacts {

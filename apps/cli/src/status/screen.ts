@@ -10,11 +10,18 @@ import {
   type NodeAloneFacts,
 } from '#libs/status';
 import { aligned, printable } from '../output.js';
+import { volumeBackupLines, type BackupState } from './volume-backup-lines.js';
 
-export function screenOf(facts: Facts, findings: readonly Finding[], login = 'root'): string {
+export function screenOf(
+  facts: Facts,
+  findings: readonly Finding[],
+  login = 'root',
+  backups: readonly BackupState[] = [],
+): string {
   const parts: string[][] = [];
   if (facts.kind === 'cluster')
     parts.push([head(facts)], table(facts), [backupLine(facts), ...trafficLines(facts)]);
+  if (facts.kind === 'cluster' && backups.length > 0) parts.push(volumeBackupLines(backups, facts.nowMs));
   if (facts.kind === 'node') parts.push(nodeLines(facts, login));
   const wrong = findings.filter(({ kind }) => kind === 'wrong');
   const advice = findings.filter(({ kind }) => kind === 'advice');

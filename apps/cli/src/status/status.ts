@@ -4,7 +4,7 @@ import { currentEndpoint } from '../endpoint/endpoint.js';
 import { selfTestLines, testCluster, testNode } from '../node/self-test.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
-import { readFacts } from './read-facts.js';
+import { readFacts, readVolumeBackups } from './read-facts.js';
 import { checkLines, checkResult, screenOf } from './screen.js';
 
 export async function status({ json }: { json: boolean }): Promise<void> {
@@ -14,9 +14,16 @@ export async function status({ json }: { json: boolean }): Promise<void> {
   const findings = findingsOf(facts, login);
   const problems = presentFindings(findings, 'wrong');
   const ok = problems.length === 0;
+  const volumeBackups = facts.kind === 'cluster' ? await readVolumeBackups(endpoint) : [];
   if (json)
-    printJson({ ok, problems, suggestions: presentFindings(findings, 'advice'), ...inventoryOf(facts) });
-  else process.stdout.write(screenOf(facts, findings, login));
+    printJson({
+      ok,
+      problems,
+      suggestions: presentFindings(findings, 'advice'),
+      ...inventoryOf(facts),
+      ...(volumeBackups.length > 0 && { volumeBackups }),
+    });
+  else process.stdout.write(screenOf(facts, findings, login, volumeBackups));
   if (!ok) process.exitCode = 1;
 }
 

@@ -7,6 +7,7 @@ import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
+import { cancelOperations } from './volume-backups.js';
 
 type Move = Operations['getVolumeMove']['response'];
 
@@ -56,6 +57,7 @@ export async function moveVolumes(
 }
 
 export async function cancelMove(name: string): Promise<void> {
+  if (await cancelOperations(name)) return;
   await apiClient().call('cancelVolumeMove', { params: { name } });
   console.log(`Cancelled the move of volume ${name}.`);
 }

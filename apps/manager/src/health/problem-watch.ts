@@ -40,6 +40,7 @@ import { ScalingTroubles } from './observations/scaling-troubles.js';
 import { routeAndVolumeFacts, type RouteAndVolumeFacts } from './route-and-volume-facts.js';
 import { ServiceSurvey } from './service-survey.js';
 import type { ObservationsDto } from './status.dto.js';
+import { backupGauges } from '../volume-backups/backup-findings.js';
 import { gatewayGauges, problemGauges, serviceGauges } from './gauges.js';
 
 const passMs = 10_000;
@@ -111,6 +112,7 @@ export class ProblemWatch extends LeaderLoop {
       ...problemGauges(term.problems),
       ...serviceGauges(view, term.services.facts, term.crashes.restarts(view, nowMs)),
       ...gatewayGauges(view),
+      ...backupGauges(view, nowMs),
     ];
   }
 

@@ -312,7 +312,7 @@ function nodeLocalNetworksOf(view: ClusterView, { taskTemplate }: Readonly<Revis
 }
 
 /** Leaves out deleted secrets and configs: the node reports a missing one in the task's status. */
-function payloadsOf(view: ClusterView, revision: Readonly<Revision>): PayloadItem[] {
+export function payloadsOf(view: ClusterView, revision: Readonly<Revision>): PayloadItem[] {
   const { Secrets = [], Configs = [] } = revision.taskTemplate.ContainerSpec ?? {};
   if (Secrets.length + Configs.length === 0) return [];
   const itemOf = (

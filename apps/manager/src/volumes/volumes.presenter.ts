@@ -101,7 +101,10 @@ export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): Move
   };
 }
 
-function obstacleOf(view: ClusterView, task: Readonly<Task>): Pick<WaitingTaskDto, 'error' | 'needsUser'> {
+export function obstacleOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+): Pick<WaitingTaskDto, 'error' | 'needsUser'> {
   const wait = dataWaitOf(view, task, dataPlacementOf(view, task));
   // The task's own error may still be about the move that has just ended.
   if (wait?.needsUser) return { error: wait.explanation, needsUser: true };

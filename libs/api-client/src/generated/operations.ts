@@ -128,6 +128,36 @@ export interface AutoscalingPage {
   items: Array<Autoscaling>;
 }
 
+export interface BackupFailure {
+  at: string;
+  error: string;
+}
+
+export interface BackupResult {
+  /** The instant that the backup shows */
+  at: string;
+  kind: 'files' | 'command';
+  sizeBytes: number;
+  /** How much the backup added to the target */
+  addedBytes: number;
+  /** How long the containers were paused */
+  pauseMs: number;
+  volume: string;
+  /** Why old backups could not be removed */
+  cleanupError?: string;
+}
+
+export interface BackupSummary {
+  /** The instant that the backup shows */
+  at: string;
+  kind: 'files' | 'command';
+  sizeBytes: number;
+  /** How much the backup added to the target */
+  addedBytes: number;
+  /** How long the containers were paused */
+  pauseMs: number;
+}
+
 export interface BackupTarget {
   address: string;
   /** The fingerprint of an SFTP server's host key */
@@ -280,6 +310,14 @@ export interface DiskPoint {
   time: string;
   bytes: number;
   freeBytes: number;
+}
+
+export interface Drill {
+  at: string;
+  /** `restored`: the files are right, but nothing was started on them */
+  result: 'healthy' | 'restored' | 'failed';
+  /** Why the drill failed or started nothing */
+  detail?: string;
 }
 
 export interface EventHour {
@@ -688,6 +726,26 @@ export interface Restarts {
   outOfMemory: number;
   /** The time of the last crash, in ISO 8601 format */
   lastAt: string;
+}
+
+export interface RestorePlan {
+  node: string;
+  nodeId: string;
+  backups: Array<VolumeBackup>;
+  /** The services that are stopped for the swap */
+  services: Array<string>;
+  warnings: Array<string>;
+}
+
+export interface RestoreRequest {
+  volumes: Array<string>;
+  /** Use the latest backup up to this time (ISO 8601), or at least this old (`2h`) */
+  at?: string;
+  /** Restore one volume into a new volume of this name */
+  as?: string;
+  node?: string;
+  /** Use only the backups with these IDs, such as those of a confirmed plan */
+  backupIds?: Array<string>;
 }
 
 export interface RetriedOrders {
@@ -1181,6 +1239,46 @@ export interface Volume {
   usedBy: Array<string>;
 }
 
+export interface VolumeBackup {
+  /** The instant that the backup shows */
+  at: string;
+  kind: 'files' | 'command';
+  sizeBytes: number;
+  /** How much the backup added to the target */
+  addedBytes: number;
+  /** How long the containers were paused */
+  pauseMs: number;
+  /** restic's ID of the snapshot */
+  id: string;
+  volume: string;
+  image?: string;
+}
+
+export interface VolumeBackupList {
+  /** Complete backups, oldest first */
+  backups: Array<VolumeBackup>;
+}
+
+export interface VolumeBackupState {
+  volume: string;
+  services: Array<string>;
+  node?: string;
+  isPinned: boolean;
+  schedule?: string;
+  nextAt?: string;
+  isLate: boolean;
+  running?: 'backup' | 'drill' | 'restore';
+  lastBackup?: BackupSummary;
+  /** Set if the latest attempt failed */
+  failure?: BackupFailure;
+  lastDrill?: Drill;
+}
+
+export interface VolumeBackupStateList {
+  hasTarget: boolean;
+  volumes: Array<VolumeBackupState>;
+}
+
 export interface VolumeCopy {
   node: string;
   /** The disk space used, up to a minute ago. Omitted if the node did not answer in time */
@@ -1234,6 +1332,24 @@ export interface VolumeLocation {
 
 export interface VolumeLocationList {
   locations: Array<VolumeLocation>;
+}
+
+export interface VolumeOperation {
+  id: string;
+  kind: 'backup' | 'drill' | 'restore';
+  volumes: Array<string>;
+  state: 'waiting' | 'running' | 'swapping' | 'done' | 'failed';
+  error?: string;
+  backups: Array<BackupResult>;
+  drill?: Drill;
+  /** For a restore: the time of each volume's backup */
+  restoredFrom: Array<string>;
+  /** The new names of the volumes that a restore has replaced */
+  replacedVolumes: Array<string>;
+  /** After a restore: the tasks that do not run yet, each with its state */
+  waitingTasks: Array<string>;
+  /** One of these tasks will not start without help */
+  needsUser: boolean;
 }
 
 export interface WaitingTask {
@@ -1817,6 +1933,11 @@ export interface Operations {
     };
     response: CreatedToken;
   };
+  /** List pinned and backed-up volumes, with their latest backup and drill */
+  listVolumeBackupStates: {
+    request: object;
+    response: VolumeBackupStateList;
+  };
   /** Make all tasks use one node's copy of a pinned volume. No data is copied or deleted */
   setVolumeHome: {
     request: {
@@ -1846,6 +1967,56 @@ export interface Operations {
     request: object;
     response: VolumeLocationList;
   };
+  /** Get the state of a backup, drill or restore, until an hour after its end */
+  getVolumeOperation: {
+    request: {
+      params: {
+        id: string;
+      };
+    };
+    response: VolumeOperation;
+  };
+  /** Show what a restore would do */
+  planVolumeRestore: {
+    request: {
+      body: RestoreRequest;
+    };
+    response: RestorePlan;
+  };
+  /** Start restoring volumes. Their present data is kept under other names */
+  restoreVolumes: {
+    request: {
+      body: RestoreRequest;
+    };
+    response: VolumeOperation;
+  };
+  /** Start a backup of a volume and of its service's other volumes */
+  backUpVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: VolumeOperation;
+  };
+  /** Read a volume's backups from the backup target */
+  listVolumeBackups: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: VolumeBackupList;
+  };
+  /** Start a test of a volume's latest backup */
+  drillVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: VolumeOperation;
+  };
   /** Cancel a volume move. The tasks restart on the source node */
   cancelVolumeMove: {
     request: {
@@ -1873,6 +2044,15 @@ export interface Operations {
       body: MoveRequest;
     };
     response: Move;
+  };
+  /** Cancel a volume's unfinished backups, drills and restores */
+  cancelVolumeOperations: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: void;
   };
   /** List the volumes on all nodes */
   listVolumes: {
@@ -1951,13 +2131,21 @@ export const routes = {
   removeToken: ['DELETE', '/enxame/v1/tokens/{name}'],
   listTokens: ['GET', '/enxame/v1/tokens'],
   createToken: ['POST', '/enxame/v1/tokens'],
+  listVolumeBackupStates: ['GET', '/enxame/v1/volume-backups'],
   setVolumeHome: ['PUT', '/enxame/v1/volume-homes/{name}'],
   listVolumeHomes: ['GET', '/enxame/v1/volume-homes'],
   forgetVolumeLocation: ['DELETE', '/enxame/v1/volume-locations/{name}'],
   listVolumeLocations: ['GET', '/enxame/v1/volume-locations'],
+  getVolumeOperation: ['GET', '/enxame/v1/volume-operations/{id}'],
+  planVolumeRestore: ['POST', '/enxame/v1/volume-restores/plan'],
+  restoreVolumes: ['POST', '/enxame/v1/volume-restores'],
+  backUpVolume: ['POST', '/enxame/v1/volumes/{name}/backup'],
+  listVolumeBackups: ['GET', '/enxame/v1/volumes/{name}/backups'],
+  drillVolume: ['POST', '/enxame/v1/volumes/{name}/drill'],
   cancelVolumeMove: ['DELETE', '/enxame/v1/volumes/{name}/move'],
   getVolumeMove: ['GET', '/enxame/v1/volumes/{name}/move'],
   moveVolume: ['POST', '/enxame/v1/volumes/{name}/move'],
+  cancelVolumeOperations: ['DELETE', '/enxame/v1/volumes/{name}/operations'],
   listVolumes: ['GET', '/enxame/v1/volumes'],
   whoami: ['GET', '/enxame/v1/whoami'],
 } as const;

@@ -3,6 +3,7 @@ import type { ServiceSpec } from '../docker-spec.js';
 import { isEnxameError, type EnxameError } from '../errors.js';
 import { remembered } from '../remembered.js';
 import type { Label, LabelGroup, Labelled } from './label.js';
+import { backup } from './backup.js';
 import { certificate } from './certificate.js';
 import { compose } from './compose.js';
 import { cron } from './cron.js';
@@ -23,6 +24,7 @@ const groups = {
   cron,
   placement,
   volumes,
+  backup,
   compose,
 };
 

@@ -76,7 +76,7 @@ export function listTimes(
   return Array.from({ length: count }, () => formatInstant((atMs = nextTime(schedule, atMs))));
 }
 
-function parseInstant(text: string): number {
+export function parseInstant(text: string): number {
   const [, date, time = '00:00', offset = 'Z'] =
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/i.exec(text.trim()) ??
     [];

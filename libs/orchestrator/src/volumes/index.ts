@@ -9,5 +9,5 @@ export { isPerNode, needsSeveralNodes } from './pins.js';
 export { isLostVolume, lostVolumes, planFound } from './lost-volumes.js';
 export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';
-export { fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
+export { dataMountsOf, fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
 export * from './locks.js';

@@ -9,6 +9,7 @@ import { scaleRouteRule } from '../../autoscaling/label-rules.js';
 import { certificateRule } from '../../certificates/own-certificate.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../gateway/site-rules.js';
+import { backupRule } from '../../volume-backups/backup-rule.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 
 /** About one service and the features that it combines. These never refuse a rollback. */
@@ -22,6 +23,7 @@ export const specRules: readonly ServiceRule[] = [
   scaleRule,
   scaleRouteRule,
   cronRule,
+  backupRule,
   placementLabelRule,
 ];
 

@@ -1,0 +1,53 @@
+/** The node's part in volume backups. Only managers may call these routes, and a job stops when its request is closed. */
+import type { ApiRequest, Route } from '#libs/docker-api';
+import { EnxameError, type BackupJob, type DrillJob, type RestoreJob } from '#libs/model';
+import { Repository, type RepositoryAccess } from '#libs/restic';
+import { Limiter } from '#libs/concurrency';
+import { slowRoute } from '../volumes/slow-route.js';
+import { backUp, type BackupDependencies } from './back-up.js';
+import { backupsIn } from './backup-tags.js';
+import { drill, stageRestore, type RestoreDependencies } from './restore.js';
+
+/** Any viewer can ask for a list, and each run of restic takes tens of megabytes. */
+const listsAtOnce = 2;
+
+export function backupRoutes(deps: BackupDependencies & RestoreDependencies): Route[] {
+  const lists = new Limiter(listsAtOnce);
+  const jobs = new Map<string, { controller: AbortController; ended: Promise<unknown> }>();
+  // The connection of a leader that lost power stays open, so the next leader's job must end that leader's.
+  const replacing =
+    <Job>(work: (job: Job, signal: AbortSignal, name: string) => Promise<unknown>) =>
+    async (name: string, request: ApiRequest): Promise<unknown> => {
+      const job = (await request.json()) as Job;
+      const earlier = jobs.get(name);
+      earlier?.controller.abort(new EnxameError('conflict', `another job on volume ${name} has started`));
+      const controller = new AbortController();
+      const signal = AbortSignal.any([request.signal, controller.signal]);
+      const ended = Promise.allSettled([earlier?.ended]).then(() => work(job, signal, name));
+      jobs.set(name, { controller, ended });
+      return ended.finally(() => jobs.get(name)?.ended === ended && jobs.delete(name));
+    };
+  return [
+    slowRoute('POST', '/:name/backups', async (_name, request) => {
+      const repository = new Repository((await request.json()) as RepositoryAccess, {
+        signal: request.signal,
+      });
+      return backupsIn(await lists.run(() => repository.snapshots()));
+    }),
+    slowRoute(
+      'POST',
+      '/:name/backup',
+      replacing<BackupJob<RepositoryAccess>>((job, signal) => backUp(deps, job, signal)),
+    ),
+    slowRoute(
+      'POST',
+      '/:name/drill',
+      replacing<DrillJob<RepositoryAccess>>((job, signal) => drill(deps, job, signal)),
+    ),
+    slowRoute(
+      'POST',
+      '/:name/restore',
+      replacing<RestoreJob<RepositoryAccess>>((job, signal, name) => stageRestore(deps, name, job, signal)),
+    ),
+  ];
+}

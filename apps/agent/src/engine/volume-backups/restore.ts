@@ -1,0 +1,116 @@
+/** Restores backups into new directories: beside a volume for a restore, or in scratch space for a drill. Neither touches the volume. */
+import { parseReference, type ImageStore } from '#libs/images';
+import {
+  EnxameError,
+  type DrillJob,
+  type DrillResult,
+  type RestoreJob,
+  type StagedRestore,
+  type VolumeBackup,
+} from '#libs/model';
+import { Repository, type RepositoryAccess } from '#libs/restic';
+import type { VolumeStore } from '#libs/runtime';
+import { chmod, chown } from 'node:fs/promises';
+import type { Drills } from '../../tasks/drills.js';
+import { requireSpace } from '../volumes/disk-space.js';
+import type { VolumeStaging } from '../volumes/volume-staging.js';
+import { measureTree } from '../volumes/volume-tree.js';
+import { backupsIn } from './backup-tags.js';
+
+export interface RestoreDependencies {
+  volumes: Pick<VolumeStore, 'get'>;
+  staging: Pick<VolumeStaging, 'fill' | 'discard'>;
+  drills: Pick<Drills, 'run'>;
+  images: Pick<ImageStore, 'find'>;
+}
+
+interface Chosen {
+  name: string;
+  repository: Repository;
+  backup: VolumeBackup;
+}
+
+export async function stageRestore(
+  { volumes, staging }: RestoreDependencies,
+  name: string,
+  job: RestoreJob<RepositoryAccess>,
+  signal: AbortSignal,
+): Promise<StagedRestore> {
+  const repository = new Repository(job.repository, { signal });
+  const backup = backupsIn(await repository.snapshots()).find(({ id }) => id === job.backupId);
+  if (backup === undefined) throw new EnxameError('not-found', 'the chosen backup no longer exists');
+  const digest = await staging.fill(name, async (directory) => {
+    await restoreInto(directory, { name, repository, backup }, signal);
+    if (job.mustBeNew && volumes.get(name) !== undefined)
+      throw new EnxameError('conflict', `volume ${name} already exists`);
+  });
+  // The labels would make a copy under a new name pass for the project's own volume.
+  return { digest, labels: job.mustBeNew ? {} : backup.labels };
+}
+
+export async function drill(
+  { drills, images, staging }: RestoreDependencies,
+  { volumes, revision, payloads }: DrillJob<RepositoryAccess>,
+  signal: AbortSignal,
+): Promise<DrillResult> {
+  const chosen: Chosen[] = [];
+  for (const { name, repository: access } of volumes) {
+    const repository = new Repository(access, { signal });
+    const backup = backupsIn(await repository.snapshots()).at(-1);
+    if (backup === undefined)
+      throw new EnxameError('not-found', `the backup target has no backup of volume ${name}`);
+    chosen.push({ name, repository, backup });
+  }
+  const spec = revision?.taskTemplate.ContainerSpec;
+  const isOutput = chosen.some(({ backup }) => backup.kind === 'command');
+  if (revision === undefined || spec === undefined || isOutput) {
+    for (const each of chosen) {
+      const scratch = `drill-${each.backup.id}`;
+      await staging.fill(scratch, (directory) => restoreInto(directory, each, signal));
+      await staging.discard(scratch);
+    }
+    return {
+      result: 'restored',
+      detail: isOutput ? "the backup is a command's output" : 'no service mounts the volume',
+    };
+  }
+  const { serviceName, registryAuth, taskTemplate } = revision;
+  const { id, reference = spec.Image } =
+    chosen.find(({ backup }) => backup.service === serviceName)?.backup.image ?? {};
+  const ended = await drills.run(
+    {
+      // A tag may have moved to a version that cannot read these files.
+      spec: { ...spec, Image: id !== undefined && images.find(id) !== undefined ? id : reference },
+      serviceName,
+      memoryBytes: taskTemplate.Resources?.Limits?.MemoryBytes,
+      registryAuth:
+        parseReference(reference).domain === parseReference(spec.Image).domain ? registryAuth : undefined,
+      payload: (kind, payloadId) => payloads.find((each) => each.kind === kind && each.id === payloadId),
+      volumes: volumes.map(({ name, target }) => ({ name, target })),
+      signal,
+    },
+    async (directoryOf) => {
+      for (const each of chosen) await restoreInto(directoryOf(each.name), each, signal);
+    },
+  );
+  return ended.outcome === 'healthy' ? { result: 'healthy' } : { result: 'restored', detail: ended.reason };
+}
+
+/** restic verifies the contents. The count matters too: a database image initialises an empty directory, and then looks healthy. */
+async function restoreInto(
+  directory: string,
+  { name, repository, backup }: Chosen,
+  signal: AbortSignal,
+): Promise<void> {
+  await requireSpace(directory, backup.diskBytes, `restore volume ${name}`);
+  if (!backup.isEmpty) await repository.restore(backup.id, directory);
+  const { files, bytes } = await measureTree(directory, signal);
+  if (files !== backup.files || bytes !== backup.sizeBytes)
+    throw new EnxameError(
+      'data-damaged',
+      `the backup of volume ${name} should have ${backup.files} files with ${backup.sizeBytes} bytes, but ${files} files with ${bytes} bytes were restored`,
+    );
+  if (backup.root === undefined) return;
+  await chown(directory, backup.root.uid, backup.root.gid);
+  await chmod(directory, backup.root.mode);
+}

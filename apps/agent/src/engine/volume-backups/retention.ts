@@ -1,0 +1,45 @@
+/** Which backups to remove. The periods work like those of `restic forget`, in UTC, but only complete backups count. Pure. */
+import type { Retention, VolumeBackup } from '#libs/model';
+
+type Dated = Pick<VolumeBackup, 'atMs' | 'kind' | 'isManual'>;
+
+const dayMs = 86_400_000;
+
+const periodOf = {
+  last: (atMs) => atMs,
+  hourly: (atMs) => Math.floor(atMs / 3_600_000),
+  daily: (atMs) => Math.floor(atMs / dayMs),
+  // Weeks start on Monday, and 1 January 1970 was a Thursday.
+  weekly: (atMs) => Math.floor((atMs / dayMs + 3) / 7),
+  monthly: (atMs) => new Date(atMs).getUTCFullYear() * 12 + new Date(atMs).getUTCMonth(),
+  yearly: (atMs) => new Date(atMs).getUTCFullYear(),
+} satisfies Record<keyof Retention, (atMs: number) => number>;
+
+/** `made` is the new backup. Backups of another kind stay, and so do those that a wrong clock has dated after it. */
+export function expiredBackups<T extends Dated>(
+  backups: readonly T[],
+  made: Dated,
+  retentions: readonly Retention[],
+): T[] {
+  if (retentions.length === 0) return [];
+  const newestFirst = backups
+    .filter(({ kind, atMs }) => kind === made.kind && atMs <= made.atMs)
+    .sort((a, b) => b.atMs - a.atMs);
+  const kept = new Set(retentions.flatMap((retention) => keptBy(retention, newestFirst, made.atMs)));
+  return newestFirst.filter((backup) => !kept.has(backup));
+}
+
+function keptBy<T extends Dated>(retention: Retention, newestFirst: readonly T[], nowMs: number): T[] {
+  // People back up by hand before a risky change. The next backup in that hour must not replace theirs.
+  const kept = retention.last
+    ? []
+    : newestFirst.filter(({ isManual, atMs }) => isManual && nowMs - atMs < dayMs);
+  for (const [name, period] of Object.entries(periodOf)) {
+    const lastOfEach = newestFirst.filter(
+      ({ atMs }, index) => index === 0 || period(atMs) !== period(newestFirst[index - 1]!.atMs),
+    );
+    // The oldest backup stays while there is room for it.
+    kept.push(...[...lastOfEach, ...newestFirst.slice(-1)].slice(0, retention[name as keyof Retention] ?? 0));
+  }
+  return kept;
+}

@@ -1,0 +1,50 @@
+/** The subcommands of `enxame volume` for backups. */
+import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { backUpVolume, drillVolume, listBackups, restoreVolumes } = lazy(
+  () => import('../volumes/volume-backups.js'),
+);
+
+export function addVolumeBackupCommands(volume: CliCommand): void {
+  volume
+    .command('backup')
+    .description("Back up a volume now, together with its service's other volumes. The service keeps running")
+    .argument('<volume>', 'Volume name')
+    .example('enxame volume backup shop_db')
+    .action(backUpVolume);
+
+  volume
+    .command('backups')
+    .description("List a volume's backups, and show its last drill")
+    .argument('[volume]', 'Volume name. Without one, show the latest backup of each volume')
+    .option('--json', 'Print JSON', false)
+    .example('enxame volume backups shop_db')
+    .action(listBackups);
+
+  volume
+    .command('drill')
+    .description(
+      "Test a volume's latest backup: restore it to scratch space, and start the service's image on it without a network",
+    )
+    .argument('<volume>', 'Volume name')
+    .example('enxame volume drill shop_db')
+    .action(drillVolume);
+
+  volume
+    .command('restore')
+    .description(
+      'Restore a volume from a backup and restart its tasks. The present data is kept under another name',
+    )
+    .argument('<volume...>', 'Volumes to restore together')
+    .option(
+      '--at <time>',
+      'Use the latest backup up to this time (UTC unless it has an offset), or at least this old, such as 2h',
+    )
+    .option('--as <name>', 'Restore into a new volume, and leave the service alone')
+    .option('--node <node>', "Node to restore on (default: the volume's node, or another if that is gone)")
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .example('enxame volume restore shop_db')
+    .example('enxame volume restore shop_db --at 2026-03-29T14:00 --as shop_db-before')
+    .action(restoreVolumes);
+}

@@ -1,0 +1,154 @@
+/** `enxame volume backup`, `backups`, `drill` and `restore`. The leader does the work; these commands request it and wait. */
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
+import { dumpFileName, formatBytes, formatDuration, formatSpan } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { apiClient } from '../api.js';
+import { askWhetherToGoOn } from '../machines/prompts.js';
+import { aligned, printable, warn } from '../output.js';
+import { printJson } from '../print-json.js';
+import { age, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
+import { throughOutage } from '../through-outage.js';
+import { UserError } from '../user-error.js';
+
+type Operation = Operations['getVolumeOperation']['response'];
+
+const pollMs = 250;
+const startWaitMs = 120_000;
+/** Every operation waits for a moment, which is not worth a line. */
+const quietPolls = 12;
+
+const time = (at: string): string => at.replace(/\.\d+Z$/, 'Z');
+const indented = (text: string): string => text.split('\n').map(printable).join('\n  ');
+
+export async function backUpVolume(name: string): Promise<void> {
+  const client = apiClient();
+  const operation = await client.call('backUpVolume', { params: { name } });
+  console.log(`Backing up ${operation.volumes.join(', ')}.`);
+  for (const { volume, at, kind, sizeBytes, addedBytes, pauseMs, cleanupError } of (
+    await untilDone(client, operation)
+  ).backups) {
+    const how = kind === 'command' ? ' of command output' : `, paused for ${formatDuration(pauseMs)}`;
+    console.log(
+      `Backed up ${volume} at ${time(at)}: ${formatBytes(sizeBytes)}${how}, ${formatBytes(addedBytes)} added to the target.`,
+    );
+    if (cleanupError) warn(`could not remove old backups: ${cleanupError}`);
+  }
+}
+
+export async function drillVolume(name: string): Promise<void> {
+  const client = apiClient();
+  const operation = await client.call('drillVolume', { params: { name } });
+  console.log(`Testing the latest backup of ${operation.volumes.join(', ')} in scratch space.`);
+  console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
+}
+
+function describeDrill({ result, detail = '' }: NonNullable<BackupState['lastDrill']>): string {
+  if (result === 'healthy') return 'passed (restored, started and healthy)';
+  return `${result === 'failed' ? 'failed' : 'restored, not started'}: ${indented(detail)}`;
+}
+
+export async function listBackups(name: string | undefined, { json }: { json: boolean }): Promise<void> {
+  const client = apiClient();
+  const states = await client.call('listVolumeBackupStates');
+  if (name === undefined)
+    return json ? printJson(states) : console.log(volumeBackupLines(states.volumes, Date.now()).join('\n'));
+  const state = states.volumes.find(({ volume }) => volume === name);
+  const { backups } = await client.call('listVolumeBackups', { params: { name } });
+  if (json) return printJson({ volume: name, ...state, backups });
+  const rows = backups.map(({ id, at, kind, sizeBytes, addedBytes, pauseMs }) => [
+    id.slice(0, 8),
+    time(at),
+    age(at, Date.now()),
+    kind,
+    formatBytes(sizeBytes),
+    formatBytes(addedBytes),
+    kind === 'files' ? formatDuration(pauseMs) : '-',
+  ]);
+  if (rows.length === 0) console.log(`The backup target has no backup of volume ${name}.`);
+  else
+    console.log(
+      `${aligned([['ID', 'TIME', 'AGE', 'KIND', 'SIZE', 'ADDED', 'PAUSE'], ...rows]).join('\n')}\n`,
+    );
+  const { schedule = 'none', nextAt, running, failure, lastDrill } = state ?? {};
+  console.log(
+    `Schedule: ${printable(schedule)}${nextAt ? `, next in ${formatSpan(Math.max(0, Date.parse(nextAt) - Date.now()))}` : ''}`,
+  );
+  if (running) console.log(`A ${running} is in progress.`);
+  if (failure)
+    console.log(`Last attempt: ${age(failure.at, Date.now())}, failed: ${indented(failure.error)}`);
+  console.log(
+    `Last drill: ${lastDrill ? `${age(lastDrill.at, Date.now())}, ${describeDrill(lastDrill)}` : 'none'}`,
+  );
+}
+
+export async function restoreVolumes(
+  volumes: string[],
+  { yes, ...choices }: { at?: string; as?: string; node?: string; yes: boolean },
+): Promise<void> {
+  const client = apiClient();
+  const { as } = choices;
+  const { node, nodeId, backups, services, warnings } = await client.call('planVolumeRestore', {
+    body: { volumes, ...choices },
+  });
+  for (const { volume, at, sizeBytes } of backups)
+    console.log(
+      `Restore ${volume}${as ? ` as ${as}` : ''} on ${node}, from the backup of ${time(at)} (${age(at, Date.now())}, ${formatBytes(sizeBytes)}).`,
+    );
+  if (services.length > 0)
+    console.log(
+      `Once the files are verified, ${services.join(', ')} will restart on them. The present data is kept.`,
+    );
+  for (const warning of warnings) warn(warning);
+  // A new volume replaces nothing.
+  await askWhetherToGoOn({ yes: yes || as !== undefined });
+  const body = { volumes, as, node: nodeId, backupIds: backups.map(({ id }) => id) };
+  const started = await client.call('restoreVolumes', { body });
+  console.log(
+    `The restore continues if you interrupt this command. To cancel it: enxame volume cancel ${volumes[0]}`,
+  );
+  let operation = await untilDone(client, started);
+  console.log(`Restored ${as ?? volumes.join(', ')} on ${node}.`);
+  if (backups[0]?.kind === 'command')
+    console.log(`The command's output is the file "${dumpFileName}" in that volume.`);
+  for (const name of operation.replacedVolumes)
+    console.log(`The previous data is kept. To remove it, run on ${node}: docker volume rm ${name}`);
+  const untilMs = performance.now() + startWaitMs;
+  while (operation.waitingTasks.length > 0) {
+    if (operation.needsUser || performance.now() > untilMs)
+      throw new UserError(
+        `the data was restored, but a task is not running: ${printable(operation.waitingTasks[0]!)}`,
+      );
+    operation = await readAgain(client, operation);
+  }
+}
+
+/** False if the volume has none. */
+export async function cancelOperations(name: string): Promise<boolean> {
+  try {
+    await apiClient().call('cancelVolumeOperations', { params: { name } });
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return false;
+    throw error;
+  }
+  console.log(`Cancelled the backup, drill or restore of volume ${name}.`);
+  return true;
+}
+
+/** Throws if the operation fails. */
+export async function untilDone(client: ApiClient, started: Operation): Promise<Operation> {
+  let operation = started;
+  for (let polls = 0; operation.state !== 'done'; polls++) {
+    const { kind, volumes, state, error = '' } = operation;
+    if (state === 'failed')
+      throw new UserError(`the ${kind} of ${volumes.join(', ')} failed: ${indented(error)}`);
+    if (state === 'waiting' && polls === quietPolls)
+      console.log('Waiting for other work on the volume or its node to end.');
+    operation = await readAgain(client, operation);
+  }
+  return operation;
+}
+
+async function readAgain(client: ApiClient, { id }: Operation): Promise<Operation> {
+  await sleep(pollMs);
+  return throughOutage(() => client.call('getVolumeOperation', { params: { id } }));
+}

@@ -1,0 +1,55 @@
+/** Refuses a backup label that would save nothing, and warns of the data that it leaves out. Pure. */
+import { isJob, scaleRangeOf, serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
+import { fixedVolumesOf, homeOf, isPerNode, isScheduled, needsSeveralNodes } from '#libs/orchestrator';
+import { targetOf } from '../backup/target-table.js';
+import { schedulesOf } from './schedule.js';
+
+const labels = serviceLabels.backup;
+
+export function* backupRule({ view, spec, before }: RuleInput): Objections {
+  if (!labels.schedule.isSetOn(spec)) {
+    if (before !== undefined && labels.schedule.isSetOn(before.spec))
+      yield `without the label ${labels.schedule.name}, service ${spec.Name} no longer backs up its volumes. Existing backups are kept`;
+    return;
+  }
+  yield* schedulesOf(spec).errors;
+  const fixed = [...fixedVolumesOf(spec.TaskTemplate)]
+    .sort(([, a], [, b]) => Number(b) - Number(a))
+    .map(([name]) => name);
+  const mounts = spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
+  const templated = mounts.filter(
+    ({ Type, Source = '' }) =>
+      Type === 'volume' && Source.includes('{{') && !/\.Node\.|\.Task\.(ID|Name)/.test(Source),
+  );
+  if (fixed.length + templated.length === 0)
+    return yield labels.schedule.invalid(
+      spec,
+      'the service has no named local volume. Host paths and anonymous, NFS and plugin volumes are not backed up',
+    );
+  const isGlobal = (spec.Mode?.Global ?? spec.Mode?.GlobalJob) !== undefined;
+  const isPinned = settingsOf(spec).volumes.policy === 'pinned' || fixed.every((name) => homeOf(view, name));
+  if (isPerNode(spec) || isGlobal || (fixed.length > 0 && needsSeveralNodes(spec)))
+    yield labels.schedule.invalid(
+      spec,
+      'a global or per-node service, or one whose replicas need several nodes, has a separate copy of its volumes on each node. Use replicas with a volume each, such as data-{{.Task.Slot}}',
+    );
+  else if (!isPinned && (scaleRangeOf(spec)?.max ?? spec.Mode?.Replicated?.Replicas ?? 1) > 1)
+    yield `backups fail while the replicas of ${spec.Name} have separate copies of a volume on several nodes. Add the label ${serviceLabels.volumes.policy.name}=pinned`;
+  if (labels.command.isSetOn(spec)) {
+    if (isJob(spec) || isScheduled(view, { spec }) || scaleRangeOf(spec)?.min === 0)
+      yield labels.command.invalid(
+        spec,
+        'the command needs a running task, which a job or a service that sleeps does not always have',
+      );
+    if (fixed.length > 1)
+      yield `the output of ${labels.command.name} is stored as the backup of volume ${fixed[0]}. The files in ${fixed.slice(1).join(', ')} are not backed up`;
+  }
+  for (const mount of mounts) {
+    const { Type, Source = '', Target, ReadOnly } = mount;
+    const hasData = !ReadOnly && Type !== 'tmpfs' && Type !== 'image' && !Source.endsWith('.sock');
+    if (hasData && !fixed.includes(Source) && !templated.includes(mount))
+      yield `the backups of ${spec.Name} leave out ${Target}, which is not a named local volume`;
+  }
+  if (targetOf(view) === undefined)
+    yield `nothing is backed up until the cluster has a backup target: enxame backup target set TARGET`;
+}

@@ -1,0 +1,140 @@
+/** Which volumes are backed up together, and which node has their data. Pure. */
+import {
+  EnxameError,
+  features,
+  isCommandRun,
+  isWanted,
+  serviceLabels,
+  settingsOf,
+  volumeBackupsFeature,
+  type ClusterView,
+  type Node,
+  type Service,
+  type Task,
+  type TaskId,
+} from '#libs/model';
+import {
+  dataMountsOf,
+  fixedVolumesOf,
+  hasTemplatedMounts,
+  homeOf,
+  isPerNode,
+  locationsOfVolume,
+  isLostVolume,
+  referenceTo,
+  resolveNode,
+  servicesMounting,
+  volumeHomes,
+  type NodeReference,
+} from '#libs/orchestrator';
+
+export const refusal = (message: string): EnxameError => new EnxameError('conflict', message);
+
+/** The named local volumes of each replica, writable ones first. Replicas with the same volumes share a set. */
+export function volumeSetsOf(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): string[][] {
+  const tasks = view.tasksOfService(id);
+  const slots = hasTemplatedMounts(spec.TaskTemplate) ? tasks.filter(isWanted).map(({ slot }) => slot) : [];
+  const shared = new Set(tasks.flatMap(({ status }) => status.container?.sharedVolumes ?? []));
+  const sets = (slots.length > 0 ? slots.sort((a, b) => a - b) : [1]).map((slot) => {
+    const names = dataMountsOf(view, { id: '' as TaskId, revisionId, slot })
+      .toSorted((a, b) => Number(b.isWritable) - Number(a.isWritable))
+      .flatMap(({ localVolume }) => localVolume ?? [])
+      .filter((name) => !shared.has(name) && !volumeHomes.rows(view).get(name)?.isShared);
+    // A command has one output, which is stored under the first volume's name.
+    return settingsOf(spec).backup.command === undefined ? [...new Set(names)] : names.slice(0, 1);
+  });
+  return [...new Map(sets.map((set) => [set.join(), set])).values()].filter((set) => set.length > 0);
+}
+
+/** What a backup or drill of this volume covers. A service with a schedule is preferred, and then one that writes to the volume. */
+export function setWith(view: ClusterView, volume: string): { volumes: string[]; service?: string } {
+  const rank = ({ spec }: Readonly<Service>): number =>
+    2 * Number(serviceLabels.backup.schedule.isSetOn(spec)) +
+    Number(fixedVolumesOf(spec.TaskTemplate).get(volume) ?? true);
+  for (const service of servicesMounting(view, volume).sort((a, b) => rank(b) - rank(a))) {
+    const volumes = volumeSetsOf(view, service).find((set) => set.includes(volume));
+    if (volumes !== undefined && !isCommandRun(service.spec)) return { volumes, service: service.spec.Name };
+  }
+  return { volumes: [volume] };
+}
+
+/** Empty if the cluster has not seen data in the volume. More than one node means that the volume is split. */
+export function dataNodesOf(view: ClusterView, volume: string): NodeReference[] {
+  const home = homeOf(view, volume);
+  const all = locationsOfVolume(view, volume);
+  const users = servicesMounting(view, volume).flatMap(({ spec }) => (isPerNode(spec) ? [] : spec.Name));
+  const current = all.filter(({ service }) => users.includes(service));
+  const rows = home?.hasData ? [home] : current.length > 0 ? current : all;
+  return distinctNodes(
+    view,
+    rows.flatMap(({ node }) => node ?? []),
+  );
+}
+
+export function distinctNodes(view: ClusterView, references: readonly NodeReference[]): NodeReference[] {
+  const resolved = references.map((reference) => {
+    const node = resolveNode(view, reference);
+    return node === undefined ? reference : referenceTo(node);
+  });
+  return [...new Map(resolved.map((node) => [node.id, node])).values()];
+}
+
+/** Continues "node NAME ...". Undefined if the node can take a job. */
+export function whyUnusable(node: Readonly<Node> | undefined): string | undefined {
+  if (node === undefined) return 'has left the cluster';
+  if (node.status.state === 'down') return 'is down';
+  return node.description.features?.includes(volumeBackupsFeature)
+    ? undefined
+    : `needs Enxame ${features[volumeBackupsFeature]} or newer`;
+}
+
+export function runningTasksWith(
+  view: ClusterView,
+  service: Readonly<Service>,
+  volumes: readonly string[],
+): Readonly<Task>[] {
+  return view.tasksOfService(service.id).filter((task) => {
+    if (!isWanted(task) || task.status.state !== 'running') return false;
+    const mounted = dataMountsOf(view, task).map(({ localVolume }) => localVolume);
+    return volumes.every((name) => mounted.includes(name));
+  });
+}
+
+/**
+ * The node to back the volumes up from. Throws unless its copy is the one in use: backups of an empty stand-in would push out the good
+ * ones, and backups of an idle copy would hide that new data has none. `found` are the nodes that have a volume without records.
+ */
+export function sourceNodeOf(
+  view: ClusterView,
+  volumes: readonly string[],
+  found: readonly NodeReference[] = [],
+): NodeReference {
+  const subject = `volume ${volumes.join(' and ')}`;
+  const lost = volumes.find((name) => isLostVolume(view, name));
+  if (lost !== undefined)
+    throw refusal(`volume ${lost} has no data until it is restored: enxame volume restore ${lost}`);
+  const nodes = distinctNodes(view, [...found, ...volumes.flatMap((name) => dataNodesOf(view, name))]);
+  const [node] = nodes;
+  if (node === undefined) throw new EnxameError('not-found', `no reachable node has ${subject}`);
+  if (nodes.length > 1)
+    throw refusal(
+      `the data of ${subject} is on several nodes (${nodes
+        .map(({ hostname }) => hostname)
+        .sort()
+        .join(
+          ', ',
+        )}). Add the label ${serviceLabels.volumes.policy.name}=pinned, and choose a copy with "enxame volume use"`,
+    );
+  const reason = whyUnusable(resolveNode(view, node));
+  if (reason !== undefined) throw refusal(`node ${node.hostname}, which has ${subject}, ${reason}`);
+  for (const volume of volumes)
+    for (const service of servicesMounting(view, volume))
+      if (
+        !isPerNode(service.spec) &&
+        runningTasksWith(view, service, [volume]).some(({ nodeId }) => nodeId !== node.id)
+      )
+        throw refusal(
+          `the data of volume ${volume} is on ${node.hostname}, but service ${service.spec.Name} runs on another node with a separate copy. See "enxame status"`,
+        );
+  return node;
+}

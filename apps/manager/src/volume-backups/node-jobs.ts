@@ -1,0 +1,160 @@
+/** Sends backup jobs to nodes. A job carries the keys of its own volumes and no others, and the node does not store them. */
+import {
+  EnxameError,
+  serviceLabels,
+  settingsOf,
+  type BackupJob,
+  type BackupResult,
+  type ClusterView,
+  type DrillJob,
+  type DrillResult,
+  type Mount,
+  type RestoreJob,
+  type Retention,
+  type StagedRestore,
+  type VolumeBackup,
+} from '#libs/model';
+import { forEachLimited } from '#libs/concurrency';
+import { referenceTo, servicesMounting, type NodeReference } from '#libs/orchestrator';
+import type { RepositoryAccess } from '#libs/restic';
+import { Inject, Injectable } from '@nestjs/common';
+import { SelfNode } from '../api/edge/self-node.js';
+import { repositoryAccess } from '../backup/target-table.js';
+import { payloadsOf } from '../sessions/assignment-items.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
+import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
+import { isPruneDue } from './operation-rules.js';
+import { chooseNode } from './restore-rules.js';
+import { recordOf, type BackupOperation, type RestorePlan } from './tables.js';
+
+/** Shorter than the CLI waits for a response. */
+const answerWaitMs = 45_000;
+const nodesAtOnce = 32;
+
+const repositoryOf = (view: ClusterView, volume: string): RepositoryAccess =>
+  repositoryAccess(view, `volumes/${volume}`);
+
+@Injectable()
+export class NodeJobs {
+  constructor(
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(SelfNode) private readonly self: SelfNode,
+  ) {}
+
+  /** Oldest first. This manager's own node reads the target, because the volume's node may be gone. */
+  async list(view: ClusterView, volume: string): Promise<VolumeBackup[]> {
+    const node = view.nodes.get(this.self.idIn(view) ?? '');
+    if (node === undefined)
+      throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
+    const signal = AbortSignal.timeout(answerWaitMs);
+    try {
+      return await this.#post(referenceTo(node), `/${volume}/backups`, repositoryOf(view, volume), signal);
+    } catch (error) {
+      throw signal.aborted
+        ? new EnxameError('unavailable', `the backup target did not answer within ${answerWaitMs / 1_000} s`)
+        : error;
+    }
+  }
+
+  /** The nodes that have a volume of which the cluster has no record, such as one that `docker run` has filled. */
+  async search(view: ClusterView, volume: string): Promise<NodeReference[]> {
+    if (dataNodesOf(view, volume).length > 0) return [];
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const usable = [...view.nodes.all()].filter((node) => whyUnusable(node) === undefined);
+    const found: NodeReference[] = [];
+    await forEachLimited(usable.map(referenceTo), nodesAtOnce, async (node) => {
+      const facts = await this.nodes.facts(node, volume, signal).catch(() => undefined);
+      if (facts?.volume !== undefined) found.push(node);
+    });
+    return found;
+  }
+
+  async backUp(
+    view: ClusterView,
+    operation: Readonly<BackupOperation>,
+    atMs: number,
+    signal: AbortSignal,
+  ): Promise<BackupResult[]> {
+    const { volumes, isManual } = operation;
+    const node = sourceNodeOf(view, volumes, await this.search(view, volumes[0]!));
+    const service = view.serviceByName(operation.service ?? '');
+    const { command, maxPauseMs } = settingsOf(service?.spec ?? {}).backup;
+    const job: BackupJob<RepositoryAccess> = {
+      volumes: volumes.map((name) => ({
+        name,
+        repository: repositoryOf(view, name),
+        keep: retentionsOf(view, name),
+        mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
+        shouldPrune: isPruneDue(view, name, atMs),
+      })),
+      isManual,
+      maxPauseMs,
+      command,
+      service: service?.spec.Name,
+      image: service?.spec.TaskTemplate.ContainerSpec?.Image,
+      taskId: service && runningTasksWith(view, service, volumes)[0]?.id,
+    };
+    return this.#post(node, `/${volumes[0]}/backup`, job, signal);
+  }
+
+  drill(
+    view: ClusterView,
+    { volumes, service = '' }: Readonly<BackupOperation>,
+    signal: AbortSignal,
+  ): Promise<DrillResult> {
+    const revision = view.revisions.get(view.serviceByName(service)?.revisionId ?? '');
+    const mounts = revision?.taskTemplate.ContainerSpec?.Mounts ?? [];
+    const job: DrillJob<RepositoryAccess> = {
+      volumes: volumes.map((name) => ({
+        name,
+        repository: repositoryOf(view, name),
+        target: templatedTarget(mounts, name),
+      })),
+      revision,
+      payloads: revision === undefined ? [] : payloadsOf(view, revision),
+    };
+    return this.#post(referenceTo(chooseNode(view, volumes)), `/${volumes[0]}/drill`, job, signal);
+  }
+
+  stage(
+    view: ClusterView,
+    node: NodeReference,
+    { volume, into, backupId }: RestorePlan['backups'][number],
+    signal: AbortSignal,
+  ): Promise<StagedRestore> {
+    const job: RestoreJob<RepositoryAccess> = {
+      repository: repositoryOf(view, volume),
+      backupId,
+      mustBeNew: into !== volume,
+    };
+    return this.#post(node, `/${into}/restore`, job, signal);
+  }
+
+  /** A node that cannot be reached removes its staged copies at its next start. */
+  async discard(node: NodeReference, volumes: readonly string[]): Promise<void> {
+    const signal = AbortSignal.timeout(answerWaitMs);
+    await Promise.allSettled(volumes.map((volume) => this.nodes.discardCopy(node, volume, signal)));
+  }
+
+  #post<T>(node: NodeReference, path: string, body: object, signal: AbortSignal): Promise<T> {
+    return this.nodes.ask({ node, method: 'POST', path, body, signal });
+  }
+}
+
+/** An invalid label reads as the default, which might delete what the user meant to keep. */
+function retentionsOf(view: ClusterView, volume: string): Retention[] {
+  const settings = servicesMounting(view, volume).flatMap(({ spec }) =>
+    serviceLabels.backup.schedule.isSetOn(spec) ? settingsOf(spec).backup : [],
+  );
+  return settings.some(({ error }) => error !== undefined) ? [] : settings.map(({ keep }) => keep);
+}
+
+function templatedTarget(mounts: readonly Mount[], volume: string): string | undefined {
+  if (mounts.some(({ Source }) => Source === volume)) return undefined;
+  const literalsOf = ({ Source = '' }: Mount): string[] => Source.split(/\{\{[^}]*\}\}/);
+  return mounts
+    .filter(
+      (mount) => mount.Source?.includes('{{') && literalsOf(mount).every((part) => volume.includes(part)),
+    )
+    .sort((a, b) => literalsOf(b).join('').length - literalsOf(a).join('').length)[0]?.Target;
+}

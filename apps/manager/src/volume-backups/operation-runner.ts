@@ -1,0 +1,159 @@
+/**
+ * Carries out backups, drills and restores on the leader. A node works on a job only while the leader's request is open, so a job ends
+ * with the leader's term, and the new leader starts it again.
+ */
+import type { Log } from '#libs/log';
+import { describeError, type Change, type ClusterStore, type ClusterView } from '#libs/model';
+import { Inject, Injectable } from '@nestjs/common';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { proposeInSequence } from '../api/edge/in-sequence.js';
+import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import { targetOf } from '../backup/target-table.js';
+import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { VolumeLocks } from '../volumes/volume-locks.js';
+import { refusal } from './backup-sources.js';
+import { NodeJobs } from './node-jobs.js';
+import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
+import {
+  activeOperations,
+  backupOperations,
+  isActive,
+  type BackupOperation,
+  type RestorePlan,
+} from './tables.js';
+
+const retryMs = 1_000;
+/** How long a client can read the result of an operation. */
+const resultLifeMs = 3_600_000;
+const errorLengthMax = 4_000;
+
+type Operation = Readonly<BackupOperation>;
+
+interface Run {
+  signal: AbortSignal;
+  /** Throws once the operation has been cancelled. */
+  write(plan: (view: ClusterView, current: Operation) => Change[]): Promise<void>;
+  end(outcome: Outcome): Promise<void>;
+}
+
+@Injectable()
+export class OperationRunner extends LeaderLoop {
+  readonly #running = new Map<Operation, AbortController>();
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(VolumeLocks) private readonly locks: VolumeLocks,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) private readonly log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume backups',
+      failure: 'cannot start a volume backup, drill or restore',
+      runsAfter: ({ table }) => table === backupOperations.name,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    return [
+      () => {
+        for (const controller of this.#running.values()) controller.abort();
+      },
+    ];
+  }
+
+  protected async run(): Promise<void> {
+    const view = this.store.view();
+    const rows = backupOperations.rows(view);
+    for (const [{ id }, controller] of this.#running) if (!isActive(rows.get(id))) controller.abort();
+    for (const operation of startable(view, [...this.#running.keys()])) {
+      const controller = new AbortController();
+      this.#running.set(operation, controller);
+      void this.#carryOut(operation, controller.signal).finally(() => {
+        this.#running.delete(operation);
+        this.reconciler.kick('an operation ended');
+      });
+    }
+    const nowMs = this.clock.nowMs();
+    const isWaiting = activeOperations(view).length > this.#running.size;
+    this.wakeAt(rows.size === 0 ? undefined : nowMs + (isWaiting ? retryMs : resultLifeMs));
+    const expired = [...rows.all()].filter(({ endedAtMs = nowMs }) => nowMs - endedAtMs >= resultLifeMs);
+    if (expired.length > 0) await this.store.propose(expired.map(({ id }) => backupOperations.delete(id)));
+  }
+
+  async #carryOut(operation: Operation, signal: AbortSignal): Promise<void> {
+    const { kind, volumes, restore } = operation;
+    // Read before the start is stored, because that marks the repositories as possibly locked.
+    const view = this.store.view();
+    const startedAtMs = this.clock.nowMs();
+    const run = this.#runOf(operation, startedAtMs, signal);
+    try {
+      // The service may have run on the restored data since, and a second restore would discard its writes.
+      if (operation.state === 'swapping')
+        throw refusal(
+          'the leader changed while the restored data was being swapped in. Check which data the service has, or restore again',
+        );
+      await run.write(planStart);
+      if (restore !== undefined) await this.#restore(restore, run);
+      else if (kind === 'drill') await run.end({ drill: await this.jobs.drill(view, operation, signal) });
+      else await run.end({ backups: await this.jobs.backUp(view, operation, startedAtMs, signal) });
+    } catch (error) {
+      if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
+      await run.end({ error: describeError(error).slice(0, errorLengthMax) });
+    }
+  }
+
+  #runOf({ id }: Operation, startedAtMs: number, signal: AbortSignal): Run {
+    const target = targetOf(this.store.view())?.address ?? '';
+    const read = (): Operation | undefined => backupOperations.rows(this.store.view()).get(id);
+    const isOurs = (): boolean => !signal.aborted && isActive(read());
+    const write: Run['write'] = (plan) =>
+      proposeInSequence(this.store, () => {
+        if (!isOurs()) throw refusal('the operation was cancelled');
+        return plan(this.store.view(), read()!);
+      });
+    const end: Run['end'] = async (outcome) => {
+      const attempt = { target, startedAtMs, nowMs: this.clock.nowMs() };
+      while (isOurs())
+        await write((view, current) => planEnd(view, current, outcome, attempt)).catch((error: unknown) => {
+          this.log('warn', 'cannot store the result of a volume operation', { error });
+          return sleep(retryMs);
+        });
+    };
+    return { signal, write, end };
+  }
+
+  /** No task is stopped until all volumes have been restored and verified. */
+  #restore({ node, backups }: RestorePlan, { signal, write, end }: Run): Promise<void> {
+    const volumes = backups.map(({ into }) => into);
+    return this.locks.hold({ volumes, operation: 'restore', signal }, async (lock) => {
+      const swapped: string[] = [];
+      try {
+        const staged = [];
+        for (const backup of backups)
+          staged.push({
+            volume: backup.into,
+            node,
+            ...(await this.jobs.stage(this.store.view(), node, backup, lock.signal)),
+          });
+        await write((_view, current) => [backupOperations.patch(current, { state: 'swapping' })]);
+        const replacedVolumes: string[] = [];
+        for (const copy of staged) {
+          const { replacedVolume } = await lock.swapIn(copy);
+          swapped.push(copy.volume);
+          if (replacedVolume) replacedVolumes.push(replacedVolume);
+        }
+        await end({ replacedVolumes });
+      } catch (error) {
+        await this.jobs.discard(node, volumes);
+        throw swapped.length === 0
+          ? error
+          : refusal(`only ${swapped.join(', ')} was restored: ${describeError(error)}`);
+      }
+    });
+  }
+}

@@ -1,0 +1,133 @@
+/** Chooses the backup and the node for a restore, before anything is changed. Pure. */
+import {
+  EnxameError,
+  parseDurationMs,
+  satisfiesConstraints,
+  type ClusterView,
+  type Node,
+  type VolumeBackup,
+} from '#libs/model';
+import {
+  fixedVolumesOf,
+  formatInstant,
+  parseInstant,
+  resolveNode,
+  servicesMounting,
+  type NodeReference,
+} from '#libs/orchestrator';
+import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
+
+/** The latest instant that `--at` allows. A time counts to the end of its last unit, so that a listed time finds its backup. */
+export function parseLimitMs(input: string, nowMs: number): number {
+  const text = input.trim().replace(/ ?UTC$/i, 'Z');
+  const agoMs = parseDurationMs(text.replace(/ ago$/, ''));
+  if (agoMs !== undefined) return nowMs - agoMs;
+  const [time, seconds, fraction] = /[T ]\d\d:\d\d(:\d\d(\.\d+)?)?/i.exec(text) ?? [];
+  const unitMs = fraction ? 1 : seconds ? 1_000 : time ? 60_000 : 86_400_000;
+  return parseInstant(text) + unitMs - 1;
+}
+
+/** `backups` are oldest first. */
+export function chooseBackup(
+  volume: string,
+  backups: readonly VolumeBackup[],
+  limitMs: number,
+): VolumeBackup {
+  const backup = backups.findLast(({ atMs }) => atMs <= limitMs);
+  if (backup !== undefined) return backup;
+  throw new EnxameError(
+    'not-found',
+    backups[0] === undefined
+      ? `the backup target has no backup of volume ${volume}`
+      : `volume ${volume} has no backup that old: the oldest is from ${formatInstant(backups[0].atMs)}`,
+  );
+}
+
+/** The other volumes that the services of these volumes mount. */
+function companionsOf(view: ClusterView, volumes: readonly string[]): string[] {
+  const mounted = volumes
+    .flatMap((name) => servicesMounting(view, name))
+    .flatMap(({ spec }) => [...fixedVolumesOf(spec.TaskTemplate).keys()]);
+  return [...new Set(mounted)].filter((name) => !volumes.includes(name));
+}
+
+function liveNodes(view: ClusterView, references: readonly NodeReference[]): Readonly<Node>[] {
+  return references
+    .flatMap((reference) => resolveNode(view, reference) ?? [])
+    .filter(({ status }) => status.state !== 'down');
+}
+
+const holdersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Node>[] =>
+  liveNodes(
+    view,
+    volumes.flatMap((name) => dataNodesOf(view, name)),
+  );
+
+/** Why the services of the volumes could not follow them to this node. */
+function obstacleOn(view: ClusterView, volumes: readonly string[], node: Readonly<Node>): string | undefined {
+  const { hostname } = node.description;
+  for (const { spec } of volumes.flatMap((name) => servicesMounting(view, name))) {
+    if (node.spec.Availability !== 'active') return `node ${hostname} is not accepting tasks`;
+    const constraints = spec.TaskTemplate.Placement?.Constraints;
+    if (!satisfiesConstraints(node, constraints))
+      return `service ${spec.Name} cannot run on node ${hostname} because of its constraints (${constraints?.join(', ')})`;
+  }
+  const away = companionsOf(view, volumes).find((name) =>
+    dataNodesOf(view, name).some(({ id }) => id !== node.id),
+  );
+  return away && `the service also needs volume ${away}, which is not on node ${hostname}`;
+}
+
+export function requireUsable(node: Readonly<Node>): Readonly<Node> {
+  const reason = whyUnusable(node);
+  if (reason !== undefined) throw refusal(`node ${node.description.hostname} ${reason}`);
+  return node;
+}
+
+/** The volumes' own node. If that is gone, the node of the service's other volumes, or else the emptiest that suits the services. */
+export function chooseNode(
+  view: ClusterView,
+  volumes: readonly string[],
+  found: readonly NodeReference[] = [],
+): Readonly<Node> {
+  const [holder] = [
+    ...holdersOf(view, volumes),
+    ...liveNodes(view, found),
+    ...holdersOf(view, companionsOf(view, volumes)),
+  ];
+  if (holder !== undefined) return requireUsable(holder);
+  const constraints = volumes
+    .flatMap((name) => servicesMounting(view, name))
+    .flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
+  const fit = (node: Readonly<Node>): number =>
+    2 * Number(satisfiesConstraints(node, constraints)) + Number(node.spec.Availability === 'active');
+  const [best] = [...view.nodes.all()]
+    .filter((node) => node.status.state === 'ready' && whyUnusable(node) === undefined)
+    .sort((a, b) => fit(b) - fit(a) || view.tasksOfNode(a.id).length - view.tasksOfNode(b.id).length);
+  if (best === undefined) throw refusal('no node that supports volume backups is ready');
+  return best;
+}
+
+/** Throws if the restore would take the volumes from a working node to one where their services cannot run. Returns warnings. */
+export function checkRestore(view: ClusterView, volumes: readonly string[], node: Readonly<Node>): string[] {
+  const obstacle = obstacleOn(view, volumes, node);
+  if (obstacle !== undefined && holdersOf(view, volumes).some(({ id }) => id !== node.id))
+    throw refusal(obstacle);
+  const companions = companionsOf(view, volumes);
+  return [
+    ...(obstacle === undefined ? [] : [`tasks will wait after the restore: ${obstacle}`]),
+    ...(companions.length === 0
+      ? []
+      : [
+          `${companions.join(', ')} will not be restored. If the data must match, name all volumes in one command`,
+        ]),
+    ...volumes.flatMap((name) =>
+      dataNodesOf(view, name)
+        .filter(({ id }) => id !== node.id)
+        .map(
+          ({ hostname }) =>
+            `the copy of ${name} on ${hostname} will no longer be used, although it may have newer data`,
+        ),
+    ),
+  ];
+}

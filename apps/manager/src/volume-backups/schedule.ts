@@ -1,0 +1,112 @@
+/** Decides when backups and drills are due. Runs that were missed without a leader become one run. Pure. */
+import {
+  describeError,
+  remembered,
+  serviceLabels,
+  settingsOf,
+  type Change,
+  type ClusterView,
+  type EnxameError,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { isLostVolume, nextTime, parseSchedule, type CronSchedule } from '#libs/orchestrator';
+import { targetOf } from '../backup/target-table.js';
+import { dataNodesOf, volumeSetsOf } from './backup-sources.js';
+import {
+  activeOperationsOn,
+  backupOperations,
+  backupSchedules,
+  recordOf,
+  type BackupSchedule,
+} from './tables.js';
+
+/** A failed backup may have paused the service for its whole budget, so it is not repeated sooner. */
+const retryMs = 3_600_000;
+
+interface Schedules {
+  schedule?: CronSchedule;
+  drill?: CronSchedule;
+  errors: EnxameError[];
+}
+
+export const schedulesOf = remembered((spec: ServiceSpec): Schedules => {
+  const schedules: Schedules = { errors: [] };
+  for (const key of ['schedule', 'drill'] as const) {
+    const text = settingsOf(spec).backup[key];
+    try {
+      if (text !== undefined) schedules[key] = parseSchedule(text);
+    } catch (error) {
+      schedules.errors.push(serviceLabels.backup[key].invalid(spec, describeError(error)));
+    }
+  }
+  return schedules;
+});
+
+/** Infinity for an invalid schedule, which only an earlier version can have stored. */
+export function nextBackupAtMs(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { backupAtMs }: Readonly<BackupSchedule>,
+): number {
+  const { schedule } = schedulesOf(service.spec);
+  if (schedule === undefined) return Infinity;
+  const hasFailed = volumeSetsOf(view, service)
+    .flat()
+    .some((name) => recordOf(view, name)?.failure);
+  return Math.min(nextTime(schedule, backupAtMs), hasFailed ? backupAtMs + retryMs : Infinity);
+}
+
+/** Call it again after its changes are stored, and at `wakeAtMs`. */
+export function planSchedule(
+  view: ClusterView,
+  id: string,
+  { nowMs, newId }: { nowMs: number; newId(): string },
+): { changes: Change[]; wakeAtMs?: number } {
+  const service = view.services.get(id);
+  const row = backupSchedules.rows(view).get(id);
+  const expression = service && settingsOf(service.spec).backup.schedule;
+  if (service === undefined || expression === undefined)
+    return { changes: row === undefined ? [] : [backupSchedules.delete(id)] };
+  const start = { expression, sinceMs: nowMs, backupAtMs: nowMs };
+  if (row === undefined) return { changes: [backupSchedules.put({ id, ...start, drillAtMs: nowMs })] };
+  if (row.expression !== expression) return { changes: [backupSchedules.patch(row, start)] };
+  if (targetOf(view) === undefined) return { changes: [] };
+
+  const sets = volumeSetsOf(view, service).filter((set) =>
+    set.every((name) => dataNodesOf(view, name).length > 0 && !isLostVolume(view, name)),
+  );
+  const { Name: name } = service.spec;
+  const request = (kind: 'backup' | 'drill', volumes: string[]): Change[] =>
+    activeOperationsOn(view, volumes).some((other) => other.kind === kind && other.service === name)
+      ? []
+      : [
+          backupOperations.put({
+            id: newId(),
+            kind,
+            volumes,
+            service: name,
+            isManual: false,
+            state: 'waiting',
+          }),
+        ];
+  const backupAtMs = nextBackupAtMs(view, service, row);
+  if (backupAtMs <= nowMs)
+    return {
+      changes: [
+        backupSchedules.patch(row, { backupAtMs: nowMs }),
+        ...sets.flatMap((set) => request('backup', set)),
+      ],
+    };
+  const { drill } = schedulesOf(service.spec);
+  const saved = sets.filter((set) => set.every((volume) => recordOf(view, volume)?.lastBackup));
+  const drillAtMs = drill === undefined || saved.length === 0 ? Infinity : nextTime(drill, row.drillAtMs);
+  if (drillAtMs <= nowMs)
+    return {
+      changes: [
+        backupSchedules.patch(row, { drillAtMs: nowMs }),
+        ...saved.flatMap((set) => request('drill', set)),
+      ],
+    };
+  return { changes: [], wakeAtMs: Math.min(backupAtMs, drillAtMs) };
+}

@@ -1,0 +1,117 @@
+/** What the cluster stores about volume backups. The list of backups is not here: only the target knows which of them exist. */
+import {
+  FeatureTable,
+  volumeBackupsFeature,
+  type BackupResult,
+  type Change,
+  type ClusterView,
+  type Draft,
+  type DrillResult,
+  type ObjectMeta,
+} from '#libs/model';
+import type { NodeReference } from '#libs/orchestrator';
+import { targetOf } from '../backup/target-table.js';
+
+/** One for each service with the label `enxame.backup`. */
+export interface BackupSchedule extends ObjectMeta {
+  /** The service's ID. */
+  id: string;
+  /** The label's value, and since when it has had it. */
+  expression: string;
+  sinceMs: number;
+  /** When the last backup and the last drill were requested. The next ones are counted from these. */
+  backupAtMs: number;
+  drillAtMs: number;
+}
+
+export const backupSchedules = new FeatureTable<BackupSchedule>({ name: `${volumeBackupsFeature}/schedule` });
+
+/** How a volume's latest backup and drill went. */
+export interface BackupRecord extends ObjectMeta {
+  /** The volume's name. */
+  id: string;
+  /** The address of the target that the record is about. */
+  target: string;
+  lastBackup?: BackupResult['backup'] & { durationMs: number };
+  /** Set until a backup succeeds. */
+  failure?: { atMs: number; error: string };
+  cleanupError?: string;
+  lastDrill?: DrillResult & { atMs: number };
+  prunedAtMs?: number;
+  /** The last job on the repository ended well, so it left no lock. */
+  isUnlocked?: true;
+}
+
+export const backupRecords = new FeatureTable<BackupRecord>({ name: `${volumeBackupsFeature}/record` });
+
+/** Backups on an earlier target do not count, because the cluster can no longer restore them. */
+export function recordOf(view: ClusterView, volume: string): Readonly<BackupRecord> | undefined {
+  const record = backupRecords.rows(view).get(volume);
+  return record?.target === targetOf(view)?.address ? record : undefined;
+}
+
+export function changeRecord(view: ClusterView, { id, ...fields }: Draft<BackupRecord>): Change {
+  const record = backupRecords.rows(view).get(id);
+  if (record === undefined) return backupRecords.put({ id, ...fields });
+  const blank = {
+    lastBackup: undefined,
+    failure: undefined,
+    cleanupError: undefined,
+    lastDrill: undefined,
+    prunedAtMs: undefined,
+    isUnlocked: undefined,
+  };
+  return backupRecords.patch(record, { ...(record.target !== fields.target && blank), ...fields });
+}
+
+export const operationKinds = ['backup', 'drill', 'restore'] as const;
+export const operationStates = ['waiting', 'running', 'swapping', 'done', 'failed'] as const;
+
+export interface RestorePlan {
+  node: NodeReference;
+  /** `into` differs from `volume` for a restore under a new name. */
+  backups: { volume: string; into: string; backupId: string; at: string }[];
+}
+
+/** A backup, drill or restore. Any manager may request one, and the leader carries it out. */
+export interface BackupOperation extends ObjectMeta {
+  id: string;
+  kind: (typeof operationKinds)[number];
+  /** The volumes whose repositories it uses. */
+  volumes: string[];
+  /** The name of the service whose settings and image it uses. */
+  service?: string;
+  isManual: boolean;
+  restore?: RestorePlan;
+  state: (typeof operationStates)[number];
+  endedAtMs?: number;
+  error?: string;
+  backups?: BackupResult[];
+  drill?: DrillResult;
+  /** The new names of the directories that a restore has replaced. */
+  replacedVolumes?: string[];
+}
+
+export const backupOperations = new FeatureTable<BackupOperation>({
+  name: `${volumeBackupsFeature}/operation`,
+});
+
+export function isActive(operation: Readonly<BackupOperation> | undefined): boolean {
+  return operation !== undefined && operation.state !== 'done' && operation.state !== 'failed';
+}
+
+/** Oldest first. */
+export function activeOperations(view: ClusterView): Readonly<BackupOperation>[] {
+  return [...backupOperations.rows(view).all()]
+    .filter(isActive)
+    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+}
+
+export function activeOperationsOn(
+  view: ClusterView,
+  volumes: readonly string[],
+): Readonly<BackupOperation>[] {
+  return activeOperations(view).filter((operation) =>
+    operation.volumes.some((name) => volumes.includes(name)),
+  );
+}

@@ -1,0 +1,22 @@
+/** Backups, drills and restores of volumes. `backup/` has the target and its keys, and the nodes run restic. */
+import { Inject, Module } from '@nestjs/common';
+import { HealthModule } from '../health/health.module.js';
+import { ProblemWatch } from '../health/problem-watch.js';
+import { VolumesModule } from '../volumes/volumes.module.js';
+import { backupFindings } from './backup-findings.js';
+import { BackupScheduler } from './backup-scheduler.js';
+import { NodeJobs } from './node-jobs.js';
+import { OperationRunner } from './operation-runner.js';
+import { VolumeBackupsController } from './volume-backups.controller.js';
+import { VolumeBackupsService } from './volume-backups.service.js';
+
+@Module({
+  imports: [HealthModule, VolumesModule],
+  controllers: [VolumeBackupsController],
+  providers: [BackupScheduler, NodeJobs, OperationRunner, VolumeBackupsService],
+})
+export class VolumeBackupsModule {
+  constructor(@Inject(ProblemWatch) watch: ProblemWatch) {
+    watch.addSource(backupFindings);
+  }
+}

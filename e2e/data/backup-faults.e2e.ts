@@ -1,0 +1,186 @@
+/** After each failure the service still runs, the error names the cause, and only complete backups are listed. */
+import { expect } from 'chai';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { startS3, startSftp } from '../harness/backup-targets.js';
+import { eventually, readProcessFile, TestCluster } from '../harness/cluster.js';
+import { BackedUpDatabase } from './backed-up-database.js';
+
+describe('failures during volume backups', function () {
+  this.timeout(600_000);
+  const cluster = new TestCluster('e2e-bfaults', 0, 3);
+  const db = new BackedUpDatabase(cluster, 2);
+  const inRepository = (path: string): string => join(db.target, 'volumes/data', path);
+  const dumpBytes = 20_000_000;
+  let [volume, keyFile] = ['', ''];
+
+  /** Starts a backup that waits in the middle of its upload, until `disturb` has ended. */
+  async function duringUpload(start: () => Promise<string>, disturb: () => unknown): Promise<string> {
+    rmSync(join(volume, 'sent'), { force: true });
+    writeFileSync(join(volume, 'hold'), '');
+    const disturbed = eventually('the upload', 300_000, async () => existsSync(join(volume, 'sent')))
+      .then(disturb)
+      .finally(() => rmSync(join(volume, 'hold')));
+    return (await Promise.all([start(), disturbed]))[0];
+  }
+
+  function resticPid(): number {
+    const parent = `PPid:\t${cluster.agentPid(2)}\n`;
+    const pid = readdirSync('/proc')
+      .map(Number)
+      .find(
+        (each) =>
+          readProcessFile(each, 'status').includes(parent) && readProcessFile(each, 'comm') === 'restic\n',
+      );
+    if (pid === undefined) throw new Error('the agent runs no restic');
+    return pid;
+  }
+
+  async function expectBackups(...kinds: string[]): Promise<void> {
+    expect((await db.backups()).map(({ kind }) => kind)).to.deep.equal(kinds);
+    expect(await db.client.query('select id from kept')).to.equal('42');
+    expect(await cluster.tasks('db')).to.have.length(1);
+  }
+
+  before(async () => {
+    await db.start();
+    [volume, keyFile] = [await db.pathOf('data'), join(db.directory, 'key')];
+    writeFileSync(keyFile, await db.enxame(`backup target set ${db.target} --quiet`));
+    await db.client.query('create table kept as select 42 as id');
+    await db.label('add', 'enxame.backup=@every 24h', 'enxame.backup.keep=1');
+  });
+  after(() => db.end());
+
+  it('fails with a command that fails inside a pipeline, and shows that in the status', async () => {
+    await db.label('add', 'enxame.backup.command=(echo half; echo no such table >&2; exit 3) | cat');
+    expect(await db.refused('volume backup data')).to.match(/exited with code 3\s+no such table/);
+    await eventually('the problem', 60_000, async () =>
+      (await db.tryEnxame('status')).stdout.includes('The backup of volume data failed'),
+    );
+    await expectBackups();
+  });
+
+  it('fails when restic is killed, and can be cancelled', async () => {
+    await db.label(
+      'add',
+      `enxame.backup.command=head -c ${dumpBytes} /dev/urandom; touch /data/sent; while [ -e /data/hold ]; do sleep 0.2; done; echo`,
+    );
+    const backUp = (): Promise<string> => db.refused('volume backup data');
+    expect(await duringUpload(backUp, () => process.kill(resticPid(), 'SIGKILL'))).to.contain(
+      'restic was killed',
+    );
+    expect(readdirSync(inRepository('locks'))).to.have.length(1);
+    const cancel = async (): Promise<void> => {
+      const pid = resticPid();
+      await db.enxame('volume cancel data');
+      await eventually('the end of restic', 30_000, async () => !existsSync(`/proc/${pid}`));
+    };
+    expect(await duringUpload(backUp, cancel)).to.contain('cancelled');
+    await expectBackups();
+  });
+
+  it('finishes under a new leader, despite the stale lock', async () => {
+    const killLeader = async (): Promise<void> => {
+      rmSync(join(volume, 'sent'));
+      process.kill(cluster.managerPid(await cluster.leader([1])), 'SIGKILL');
+      await eventually('the second upload', 300_000, async () => existsSync(join(volume, 'sent')));
+    };
+    await duringUpload(() => db.enxame('volume backup data'), killLeader);
+    await expectBackups('command');
+    expect(readdirSync(inRepository('locks'))).to.deep.equal([]);
+    expect(await db.state()).not.to.have.property('failure');
+  });
+
+  it('restores a command’s output only into a new volume', async () => {
+    expect(await db.refused('volume restore data --yes')).to.contain('--as data-dump');
+    await db.enxame('volume restore data --as data-dump --node node-3');
+    expect(statSync(join(await db.pathOf('data-dump', 3), 'dump')).size).to.equal(dumpBytes + 1);
+    expect(await db.refused('volume restore data --as data-dump')).to.contain('already exists');
+    expect(await db.enxame('volume drill data')).to.contain('restored, not started');
+  });
+
+  it('names a dead target and a wrong key', async () => {
+    await db.label('rm', 'enxame.backup.command');
+    const swap = (a: string, b: string): void => {
+      for (const [from, to] of [
+        [a, `${a}~`],
+        [b, a],
+        [`${a}~`, b],
+      ] as const)
+        renameSync(from, to);
+    };
+    renameSync(db.target, `${db.target}-away`);
+    expect(await db.refused('volume backup data')).to.contain('cannot reach the backup target');
+    renameSync(`${db.target}-away`, db.target);
+    swap(inRepository('keys'), join(db.target, 'cluster/keys'));
+    expect(await db.refused('volume backup data')).to.contain('wrong recovery key');
+    swap(inRepository('keys'), join(db.target, 'cluster/keys'));
+  });
+
+  it('does not list an incomplete snapshot, and removes it with the expired backups', async () => {
+    await db.enxame('volume backup data');
+    await db.restic('backup', '--tag', 'incomplete', join(volume, 'db/PG_VERSION'));
+    await expectBackups('command', 'files');
+    await db.enxame('volume backup data');
+    expect(readdirSync(inRepository('snapshots'))).to.have.length(2);
+  });
+
+  it('fails the drill and the restore of a damaged backup, and leaves the service alone', async () => {
+    const packs = readdirSync(inRepository('data'), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.includes('/'))
+      .map((name) => inRepository(`data/${name}`));
+    const reverseAll = (): void => {
+      for (const pack of packs) writeFileSync(pack, readFileSync(pack).reverse());
+    };
+    reverseAll();
+    expect(await db.refused('volume drill data')).to.contain('the drill of data failed');
+    expect(await db.refused('volume restore data --yes')).to.contain('the restore of data failed');
+    reverseAll();
+    expect(await db.state()).to.have.nested.property('lastDrill.result', 'failed');
+    await expectBackups('command', 'files');
+  });
+
+  for (const [kind, start] of Object.entries({ s3: startS3, sftp: startSftp }))
+    it(`backs up and restores over ${kind}, until the server is gone`, async () => {
+      const server = await start(cluster);
+      try {
+        await db.enxame(`backup target set ${server.address} --credentials ${server.credentialsFile}`);
+        await db.enxame('volume backup data');
+        expect(await db.enxame('volume drill data')).to.contain('Drill: passed');
+      } finally {
+        await server.stop();
+      }
+      expect(await db.refused('volume backup data')).to.contain('cannot reach the backup target');
+    });
+
+  describe('in a new cluster that attaches to the target', () => {
+    const fresh = new BackedUpDatabase(new TestCluster(cluster.name, 1), 2);
+    before(async () => {
+      await fresh.start();
+      await fresh.enxame(`backup target set ${db.target} --key-file ${keyFile}`);
+    });
+    after(() => fresh.end());
+
+    it('does not back up the new, empty database over the old one, and restores the old one', async () => {
+      await fresh.label('add', 'enxame.backup=@every 2s');
+      const { error } = await eventually('the refusal', 120_000, async () => (await fresh.state()).failure);
+      expect(error).to.contain('created after its latest backup');
+      await fresh.enxame('volume restore data --yes');
+      expect(
+        await eventually('the port', 30_000, () =>
+          fresh.client.query('select id from kept').catch(() => undefined),
+        ),
+      ).to.equal('42');
+      await eventually('a scheduled backup', 300_000, async () => (await fresh.state()).lastBackup);
+      await fresh.label('rm', 'enxame.backup');
+    });
+
+    it('backs up and restores an empty volume that no service has used', async () => {
+      await cluster.docker(['volume', 'create', 'loose'], { node: 2 });
+      await fresh.enxame('volume backup loose');
+      writeFileSync(join(await fresh.pathOf('loose'), 'later'), '');
+      await fresh.enxame('volume restore loose --yes');
+      expect(readdirSync(await fresh.pathOf('loose'))).to.deep.equal([]);
+    });
+  });
+});

@@ -1,0 +1,81 @@
+/** Backs up a real PostgreSQL while a client writes, and gets the rows back. `backup-faults.e2e.ts` has the failures. */
+import { expect } from 'chai';
+import { existsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { eventually, TestCluster } from '../harness/cluster.js';
+import { BackedUpDatabase } from './backed-up-database.js';
+
+describe('backups of a volume', function () {
+  this.timeout(600_000);
+  const cluster = new TestCluster('e2e-vbackups', 2);
+  const db = new BackedUpDatabase(cluster, 2);
+  const status = async (): Promise<string> => (await db.tryEnxame('status')).stdout;
+  let first: { at: string; rows: number };
+
+  before(() => db.start());
+  after(() => db.end());
+
+  it('suggests a backup for a pinned volume, and needs a target', async () => {
+    await eventually('the suggestion', 60_000, async () =>
+      (await status()).includes('Volume data has no scheduled backup'),
+    );
+    expect(await db.refused('volume backup data')).to.contain('no backup target');
+    await db.enxame(`backup target set ${db.target}`);
+  });
+
+  it('backs up under writes without replacing the task', async () => {
+    db.client.start();
+    await eventually('rows', 60_000, async () => db.client.acknowledged >= 5);
+    const rows = db.client.acknowledged;
+    expect(await db.enxame('volume backup data')).to.contain('Backed up data');
+    await db.client.stop();
+    expect(await cluster.tasks('db')).to.have.length(1);
+    first = { at: (await db.state()).lastBackup!.at, rows };
+  });
+
+  it('backs up on a schedule', async () => {
+    await db.client.query('create table later as select 42 as id');
+    await db.label('add', 'enxame.backup=@every 2s');
+    await eventually('a scheduled backup', 60_000, async () => (await db.state()).running);
+    await db.label('add', 'enxame.backup=@every 24h');
+    await eventually('its end', 300_000, async () => !(await db.state()).running);
+    expect(await db.state()).not.to.have.property('failure');
+    expect((await db.backups()).length).to.be.at.least(2);
+  });
+
+  it('starts the image on the latest backup in a drill, and shows the result', async () => {
+    expect(await db.enxame('volume drill data')).to.contain('Drill: passed');
+    expect(await db.enxame('volume backups data')).to.match(/Last drill: .* ago, passed/);
+    expect(await status()).to.match(/^data +@every 24h .* ago, passed$/m);
+  });
+
+  it('restores an earlier backup, and keeps the replaced data', async () => {
+    const restore = `volume restore data --at ${first.at.replace(/\.\d+/, '')}`;
+    expect(await db.refused(restore)).to.contain('--yes');
+    const [replaced = ''] = /data-replaced-\d+/.exec(await db.enxame(`${restore} --yes`)) ?? [];
+    const rows = await eventually('the port', 30_000, () =>
+      db.client.query('select count(*) from rows').catch(() => undefined),
+    );
+    expect(Number(rows)).to.be.at.least(first.rows);
+    expect(await db.client.query("select to_regclass('later')")).to.equal('');
+    expect(existsSync(join(await db.pathOf(replaced), 'db/PG_VERSION'))).to.equal(true);
+    expect(statSync(await db.pathOf('data')).uid).to.equal(999);
+  });
+
+  it('can be restored with restic alone', async () => {
+    await db.restic('restore', 'latest', '--tag', 'complete', '--target', join(db.directory, 'by-hand'));
+    expect(statSync(join(db.directory, 'by-hand/db/PG_VERSION')).uid).to.equal(999);
+  });
+
+  it('restores on another node when the volume’s node is gone', async () => {
+    await cluster.docker(['swarm', 'leave'], { node: 2 });
+    await cluster.docker(['node', 'rm', '--force', 'node-2']);
+    await cluster.docker(['node', 'update', '--label-add', 'db=yes', 'node-3']);
+    expect(await db.enxame('volume restore data --yes')).to.contain('Restored data on node-3');
+    const read = (): Promise<string> =>
+      db.clientOn(3).query('select count(*), (select id from later) from rows');
+    expect(await eventually('the port', 30_000, () => read().catch(() => undefined))).to.equal(
+      `${db.client.acknowledged}|42`,
+    );
+  });
+});

@@ -1,0 +1,77 @@
+import type { Retention } from '../volume-backups.js';
+import { label, type LabelGroup } from './label.js';
+import { duration, expected } from './values.js';
+
+const periods = { '': 'last', h: 'hourly', d: 'daily', w: 'weekly', m: 'monthly', y: 'yearly' } as const;
+
+function retention(text: string): Retention {
+  const form = 'counts such as 24h,7d,4w,6m,1y, each unit at most once, or a plain number of latest backups';
+  const counts: Retention = {};
+  for (const part of text
+    .toLowerCase()
+    .split(/[\s,]+/)
+    .filter(Boolean)) {
+    const [, count, unit] = /^(\d{1,4})([hdwmy]?)$/.exec(part) ?? expected(form);
+    const period = periods[unit as keyof typeof periods];
+    if (period in counts) expected(form);
+    counts[period] = Number(count);
+  }
+  return Object.values(counts).some((count) => count > 0) ? counts : expected('at least one backup to keep');
+}
+
+/** The schedules stay text here, as for cron. The manager resolves them. */
+export const backup = {
+  title: 'Volume backups',
+  page: 'volume-backups.md',
+  feature: 'volume-backups',
+  labels: {
+    schedule: label({
+      name: 'enxame.backup',
+      summary:
+        "Back up the service's named local volumes on this schedule, written as for `enxame.cron`. It is in UTC unless it starts with `TZ=ZONE`.",
+      parse: String,
+      samples: ['@hourly', '30 3 * * *'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    keep: label({
+      name: 'enxame.backup.keep',
+      summary:
+        'How many hourly (`h`), daily (`d`), weekly (`w`), monthly (`m`) and yearly (`y`) backups to keep. A plain number keeps that many of the latest.',
+      parse: retention,
+      default: '24h,7d,4w,6m',
+      samples: ['7d,12m', '10'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.backup',
+    }),
+    command: label({
+      name: 'enxame.backup.command',
+      summary: 'Run this shell command in the running task, and store its output instead of the files.',
+      parse: (text) => (text === '' || text.includes('\0') ? expected('a command such as pg_dumpall') : text),
+      samples: ['pg_dumpall -U postgres'],
+      scope: 'service',
+      role: 'deployer',
+      isSensitive: true,
+    }),
+    maxPauseMs: label({
+      name: 'enxame.backup.max-pause',
+      summary: 'Fail a backup that would pause the service for longer than this.',
+      parse: duration({ min: '1ms', max: '10m' }),
+      default: '10s',
+      samples: ['30s'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    drill: label({
+      name: 'enxame.backup.drill',
+      summary: 'When to test the latest backup by restoring it to scratch space: a schedule, or `off`.',
+      parse: (text) => (/^(off|never|false)$/i.test(text) ? undefined : text),
+      default: '@weekly',
+      samples: ['@daily', 'off'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.backup',
+    }),
+  },
+} satisfies LabelGroup;
