@@ -21,34 +21,41 @@ import { addStatusCommands } from './commands/status.js';
 import { addTokenCommands } from './commands/tokens.js';
 import { addVolumeCommands } from './commands/volume.js';
 
-export const program = new CliCommand('enxame')
-  .description('Run containers and clusters with the docker CLI, without dockerd.')
-  .version(
-    productVersion,
-    '-v, --version',
-    'Print the version. With --verbose, also list the bundled programs',
-  )
-  .helpOption('-h, --help', 'Print help')
-  .helpCommand('help [command]', 'Print help for a command')
-  .showHelpAfterError('Run "enxame --help" for usage.');
+/** In the order of the help. */
+const groups = {
+  'Set up and maintain a cluster:': [addMachineCommands, addMigrateCommand],
+  'Deploy and update services:': [
+    addDeployCommand,
+    addGatewayCommands,
+    addRolloutCommands,
+    addAutoscaleCommand,
+    addCronCommands,
+    addRebalanceCommand,
+  ],
+  'Watch and investigate:': [addStatusCommands, addLogsCommand, addAlertCommands, addExecCommands],
+  'Keep data safe:': [addVolumeCommands, addBackupCommands],
+  'Give access:': [addTokenCommands],
+  'Run nodes on this machine:': [addDevCommands, addNodeCommands, addDebugCommands],
+  'Help:': [addManualCommands],
+};
 
-// The help lists commands in this order.
-addMachineCommands(program);
-addDeployCommand(program);
-addStatusCommands(program);
-addLogsCommand(program);
-addExecCommands(program);
-addAlertCommands(program);
-addGatewayCommands(program);
-addRolloutCommands(program);
-addAutoscaleCommand(program);
-addCronCommands(program);
-addRebalanceCommand(program);
-addTokenCommands(program);
-addVolumeCommands(program);
-addBackupCommands(program);
-addMigrateCommand(program);
-addNodeCommands(program);
-addDevCommands(program);
-addDebugCommands(program);
-addManualCommands(program);
+export function createProgram(): CliCommand {
+  const program = new CliCommand('enxame')
+    .description('Run containers and clusters with the docker CLI, without dockerd.')
+    .version(
+      productVersion,
+      '-v, --version',
+      'Print the version. With --verbose, also list the bundled programs',
+    )
+    .helpOption('-h, --help', 'Print help')
+    .commandsGroup('Help:')
+    .helpCommand('help [command]', 'Print help for a command')
+    .showHelpAfterError('Run "enxame --help" for usage.');
+  for (const [heading, definitions] of Object.entries(groups)) {
+    program.commandsGroup(heading);
+    for (const add of definitions) add(program);
+  }
+  return program;
+}
+
+export const program = createProgram();

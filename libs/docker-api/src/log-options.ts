@@ -42,8 +42,6 @@ const knownOptions: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-export const logDrivers: readonly string[] = Object.keys(knownOptions);
-
 export interface LogLimits {
   driver?: 'none';
   fileBytesMax: number;
