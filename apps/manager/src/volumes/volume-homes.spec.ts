@@ -306,7 +306,7 @@ describe('the home of data', () => {
     ]);
   });
 
-  it('in anonymous volumes causes a warning for a canary, unless the user has chosen start-first', () => {
+  it('in anonymous volumes causes a warning for a canary, unless the user accepts the sharing', () => {
     const warnings = (more: Partial<ServiceSpec> = {}): string => {
       const before = world.view.serviceByName('db')!;
       const spec = { ...before.spec, Labels: { 'enxame.rollout': 'canary' }, ...more };
@@ -316,7 +316,8 @@ describe('the home of data', () => {
     expect(warnings()).to.equal('');
     report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
     expect(warnings()).to.contain('write to the same anonymous volumes');
-    expect(warnings({ UpdateConfig: { Order: 'start-first' } })).to.equal('');
+    expect(warnings({ UpdateConfig: { Order: 'start-first' } })).to.equal(warnings());
+    expect(warnings({ Labels: { 'enxame.rollout': 'canary', 'enxame.volumes.exclusive': 'false' } })).to.equal('');
   });
 
   it('in anonymous volumes causes a warning when a start-first update replaces tasks', () => {

@@ -64,16 +64,18 @@ function* splitWarning({ view, spec }: RuleInput, volume: string): Objections {
 /** Many images declare a `VOLUME` for temporary files, so a trial is not refused as it is with a named volume. */
 function* trialWarning({ view, spec, before }: RuleInput): Objections {
   const { strategy } = settingsOf(spec).rollout;
-  if (strategy === undefined || before === undefined || allowsOverlap(spec)) return;
+  if (strategy === undefined || before === undefined) return;
+  const { isExclusive } = serviceLabels.volumes;
+  if (isExclusive.isSetOn(spec) && !settingsOf(spec).volumes.isExclusive) return;
   if (usesAnonymousVolumes(view, before.id))
-    yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or set --update-order start-first if that is safe`;
+    yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or add ${isExclusive.name}=false if sharing is safe`;
 }
 
 /** Swarm gives each task new anonymous volumes, so a user who chose start-first may not expect two writers. */
 function* overlapWarning({ view, spec, before }: RuleInput): Objections {
   const { isExclusive } = serviceLabels.volumes;
   if (before === undefined || !allowsOverlap(spec) || isExclusive.isSetOn(spec)) return;
-  // The label does not help a canary or blue-green rollout. There, start-first is the answer to `trialWarning`.
+  // A canary or blue-green rollout gets `trialWarning`.
   if (settingsOf(spec).rollout.strategy !== undefined) return;
   if (
     usesAnonymousVolumes(view, before.id) &&
