@@ -26,6 +26,7 @@ import { benchRollout } from './rollout.js';
 import { benchScale } from './scale/scale.js';
 import { benchSoak } from './soak.js';
 import { benchStart } from './start.js';
+import { benchVolumeMove } from './volume-move.js';
 
 const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
@@ -45,6 +46,7 @@ const benches: Record<string, () => Promise<void>> = {
   canary: () => benchCanary(isQuick),
   plan: async () => benchPlan(),
   place: benchPlace,
+  'volume-move': () => benchVolumeMove(isQuick),
   cron: () => benchCron(isQuick),
   rebalance: () => benchRebalance(isQuick),
   scale: benchScale,

@@ -3,6 +3,7 @@ import { chmodSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
+import { expectBuildLimits } from '../harness/build-limits.js';
 import { busyboxImage } from '../harness/busybox-image.js';
 import { buildsOfSuite } from '../harness/builds.js';
 import { removeCgroup } from '../harness/cgroups.js';
@@ -431,4 +432,7 @@ describe('docker build', function () {
       await cluster.docker(['run', '--rm', '--network', 'none', 'cached:1', '/bin/cat', '/data']),
     ).to.equal('two');
   });
+
+  it('runs with a low CPU weight and a memory limit', () =>
+    expectBuildLimits(cluster, (Dockerfile) => build(context({ Dockerfile }), '--force-rm')));
 });

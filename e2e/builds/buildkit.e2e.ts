@@ -5,6 +5,7 @@ import { chmodSync, readFileSync, readdirSync, truncateSync, writeFileSync } fro
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { buildRules, contextFiles, rulesDockerfile, rulesIn, rulesScript } from '../harness/build-rules.js';
+import { expectBuildLimits } from '../harness/build-limits.js';
 import { busyboxImage } from '../harness/busybox-image.js';
 import { buildsOfSuite } from '../harness/builds.js';
 import { clientsFolder, configWithPlugins, missing } from '../harness/clients.js';
@@ -440,4 +441,11 @@ describe('docker buildx', function () {
     expect(up.stdout).to.match(/web-1.*composed/);
     await docker([...compose, 'down']);
   });
+
+  it('runs with a low CPU weight and a memory limit', () =>
+    expectBuildLimits(cluster, (Dockerfile) =>
+      run('docker', ['buildx', 'build', context({ Dockerfile })], {
+        env: { ...cluster.dockerEnvironment(), DOCKER_CONFIG: config },
+      }),
+    ));
 });

@@ -18,13 +18,13 @@ volumes:
   data:
 `;
 
-/** Holds the source's tar while /root/hold exists, and changes a file after the copy if /root/tamper does. */
-const tarWrapper = `#!/bin/sh
-case "$*" in *shop_data*) ;; *) exec /usr/bin/tar "$@" ;; esac
-touch /root/copying
-while [ -e /root/hold ]; do sleep 0.1; done
-/usr/bin/tar "$@" || exit
-if [ -e /root/tamper ]; then rm /root/tamper; touch /var/lib/enxame/volumes/shop_data/_data/late; fi
+/** Holds the source's side of a copy while /root/hold exists. */
+const senderWrapper = `#!/bin/sh
+if [ "$1" = send ]; then
+  touch /root/copying
+  while [ -e /root/hold ]; do sleep 0.1; done
+fi
+exec /root/native/enxame-unpack "$@"
 `;
 
 describe('a database on a local volume', function () {
@@ -116,13 +116,16 @@ describe('a database on a local volume', function () {
     await expectAllRowsOn(2);
   });
 
-  it('runs on the source again when a move fails: a full disk, a copy that differs, a cancellation', async () => {
+  it('keeps running on the source when a move fails: a full disk, a cancellation', async () => {
+    const task = await sh(taskId);
     const [source, target] = [cluster.machine(2), cluster.machine(3)];
     await target.sh('mount -t tmpfs -o size=5m tmpfs /var/lib/enxame/volumes');
     await expectFailure(move(3), 'not enough space on node machine-3');
     await target.sh('mount -o remount,size=1g /var/lib/enxame/volumes');
 
-    source.write('/usr/local/bin/tar', tarWrapper, 0o755);
+    source.write('/root/wrapper', senderWrapper, 0o755);
+    const native = '/usr/lib/enxame/libs/images/native/build';
+    await source.sh(`cp -a ${native} /root/native && mount --bind /root/wrapper ${native}/enxame-unpack`);
     await source.sh('touch /root/hold');
     // If the leader changes during the copy, the new leader starts again and checks the free space first.
     const filling = expectFailure(move(3), /No space left on device|not enough space on node/);
@@ -134,15 +137,13 @@ describe('a database on a local volume', function () {
     await target.until('umount /var/lib/enxame/volumes', 20_000);
     await expectAllRowsOn(2);
 
-    await source.sh('touch /root/tamper');
-    await expectFailure(move(3), 'differs from the source');
-
-    await source.sh('touch /root/hold; rm /root/copying');
+    await source.sh('touch /root/hold; rm -f /root/copying');
     const cancelled = expectFailure(move(3), 'the move was cancelled');
     await source.until('rm /root/copying', 120_000);
     await sh('enxame volume cancel shop_data');
     await cancelled;
     await expectAllRowsOn(2);
+    expect(await sh(taskId)).to.equal(task);
   });
 
   it('moves with its data, although the command and the leader are killed during the copy', async () => {
@@ -176,6 +177,8 @@ describe('a database on a local volume', function () {
     await sh(`${update} --label-add enxame.volumes=per-node shop_db`);
     await availability(1, 'pause');
     await availability(3, 'drain');
+    await until(`${tasks} | grep "this node has only the old copy"`);
+    await cluster.machine(2).until('docker container prune -f && docker volume rm shop_data', 60_000);
     expect(await until(`${tasks} | grep "^machine-2 Running"`)).to.contain('data is on machine-3');
     await until(
       'enxame status | grep "shop_db.1 runs on machine-2 without its data: volume shop_data is on machine-3"',

@@ -345,7 +345,10 @@ export class NodeAgent {
       containers: this.#engine.containers,
       servicePlugins: this.#engine.servicePlugins,
       attachments: this.#engine.networks.ofCluster,
-      useIdentity: (identity) => this.#frontDoor.useIdentity(identity),
+      useIdentity: (identity) => {
+        this.#cluster.identity = identity;
+        return this.#frontDoor.useIdentity(identity);
+      },
       expired: () => this.#swarm.rejoin(),
       keepManagers: (peers, roster) => {
         this.#frontDoor.closeFormerManagers();

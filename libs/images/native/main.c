@@ -2,6 +2,7 @@
 #include "mirror.h"
 #include "pack.h"
 #include "source.h"
+#include "transfer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -67,6 +68,30 @@ static int unpack_layer(const char *folder, const char *bytes_max) {
   return 0;
 }
 
+bool is_volume;
+
+static int unpack_volume(const char *folder, const char *bytes_max) {
+  static struct entry entry;
+  bool has_root = false;
+  char digest[65];
+  int64_t limit = parse_decimal(bytes_max, bytes_max + strlen(bytes_max), "the limit of bytes");
+  long long entries = 0;
+  is_volume = true;
+  tree_open(folder);
+  input_open(limit);
+  while (tar_next(&entry)) {
+    if (++entries > entries_max) fail_archive("the archive has more than %d entries", entries_max);
+    if (entry.type == '3' || entry.type == '4') fail_archive("\"%s\" is a device, which cannot be imported", entry.name);
+    has_root |= !*entry.name;
+    tree_write(&entry);
+  }
+  if (!entries) fail_archive("the archive is empty");
+  input_finish(digest);
+  tree_finish();
+  if (has_root) puts("root");
+  return 0;
+}
+
 /* Everything of the folder's file system is on the disk when this returns. */
 static int sync_folder(const char *path) {
   int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -84,6 +109,9 @@ int main(int argc, char **argv) {
   /* Closes descriptors inherited from whoever started the agent. A file that grows is descriptor 3. */
   syscall(SYS_close_range, growing ? 4 : 3, ~0U, 0);
   if (argc == 4 && strcmp(argv[1], "layer") == 0) return unpack_layer(argv[2], argv[3]);
+  if (argc == 4 && strcmp(argv[1], "volume") == 0) return unpack_volume(argv[2], argv[3]);
+  if (argc == 3 && strcmp(argv[1], "send") == 0) return transfer_send(argv[2]);
+  if (argc == 3 && strcmp(argv[1], "receive") == 0) return transfer_receive(argv[2]);
   if (growing) {
     source_grows();
     return unpack_layer(argv[2], argv[3]);
@@ -101,7 +129,7 @@ int main(int argc, char **argv) {
     return lookup_paths(argv + 2, paths - 2, argv + paths + 1, argc - paths - 1);
   fprintf(stderr,
           "usage: enxame-unpack remove|sync FOLDER\n       enxame-unpack pack FOLDER [PLACE...]\n       enxame-unpack "
-          "layer|growing FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n"
-          "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n       enxame-unpack measure FOLDER\n");
+          "layer|growing|volume FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n"
+          "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n       enxame-unpack measure|send|receive FOLDER\n");
   return exit_usage;
 }

@@ -306,7 +306,10 @@ bool tar_next(struct entry *entry) {
   struct header header;
   special_clear(&special);
   for (;;) {
-    if (!input_read(&header, sizeof header)) return false;
+    if (!input_read(&header, sizeof header)) {
+      if (is_volume) fail_archive("the archive is incomplete: it has no end marker");
+      return false;
+    }
     if (is_zero((const char *)&header)) return false;
     check_header(&header);
     int64_t size = parse_size(header.size, sizeof header.size);

@@ -158,6 +158,7 @@ static enum { was_nothing, was_folder, was_whiteout } make_room(int parent, cons
  */
 static bool is_allowed_xattr(const char *name) {
   if (strcmp(name, "security.capability") == 0) return true;
+  if (is_volume && strncmp(name, "system.posix_acl_", 17) == 0) return true;
   return strncmp(name, "user.", 5) == 0 && strncmp(name, "user.overlay.", 13) != 0;
 }
 
@@ -174,6 +175,11 @@ static void set_xattrs(int fd, const struct entry *entry) {
 /* chown first: it clears set-user-id bits and file capabilities. */
 static void set_metadata(int fd, const struct entry *entry, bool has_owner, bool has_mode) {
   if (!has_owner && fchown(fd, entry->uid, entry->gid) < 0) fail_system("cannot set the owner of \"%s\"", entry->name);
+  if (is_volume) {
+    /* The entry may have inherited ACLs from its directory. */
+    (void)fremovexattr(fd, "system.posix_acl_access");
+    (void)fremovexattr(fd, "system.posix_acl_default");
+  }
   if (!has_mode && fchmod(fd, entry->mode) < 0) fail_system("cannot set the mode of \"%s\"", entry->name);
   set_xattrs(fd, entry);
 }
@@ -223,7 +229,7 @@ static void write_folder(struct entry *entry) {
  */
 static void write_file(struct entry *entry, int parent, const char *name) {
   const int flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC;
-  bool plain = (entry->mode & ~0777) == 0;
+  bool plain = !is_volume && (entry->mode & ~0777) == 0;
   mode_t mode = plain ? entry->mode : 0600;
   int fd = openat(parent, name, flags, mode);
   if (fd < 0 && errno == EEXIST) {
@@ -315,13 +321,13 @@ void tree_write(struct entry *entry) {
   }
   if (!*entry->name) fail_archive("the root of the image is not a directory");
   int parent = open_parent(entry->name, &name);
-  if (strcmp(name, opaque) == 0) {
+  if (!is_volume && strcmp(name, opaque) == 0) {
     make_opaque(parent, ".");
     tar_skip_content(entry);
-  } else if (strncmp(name, metadata, sizeof metadata - 1) == 0) {
+  } else if (!is_volume && strncmp(name, metadata, sizeof metadata - 1) == 0) {
     /* aufs kept its own books under such names; they mean nothing here. */
     tar_skip_content(entry);
-  } else if (strncmp(name, whiteout, sizeof whiteout - 1) == 0) {
+  } else if (!is_volume && strncmp(name, whiteout, sizeof whiteout - 1) == 0) {
     write_whiteout(entry, parent, name + sizeof whiteout - 1);
     tar_skip_content(entry);
   } else if (entry->type == '1') {

@@ -4,6 +4,8 @@
  *   enxame-unpack layer FOLDER BYTES   reads a tar of at most BYTES plain bytes, perhaps compressed by gzip or zstd,
  *                                      from stdin into FOLDER/fs; FOLDER/trash is scratch space
  *   enxame-unpack growing FOLDER BYTES  the same from a file that still grows: see source.h
+ *   enxame-unpack volume FOLDER BYTES  like `layer`, for a volume; prints `root` if the archive describes its top directory
+ *   enxame-unpack send|receive FOLDER  copies a directory that is in use to another machine: see transfer.h
  *   enxame-unpack remove FOLDER   removes a folder, however deep its tree is
  *   enxame-unpack sync FOLDER     waits until everything on its file system is on the disk
  *   enxame-unpack pack FOLDER     writes the upper folder of an overlay as a layer to stdout
@@ -48,6 +50,9 @@ enum {
   /* Folder times are set at the end; this is what may be remembered until then. */
   remembered_bytes_max = 256 << 20,
 };
+
+/* The archive holds a volume: it has no whiteouts, may have ACLs, and must have its end marker. */
+extern bool is_volume;
 
 /* An archive that says something impossible. */
 noreturn void fail_archive(const char *format, ...) __attribute__((format(printf, 1, 2)));

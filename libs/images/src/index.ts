@@ -94,7 +94,7 @@ export {
 } from './content/manifest.js';
 export { platformOf } from './content/platform-words.js';
 export { TreeMirror, type MirrorPass, type TreeSize } from './layers/tree-mirror.js';
-export { defaultUnpackProgram, removeTree } from './layers/unpack-program.js';
+export { defaultUnpackProgram, removeTree, writeVolume } from './layers/unpack-program.js';
 export { exchange } from './outbound/exchange.js';
 export { Outbound, type OutboundOptions } from './outbound/outbound.js';
 export * from './contract.js';

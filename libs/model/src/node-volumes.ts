@@ -4,6 +4,16 @@ import type { NodeId } from './ids.js';
 /** Root of the routes, on the engine port. Only managers may call them. */
 export const nodeVolumes = '/node-volumes';
 
+/** Root of the route from which the target of a move reads the volume. It needs a ticket that the leader got for that node. */
+export const volumeCopies = '/volume-copies';
+
+/** A line of the target's response while it reads a volume from the source. */
+export type FetchLine =
+  | { bytes: number; passes: number }
+  // The result is the receipt for the complete copy.
+  | SlowAnswer<string>
+  | { unreachable: string };
+
 export interface VolumeUser {
   /** The container's name. */
   name: string;
@@ -32,9 +42,11 @@ export interface TransferFacts {
     /** Without the holes of sparse files. */
     diskBytes: number;
     isEmpty: boolean;
+    /** Absent before version 0.6.0. */
+    createdAtMs?: number;
     /** The move that brought it here. */
     moveId?: string;
-    /** Set for the old copy of a pinned volume: the host name of the node that it was moved to. */
+    /** Set for the old copy of a volume: the host name of the node that it was moved to. */
     movedTo?: string;
   };
 }
@@ -56,14 +68,15 @@ export interface VolumeFault {
   movedTo?: string;
 }
 
+/** A volume that is pinned or has been moved. */
 export interface PinnedVolumeItem {
   kind: 'volume-homes/volume';
   /** The volume's name. */
   id: string;
-  /** A service mounts the volume, whether or not that service has tasks. */
+  /** The volume is pinned and a service mounts it, whether or not that service has tasks. */
   isMounted: boolean;
   /** The volume's last move. `to` is a host name. */
-  move?: { id: string; from: NodeId; to: string };
+  move?: { id: string; from: NodeId; to: string; sourceCreatedByMs?: number };
 }
 
 /** A service whose replicas have anonymous volumes. */

@@ -3,7 +3,13 @@ import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
 import type { ContainerId, ImageId, NodeConfig, FaultDomains } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
-import type { ContainerConfig, ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
+import {
+  BuildCgroup,
+  type ContainerConfig,
+  type ContainerRuntime,
+  type NodePlugins,
+  type VolumeStore,
+} from '#libs/runtime';
 import type { Log } from '#libs/log';
 import { join } from 'node:path';
 import type { LocalContainers } from './front-door/cluster-forward.js';
@@ -32,11 +38,14 @@ import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
+import { archiveRoutes } from './volumes/archive-routes.js';
+import { liveMoveRoutes } from './volumes/live-move-routes.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
 
 export interface EngineOptions extends EnginePlaces {
-  node: NodeDefaults & Pick<NodeConfig, 'buildCache' | 'network' | 'stateDir' | 'imageCleanupThreshold'>;
+  node: NodeDefaults &
+    Pick<NodeConfig, 'buildCache' | 'cgroupParent' | 'network' | 'stateDir' | 'imageCleanupThreshold'>;
   runtime: ContainerRuntime;
   plugins: NodePlugins;
   images: ImageStore;
@@ -192,6 +201,7 @@ export function createEngine(options: EngineOptions): Engine {
   const building = {
     images,
     runtime,
+    cgroup: new BuildCgroup(options.node.cgroupParent),
     createContainer: (body: unknown, how: { withoutVolumes: boolean }) =>
       containers.create(body, { ...how, isBuildStep: true }),
     removeContainer: (id: ContainerId) => containers.remove(id),
@@ -227,6 +237,8 @@ export function createEngine(options: EngineOptions): Engine {
     peerRoutes: [
       logSearchRoute(history),
       ...distributionRoutes({ images, cluster: options.cluster }),
+      ...liveMoveRoutes({ ...options, staging }),
+      ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
         volumes,

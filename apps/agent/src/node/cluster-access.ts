@@ -45,6 +45,8 @@ export class ClusterAccess
   session: LeaderSession | undefined;
   /** Set and cleared together with `session`. */
   builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
+  /** What this node shows when it calls another node. */
+  identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;
 
   /** Set and cleared together with `session`. */
   runs?: { startRun(container: string, clientGone: AbortSignal): Promise<TaskStatus> } | undefined;

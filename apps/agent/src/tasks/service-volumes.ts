@@ -132,14 +132,19 @@ export class ServiceVolumes {
     });
   }
 
-  async #notePin({ name, notes }: LocalVolume, item: PinnedVolumeItem | undefined): Promise<void> {
+  async #notePin(
+    { name, notes, createdAtMs }: LocalVolume,
+    item: PinnedVolumeItem | undefined,
+  ): Promise<void> {
     const { volumes, nodeId } = this.#options;
     const isPinned = item?.isMounted ?? false;
     if (isPinned !== (notes?.isPinned ?? false)) await volumes.note(name, { isPinned });
     const move = item?.move;
     // Once for each move: the user may choose the old copy afterwards.
-    if (move?.from === nodeId && move.id !== notes?.leftBy)
-      await volumes.note(name, { leftBy: move.id, movedTo: move.to });
+    if (move?.from !== nodeId || move.id === notes?.leftBy) return;
+    const note = { leftBy: move.id, movedTo: move.to };
+    if (move.sourceCreatedByMs === undefined) await volumes.note(name, note);
+    else if (createdAtMs <= move.sourceCreatedByMs) await volumes.note(name, { ...note, isClosed: true });
   }
 
   async #removeIfAbandoned(

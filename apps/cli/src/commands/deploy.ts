@@ -50,6 +50,11 @@ export function addDeployCommand(program: CliCommand): void {
       'Use named volumes instead of bind mounts for the directories and files that containers write to, such as ./data',
       false,
     )
+    .option(
+      '--copy-data',
+      "With --binds-as-volumes, fill new volumes from the project's data directories without asking",
+      false,
+    )
     .addOption(
       new Option('--resolve-image <when>', 'When to resolve image tags to digests')
         .choices(['always', 'changed', 'never'])

@@ -2,6 +2,9 @@
 import { cancelMove, forgetVolume, listVolumes, moveVolumes, useVolume } from '../volumes/volumes.js';
 import type { CliCommand } from './command.js';
 import { addVolumeBackupCommands } from './volume-backups.js';
+import { lazy } from './lazy.js';
+
+const { exportVolume, importVolume } = lazy(() => import('../volumes/archives.js'));
 
 export function addVolumeCommands(program: CliCommand): void {
   const volume = program.command('volume').description('List, back up, restore and move volumes');
@@ -18,7 +21,7 @@ export function addVolumeCommands(program: CliCommand): void {
   volume
     .command('move')
     .description(
-      'Stop the tasks that use a volume, copy the volume to another node and start the tasks there. The source volume is kept',
+      'Move a volume and its tasks to another node. The tasks stop only for the last changes. The source volume is kept',
     )
     .argument('<volume...>', 'Volumes to move')
     .requiredOption('--to <node>', 'Target node')
@@ -37,6 +40,31 @@ export function addVolumeCommands(program: CliCommand): void {
     .argument('<volume>', 'Volume name')
     .example('enxame volume cancel shop_db')
     .action(cancelMove);
+
+  volume
+    .command('import')
+    .description(
+      'Fill a volume from a directory or a tar archive on this machine. Earlier files are kept under another name',
+    )
+    .argument('<volume>', 'Volume to create or replace')
+    .argument('<source>', 'Directory, tar archive (plain, gzip or zstd), or - for an archive on stdin')
+    .option('--node <node>', 'Node that gets the data (default: the node that has the volume)')
+    .option(
+      '--owner <uid[:gid]>',
+      "Owner of a directory's files in the volume (default: the same as on this machine)",
+    )
+    .option('-y, --yes', 'Replace existing files without asking', false)
+    .example('enxame volume import shop_uploads ./uploads --owner 1000')
+    .action(importVolume);
+
+  volume
+    .command('export')
+    .description('Save a snapshot of a volume as a tar archive, while its tasks keep running')
+    .argument('<volume>', 'Volume name')
+    .option('-o, --output <file>', 'File to write (default: stdout)')
+    .option('--node <node>', 'Node to read from, if several nodes have the volume')
+    .example('enxame volume export shop_db -o shop_db.tar')
+    .action(exportVolume);
 
   volume
     .command('use')

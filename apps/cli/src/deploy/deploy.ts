@@ -11,6 +11,7 @@ import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
+import { chooseFirstData, copyFirstData, withFirstData } from './first-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -44,6 +45,8 @@ export async function deploy(options: DeployOptions): Promise<void> {
 
 async function planAndApply(options: DeployOptions): Promise<void> {
   const terminal = new Terminal(options.json ? process.stderr : process.stdout);
+  if (options.copyData && !options.bindsAsVolumes)
+    throw new UserError('--copy-data needs --binds-as-volumes');
   const project = readProject(options);
   const stack = convertProject(project, {
     bindsAsVolumes: options.bindsAsVolumes,
@@ -59,9 +62,11 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   await images.findLost(client.api, cluster);
   const plan = planStack(stack, cluster, images);
   const { fit, refusals, warnings } = await askForAdmission(client.api, plan, options.prune);
+  const data = await checkData(client.api, plan.data, cluster);
+  const chosen = refusals.length > 0 ? [] : await chooseFirstData(stack, data, options, terminal);
   const report: Report = {
     stack,
-    plan: { ...plan, data: await checkData(client.api, plan.data, cluster) },
+    plan: { ...plan, data: withFirstData(data, chosen) },
     buildCount: images.pending(plan).length,
     prunes: options.prune,
     warnings: [...stack.warnings, ...images.warnings, ...plan.warnings, ...warnings],
@@ -95,6 +100,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
     });
   }
   const prepared = hasChanges ? await prepare(deployment, plan, cluster) : cluster;
+  await copyFirstData(client.api, { stack, data, chosen }, terminal);
   await rollOut(deployment, prepared);
 }
 

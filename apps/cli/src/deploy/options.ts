@@ -12,6 +12,7 @@ export interface DeployOptions {
   /** Absent: build what has changed. */
   build?: boolean;
   bindsAsVolumes: boolean;
+  copyData?: boolean;
   resolveImage: 'always' | 'changed' | 'never';
   withRegistryAuth: boolean;
   /** Seconds. */

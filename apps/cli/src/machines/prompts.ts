@@ -7,8 +7,11 @@ export async function askWhetherToGoOn({ yes }: { yes: boolean }, question = 'Co
   if (yes) return;
   if (!process.stdin.isTTY)
     throw new UserError('cannot ask for confirmation because stdin is not a terminal: add --yes');
-  const answer = await ask(`${question} [y/N] `, process.stdout);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new UserError('cancelled; nothing was changed');
+  if (!(await askYesOrNo(question))) throw new UserError('cancelled; nothing was changed');
+}
+
+export async function askYesOrNo(question: string): Promise<boolean> {
+  return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
 }
 
 export async function askForPassword(prompt: string): Promise<string> {

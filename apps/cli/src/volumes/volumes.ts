@@ -1,6 +1,6 @@
 /** `enxame volume`. The leader carries out a move; this command starts it and shows its progress. */
 import { formatBytes } from '#libs/model';
-import type { ApiClient, Operations } from '#libs/api-client';
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
@@ -34,8 +34,11 @@ export async function moveVolumes(
   body: { to: string; from?: string; replace: boolean },
 ): Promise<void> {
   const client = apiClient();
+  const haveStarted = await startTogether(client, names, body);
   for (const name of names) {
-    let move = await client.call('moveVolume', { params: { name }, body });
+    let move = await (haveStarted
+      ? readMove(client, name)
+      : client.call('moveVolume', { params: { name }, body }));
     if (move.state !== 'done') {
       console.log(`Moving volume ${name} from ${move.from} to ${move.to}.`);
       console.log(
@@ -56,6 +59,22 @@ export async function moveVolumes(
   for (const name of names) await untilStarted(client, name);
 }
 
+/** False if the moves must be started one by one, as on managers before 0.6.0. */
+async function startTogether(
+  client: ApiClient,
+  [name = '', ...together]: string[],
+  body: Operations['moveVolume']['request']['body'],
+): Promise<boolean> {
+  if (together.length === 0) return false;
+  try {
+    await client.call('moveVolume', { params: { name }, body: { ...body, together } });
+    return true;
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 400 && error.message.includes('together')) return false;
+    throw error;
+  }
+}
+
 export async function cancelMove(name: string): Promise<void> {
   if (await cancelOperations(name)) return;
   await apiClient().call('cancelVolumeMove', { params: { name } });
@@ -65,7 +84,7 @@ export async function cancelMove(name: string): Promise<void> {
 export async function useVolume(name: string, { on: node }: { on: string }): Promise<void> {
   await apiClient().call('setVolumeHome', { params: { name }, body: { node } });
   console.log(
-    `The home of volume ${name} is now ${node}. Tasks on other nodes will be replaced, and the copies there are kept.`,
+    `The home of volume ${name} is now ${node}. Tasks on other nodes move there at once if the volume is pinned, and otherwise when they are next replaced. The other copies are kept.`,
   );
 }
 
@@ -90,12 +109,12 @@ async function showProgress(client: ApiClient, first: Move): Promise<Move> {
   return move;
 }
 
-function progressLine({ state, copiedBytes, totalBytes }: Move): string {
+function progressLine({ state, isLive, copiedBytes, totalBytes }: Move): string {
   if (state === 'stopping') return 'Stopping the tasks that use the volume';
-  if (state === 'verifying') return 'Verifying the copy';
+  if (state === 'verifying') return 'Finishing the copy';
   // The archive is a little larger than the files.
   const copied = Math.min(copiedBytes, totalBytes);
-  return `Copying: ${formatBytes(copied)} of ${formatBytes(totalBytes)} (${Math.floor((100 * copied) / (totalBytes || 1))}%)`;
+  return `Copying${isLive ? ' while the tasks run' : ''}: ${formatBytes(copied)} of ${formatBytes(totalBytes)} (${Math.floor((100 * copied) / (totalBytes || 1))}%)`;
 }
 
 async function untilStarted(client: ApiClient, name: string): Promise<void> {

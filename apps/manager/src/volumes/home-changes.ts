@@ -15,6 +15,7 @@ import {
   volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
+import { recordedNodesOf } from './move-rules.js';
 
 /** The volume stays pinned if a service mounts it. */
 export function planForgetting(view: ClusterView, volume: string): Change[] {
@@ -39,10 +40,12 @@ export function planForgetting(view: ClusterView, volume: string): Change[] {
   ];
 }
 
-/** Makes the copy on this node the home. Tasks on other copies are then replaced. */
+/** Makes the copy on this node the home. If the volume is pinned, tasks on other copies are then replaced. */
 export function planNewHome(view: ClusterView, volume: string, node: NodeReference): Change[] {
   const home = homeOf(view, volume);
-  if (home === undefined)
+  const locations = locationsOfVolume(view, volume);
+  // Replicas on several nodes have separate data, and would lose it.
+  if (home === undefined && recordedNodesOf(view, volume).length > 1)
     throw new EnxameError(
       'conflict',
       `volume ${volume} is not pinned. First add the label ${serviceLabels.volumes.policy.name}=pinned to a service that mounts it`,
@@ -50,9 +53,9 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
   return [
     ...forgetMove(view, volume),
     ...planFound(view, volume),
-    volumeHomes.patch(home, { node, hasData: true }),
-    ...locationsOfVolume(view, volume)
-      .filter(({ service }) => !isPerNode(view.serviceByName(service)?.spec))
+    ...(home === undefined ? [] : [volumeHomes.patch(home, { node, hasData: true })]),
+    ...locations
+      .filter(({ service }) => home === undefined || !isPerNode(view.serviceByName(service)?.spec))
       .map((location) =>
         volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
       ),

@@ -3,6 +3,7 @@ import {
   EnxameError,
   formatBytes,
   isWanted,
+  managersWithout,
   satisfiesConstraints,
   type Change,
   type ClusterView,
@@ -21,6 +22,7 @@ import {
   locationId,
   locationsOfVolume,
   volumeLocations,
+  transfersFeature,
   volumeMoves,
   volumesFeature,
   referenceTo,
@@ -37,6 +39,14 @@ const refuse = (message: string): EnxameError => new EnxameError('conflict', mes
 export function whyUnreachable({ status, description }: Readonly<Node>): string | undefined {
   if (status.state === 'down') return 'the node is down';
   return description.features?.includes(volumesFeature) ? undefined : 'the node needs Enxame 0.3.0 or newer';
+}
+
+/** True if these nodes and all managers can import, export, and copy a volume that is in use. */
+export function canTransfer(view: ClusterView, ...nodes: NodeReference[]): boolean {
+  return (
+    managersWithout(view, transfersFeature).length === 0 &&
+    nodes.every(({ id }) => view.nodes.get(id)?.description.features?.includes(transfersFeature))
+  );
 }
 
 /** Checks what the store knows. */
@@ -94,7 +104,7 @@ export function checkVolumes(
   if (source.volume === undefined)
     throw new EnxameError('not-found', `node ${from.hostname} has no volume named ${name}`);
   const { movedTo } = source.volume;
-  if (movedTo !== undefined && homeOf(view, name) !== undefined)
+  if (movedTo !== undefined)
     throw refuse(
       `node ${from.hostname} has only an old copy of volume ${name}, which was moved to ${movedTo}. Choose a copy first: enxame volume use ${name} --on NODE`,
     );

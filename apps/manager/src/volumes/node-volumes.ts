@@ -24,6 +24,8 @@ interface Call {
   method: string;
   path: string;
   signal: AbortSignal;
+  /** The node sends no sign of life before its response begins. */
+  startsSilently?: boolean;
   /** Sent as JSON. */
   body?: unknown;
   /** Writes and ends a body that is not JSON. */
@@ -43,6 +45,12 @@ export interface CopyRequest {
 export class NodeVolumes {
   constructor(@Inject(EngineClient) private readonly client: EngineClient) {}
 
+  /** Where other nodes reach this one. */
+  addressOf(node: NodeReference): { host: string; port: number } {
+    const { host, port } = this.client.target(node.id) as { host: string; port: number };
+    return { host, port };
+  }
+
   list(node: NodeReference, signal: AbortSignal): Promise<NodeVolume[]> {
     return this.ask({ node, method: 'GET', path: '', signal });
   }
@@ -55,7 +63,7 @@ export class NodeVolumes {
     return this.ask({ node, method: 'GET', path: `/${volume}/digest`, signal });
   }
 
-  /** Streams a volume into the target's staging directory, through this manager: workers may not call each other. Returns the copy's checksum. */
+  /** Streams a volume into the target's staging directory, through this manager. Returns the copy's checksum. */
   async copy({ volume, from, to, progress, signal }: CopyRequest): Promise<string> {
     const archive = await this.open({ node: from, method: 'GET', path: `/${volume}/archive`, signal });
     let sourceError: unknown;
@@ -118,12 +126,12 @@ export class NodeVolumes {
     }
   }
 
-  async open({ node, method, path, signal, body, send }: Call): Promise<IncomingMessage> {
+  async open({ node, method, path, signal, body, send, startsSilently }: Call): Promise<IncomingMessage> {
     try {
       const connection = await connectTo(this.client.target(node.id), connectWaitMs);
-      connection.setTimeout(silenceMsMax, () =>
-        connection.destroy(new Error(`no response for ${silenceMsMax / 1_000} s`)),
-      );
+      connection
+        .setTimeout(startsSilently ? 0 : silenceMsMax)
+        .once('timeout', () => connection.destroy(new Error(`no response for ${silenceMsMax / 1_000} s`)));
       const response = await sendRequest({
         connection,
         method,
@@ -133,6 +141,7 @@ export class NodeVolumes {
           ? { body: send }
           : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
       });
+      connection.setTimeout(silenceMsMax);
       if (response.statusCode === 200) return response;
       throw new Error((JSON.parse(await readLine(response)) as { message: string }).message);
     } catch (error) {
@@ -141,7 +150,7 @@ export class NodeVolumes {
   }
 }
 
-function failure({ hostname }: NodeReference, error: unknown): EnxameError {
+export function failure({ hostname }: NodeReference, error: unknown): EnxameError {
   const reason = typeof error === 'string' ? error : describeError(error);
   const words = reason === 'aborted' ? 'the connection was lost' : reason;
   return new EnxameError('unavailable', `node ${hostname}: ${words}`);

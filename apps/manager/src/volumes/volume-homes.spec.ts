@@ -317,7 +317,9 @@ describe('the home of data', () => {
     report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
     expect(warnings()).to.contain('write to the same anonymous volumes');
     expect(warnings({ UpdateConfig: { Order: 'start-first' } })).to.equal(warnings());
-    expect(warnings({ Labels: { 'enxame.rollout': 'canary', 'enxame.volumes.exclusive': 'false' } })).to.equal('');
+    expect(
+      warnings({ Labels: { 'enxame.rollout': 'canary', 'enxame.volumes.exclusive': 'false' } }),
+    ).to.equal('');
   });
 
   it('in anonymous volumes causes a warning when a start-first update replaces tasks', () => {

@@ -14,7 +14,7 @@ import {
   volumeHomes,
   volumeLocations,
   volumeMoves,
-  type VolumeHome,
+  type NodeReference,
 } from '#libs/orchestrator';
 import type { ItemKind } from '../sessions/item-kinds.js';
 
@@ -23,15 +23,16 @@ const audience = ({ description }: Readonly<Node>): boolean =>
 
 const pinnedVolumes: ItemKind = {
   kind: 'volume-homes/volume',
-  ids: (view) => Array.from(volumeHomes.rows(view).all(), ({ id }) => id),
+  ids: (view) =>
+    new Set([...volumeHomes.rows(view).all(), ...volumeMoves.rows(view).all()].map(({ id }) => id)),
   build(view, id): PinnedVolumeItem | undefined {
     const home = homeOf(view, id);
-    if (home === undefined) return undefined;
-    const move = moveTo(view, home);
+    const move = moveTo(view, id, home?.node);
+    if (home === undefined && move === undefined) return undefined;
     return {
       kind: 'volume-homes/volume',
       id,
-      isMounted: servicesMounting(view, id).length > 0,
+      isMounted: home !== undefined && servicesMounting(view, id).length > 0,
       ...(move && { move }),
     };
   },
@@ -50,16 +51,20 @@ const pinnedVolumes: ItemKind = {
   audience,
 };
 
-/** The move that brought the volume to its home, unless a replica has used the old copy since. */
-function moveTo(view: ClusterView, { id, node: home }: Readonly<VolumeHome>): PinnedVolumeItem['move'] {
+/** The move that has left an old copy of the volume behind. */
+function moveTo(view: ClusterView, id: string, home: NodeReference | undefined): PinnedVolumeItem['move'] {
   const move = volumeMoves.rows(view).get(id);
-  if (move?.state !== 'done' || home === undefined || !isSameNode(view, home, move.to)) return undefined;
+  if (move?.state !== 'done') return undefined;
+  const from = (resolveNode(view, move.from) ?? move.from).id;
+  const { sourceCreatedByMs } = move;
+  if (sourceCreatedByMs !== undefined)
+    return { id: move.moveId, from, to: move.to.hostname, sourceCreatedByMs };
+  // A move before version 0.6.0 counts only if it brought a pinned volume to its home, and no replica has used the old copy since.
+  if (home === undefined || !isSameNode(view, home, move.to)) return undefined;
   const isUsed = locationsOfVolume(view, id).some(
     ({ node, service }) => isSameNode(view, node, move.from) && !isPerNode(view.serviceByName(service)?.spec),
   );
-  return isUsed
-    ? undefined
-    : { id: move.moveId, from: (resolveNode(view, move.from) ?? move.from).id, to: home.hostname };
+  return isUsed ? undefined : { id: move.moveId, from, to: home.hostname };
 }
 
 const volumeOwners: ItemKind = {

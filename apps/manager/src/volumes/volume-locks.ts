@@ -18,6 +18,7 @@ import {
   planFound,
   transfersFeature,
   volumeLocks,
+  volumeMoves,
   volumeOperations,
   type NodeReference,
   type VolumeLock,
@@ -103,7 +104,7 @@ export class VolumeLocks {
     );
     try {
       // Another manager may have started a move just before the rows were stored.
-      this.#requireFree(volumes, operation);
+      this.requireFree(volumes, operation);
       return await work({ signal, swapIn: (swap) => this.#swapIn(swap, signal) });
     } catch (error) {
       throw lost.signal.aborted ? lost.signal.reason : error;
@@ -121,16 +122,16 @@ export class VolumeLocks {
         'conflict',
         `a volume ${holder.operation} needs Enxame 0.6.0 or newer on all managers. Upgrade ${old.description.hostname} first`,
       );
-    this.#requireFree(volumes);
+    this.requireFree(volumes);
     try {
       await this.store.propose(volumes.map((id) => volumeLocks.put({ id, ...holder, renewals: 0 })));
     } catch (error) {
-      if (isEnxameError(error) && error.code === 'conflict') this.#requireFree(volumes);
+      if (isEnxameError(error) && error.code === 'conflict') this.requireFree(volumes);
       throw error;
     }
   }
 
-  #requireFree(volumes: string[], except?: VolumeOperation): void {
+  requireFree(volumes: string[], except?: VolumeOperation): void {
     for (const volume of volumes) {
       const other = operationOn(this.store.view(), volume);
       if (other !== undefined && other !== except)
@@ -159,7 +160,11 @@ export class VolumeLocks {
       });
     signal.throwIfAborted();
     const { holderId } = volumeLocks.rows(this.store.view()).get(volume)!;
-    await write(() => []);
+    await write(() => {
+      // The record of a move away from this node would mark the new data as old.
+      const last = volumeMoves.rows(this.store.view()).get(volume);
+      return last?.from.id === node.id ? [volumeMoves.delete(volume, last.version)] : [];
+    });
     while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
     signal.throwIfAborted();
     // From here on, a caller that leaves must not keep the swap from being recorded.

@@ -1,11 +1,18 @@
 /**
- * Carries out moves on the leader. While a move's row is active, the orchestrator keeps the volume's tasks stopped. Only the last
- * transaction changes where the data is, so a failure at any step lets the tasks start again on the untouched source. A new leader
- * starts an unfinished move over.
+ * Carries out moves on the leader. Most data is copied while the tasks run. Once a move's row is no longer `isLive`, the orchestrator
+ * keeps them stopped. Only the last transaction changes where the data is, so a failure at any step lets the tasks run on the untouched
+ * source. A new leader starts an unfinished move over.
  */
 import type { Log } from '#libs/log';
 import { describeError, EnxameError, isTerminal, type ClusterStore } from '#libs/model';
-import { isActiveMove, isHeldBy, volumeMoves, type VolumeMove } from '#libs/orchestrator';
+import {
+  isActiveMove,
+  isHeldBy,
+  operationOn,
+  servicesMounting,
+  volumeMoves,
+  type VolumeMove,
+} from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -13,10 +20,13 @@ import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { isTold } from '../sessions/assignment-items.js';
-import { checkNodes, checkVolumes, relocate } from './move-rules.js';
+import { hasCaughtUp, LiveCopy, NoDirectWay } from './live-copy.js';
+import { canTransfer, checkNodes, checkTarget, checkVolumes, relocate } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 
-const pollMs = 100;
+const pollMs = 50;
+/** A copy that waits for other volumes is kept up to date. */
+const pollsPerPass = 100;
 const progressMs = 1_000;
 const retryMs = 1_000;
 
@@ -24,6 +34,8 @@ const retryMs = 1_000;
 export class VolumeMover extends LeaderLoop {
   /** By volume. */
   readonly #running = new Map<string, AbortController>();
+  /** The signals of the moves that are ready to stop their tasks. */
+  readonly #caughtUp = new WeakSet<AbortSignal>();
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
@@ -82,30 +94,115 @@ export class VolumeMover extends LeaderLoop {
         );
       }
       // If the node cannot be reached, it removes the copy at its next start or with the next move.
-      if (this.reconciler.isOn && !this.#running.has(move.id))
+      if (this.reconciler.isOn && operationOn(this.store.view(), move.id) === undefined)
         await this.nodes.discardCopy(move.to, move.id, new AbortController().signal).catch(() => undefined);
     }
   }
 
   async #move(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
     const { id: volume, from, to, moveId } = move;
-    await this.#untilStopped(move, signal);
-    const [source, target] = await Promise.all([
-      this.nodes.facts(from, volume, signal),
-      this.nodes.facts(to, volume, signal),
-    ]);
-    const { labels, diskBytes } = checkVolumes(this.store.view(), move, { source, target });
-    await this.#update(move, { state: 'copying', copiedBytes: 0, totalBytes: diskBytes }, signal);
-    const digest = await this.#copy(move, signal);
-    await this.#update(move, { state: 'verifying' }, signal);
-    if (digest !== (await this.nodes.digest(from, volume, signal)))
-      throw new EnxameError('data-damaged', `the copy on node ${to.hostname} differs from the source`);
+    const isLive = canTransfer(this.store.view(), from, to);
+    const { labels, diskBytes, createdAtMs } = await this.#check(move, signal);
+    const start = isLive ? ({ state: 'copying', isLive } as const) : {};
+    await this.#update(move, { ...start, copiedBytes: 0, totalBytes: diskBytes }, signal);
+    const digest =
+      (isLive && (await this.#copyLive(move, signal))) || (await this.#copyStopped(move, signal));
     const replacedVolume =
       (await this.nodes.commit(to, volume, { moveId, digest, labels }, signal)) ?? undefined;
-    await this.#update(move, { state: 'done', replacedVolume }, signal);
+    const sourceCreatedByMs = canTransfer(this.store.view()) ? createdAtMs : undefined;
+    await this.#update(move, { state: 'done', replacedVolume, sourceCreatedByMs }, signal);
+  }
+
+  async #check(
+    move: Readonly<VolumeMove>,
+    signal: AbortSignal,
+    isCopied = false,
+  ): Promise<ReturnType<typeof checkVolumes>> {
+    checkNodes(this.store.view(), move);
+    const [source, target] = await Promise.all([
+      this.nodes.facts(move.from, move.id, signal),
+      this.nodes.facts(move.to, move.id, signal),
+    ]);
+    return checkVolumes(this.store.view(), move, {
+      source,
+      target: isCopied ? { ...target, freeBytes: Infinity } : target,
+    });
+  }
+
+  /** Returns the receipt for the copy, or undefined if the nodes cannot reach each other. */
+  async #copyLive(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<string | undefined> {
+    const passesMs: number[] = [];
+    const progress = (copiedBytes: number): void => {
+      checkNodes(this.store.view(), move);
+      // Progress is not worth failing the move for.
+      if (passesMs.length === 0) this.#update(move, { copiedBytes }, signal).catch(() => undefined);
+    };
+    const copy = new LiveCopy(this.nodes, move, progress, signal);
+    await this.#pullImages(move, signal);
+    try {
+      while (!hasCaughtUp(passesMs)) {
+        const startMs = performance.now();
+        await copy.pass();
+        passesMs.push(performance.now() - startMs);
+      }
+    } catch (error) {
+      if (!(error instanceof NoDirectWay)) throw error;
+      this.log('warn', 'moving a volume through the leader, with its tasks stopped', {
+        volume: move.id,
+        error,
+      });
+      return undefined;
+    }
+    // The copy may have taken hours.
+    await this.#check(move, signal, true);
+    this.#caughtUp.add(signal);
+    for (let polls = 1; !this.#areOthersReady(move); polls++)
+      await (polls % pollsPerPass === 0 ? copy.pass() : sleep(pollMs, undefined, { signal }));
+    await this.#untilStopped(move, signal);
+    await this.#update(move, { state: 'verifying' }, signal);
+    return copy.finish();
+  }
+
+  /** Otherwise the service would be down during the pull. A failure is left for the task to report. */
+  async #pullImages({ id, to }: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
+    const view = this.store.view();
+    for (const { revisionId, spec } of servicesMounting(view, id)) {
+      const body = {
+        image: spec.TaskTemplate.ContainerSpec?.Image,
+        auth: view.revisions.get(revisionId)?.registryAuth,
+      };
+      await this.nodes
+        .ask({ node: to, method: 'POST', path: `/${id}/image`, body, signal })
+        .catch(() => undefined);
+    }
+  }
+
+  /** Throws if one of the other moves has failed, because a task cannot run with its volumes on two nodes. */
+  #areOthersReady({ together = [] }: Readonly<VolumeMove>): boolean {
+    return together.every((volume) => {
+      const other = volumeMoves.rows(this.store.view()).get(volume);
+      if (other?.state === 'failed')
+        throw new EnxameError('conflict', `the move of volume ${volume} failed: ${other.error}`);
+      const signal = this.#running.get(volume)?.signal;
+      return !other?.isLive || (signal !== undefined && this.#caughtUp.has(signal));
+    });
+  }
+
+  /** Copies everything through this manager while the tasks are stopped, which nodes of any version can do. */
+  async #copyStopped(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<string> {
+    await this.#untilStopped(move, signal);
+    await this.#update(move, { state: 'copying' }, signal);
+    const digest = await this.#copy(move, signal);
+    await this.#update(move, { state: 'verifying' }, signal);
+    if (digest !== (await this.nodes.digest(move.from, move.id, signal)))
+      throw new EnxameError('data-damaged', `the copy on node ${move.to.hostname} differs from the source`);
+    return digest;
   }
 
   async #untilStopped(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
+    const target = this.store.view().nodes.get(move.to.id);
+    if (target !== undefined) checkTarget(this.store.view(), move, target);
+    await this.#update(move, { state: 'stopping', isLive: undefined }, signal);
     for (;;) {
       const view = this.store.view();
       checkNodes(view, move);

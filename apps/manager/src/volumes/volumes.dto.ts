@@ -107,6 +107,11 @@ export class MoveRequestDto {
       'Whether to rename a non-empty volume of the same name on the target node. If false, the move fails when such a volume exists',
   })
   replace?: boolean;
+  @Field(['string'], {
+    optional: true,
+    description: 'Further volumes to move at the same time, so that their tasks stop only once',
+  })
+  together?: string[];
 }
 
 export class WaitingTaskDto {
@@ -125,6 +130,8 @@ export class MoveDto {
   @Field('string') from!: string;
   @Field('string') to!: string;
   @Field('string', { values: moveStates }) state!: (typeof moveStates)[number];
+  @Field('boolean', { optional: true, description: 'True while the tasks keep running during the copy' })
+  isLive?: boolean;
   @Field('integer') copiedBytes!: number;
   @Field('integer', { description: 'The estimated total number of bytes to copy' }) totalBytes!: number;
   @Field('string', { optional: true }) error?: string;

@@ -1,5 +1,7 @@
-/** Volumes across nodes: listing and moving them. `libs/orchestrator` records where they are and keeps tasks with them. */
+/** Volumes across nodes: listing, moving, importing and exporting them. `libs/orchestrator` records where they are and keeps tasks with them. */
 import { Module } from '@nestjs/common';
+import { ArchivePlaces } from './archive-places.js';
+import { ArchivesController } from './archives.controller.js';
 import { NodeVolumes } from './node-volumes.js';
 import { RemovedVolumes } from './removed-volumes.js';
 import { VolumeHomesService } from './volume-homes.service.js';
@@ -9,9 +11,10 @@ import { VolumesController } from './volumes.controller.js';
 import { VolumesService } from './volumes.service.js';
 
 @Module({
-  controllers: [VolumesController],
+  controllers: [ArchivesController, VolumesController],
   providers: [
     AbandonedLocks,
+    ArchivePlaces,
     VolumeLocks,
     NodeVolumes,
     RemovedVolumes,

@@ -93,6 +93,7 @@ export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): Move
     from: from.hostname,
     to: to.hostname,
     state,
+    ...(move.isLive && state === 'copying' && { isLive: true }),
     copiedBytes,
     totalBytes,
     ...(error && { error }),

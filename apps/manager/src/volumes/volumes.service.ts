@@ -3,8 +3,10 @@ import { forEachLimited } from '#libs/concurrency';
 import {
   describeError,
   EnxameError,
+  type Change,
   type ClusterStore,
   type ClusterView,
+  type Draft,
   type IdSource,
   type Node,
 } from '#libs/model';
@@ -19,9 +21,18 @@ import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { planForgetting, planNewHome } from './home-changes.js';
-import { checkNodes, checkTarget, checkVolumes, recordedNodesOf, whyUnreachable } from './move-rules.js';
+import {
+  canTransfer,
+  storeMove,
+  checkNodes,
+  checkTarget,
+  checkVolumes,
+  recordedNodesOf,
+  whyUnreachable,
+} from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { checkName } from './volume-access.js';
+import { VolumeLocks } from './volume-locks.js';
 import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
 import { presentMove, presentVolumes } from './volumes.presenter.js';
 
@@ -34,6 +45,7 @@ export class VolumesService {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(VolumeLocks) private readonly locks: VolumeLocks,
     @Inject(idSourceToken) private readonly newId: IdSource,
   ) {}
 
@@ -63,12 +75,36 @@ export class VolumesService {
 
   /** Repeating a request is safe: it returns the move that is under way or done, and starts a failed one again. */
   async move(volume: string, request: MoveRequestDto): Promise<MoveDto> {
+    const view = this.store.view();
+    const rows: Draft<VolumeMove>[] = [];
+    for (const name of new Set([volume, ...(request.together ?? [])])) {
+      const row = await this.#planMove(name, request);
+      if (row !== undefined) rows.push(row);
+    }
+    if (rows.length === 0) return this.showMove(volume);
+    const volumes = rows.map(({ id }) => id);
+    const changes = rows.map((row) => {
+      const together = volumes.filter((name) => name !== row.id);
+      return storeMove(
+        view,
+        canTransfer(view, row.from, row.to) ? { ...row, state: 'copying', isLive: true, together } : row,
+      );
+    });
+    // Fails if another request has started a move meanwhile.
+    const start = (): Promise<unknown> => this.store.propose(changes);
+    const { signal } = new AbortController();
+    await (canTransfer(view) ? this.locks.hold({ volumes, operation: 'move', signal }, start) : start());
+    return this.showMove(volume);
+  }
+
+  /** Undefined if that move is under way or done. */
+  async #planMove(volume: string, request: MoveRequestDto): Promise<Draft<VolumeMove> | undefined> {
     let view = this.store.view();
     const target = findNode(view, request.to);
     const to = referenceTo(target);
     const last = volumeMoves.rows(view).get(checkName(volume));
     if (isActiveMove(last)) {
-      if (last.to.id === to.id) return presentMove(view, last);
+      if (last.to.id === to.id) return undefined;
       throw new EnxameError(
         'conflict',
         `volume ${volume} is already being moved to node ${last.to.hostname}`,
@@ -81,7 +117,7 @@ export class VolumesService {
       last.state === 'done' &&
       (from.id === to.id || (from.id === last.from.id && !request.replace))
     )
-      return presentMove(view, last);
+      return undefined;
     if (from.id === to.id)
       throw new EnxameError('conflict', `volume ${volume} is already on node ${to.hostname}`);
     const moveId = isRepeated && last.state === 'failed' ? last.moveId : this.newId();
@@ -95,14 +131,7 @@ export class VolumesService {
     ]);
     view = this.store.view();
     const { diskBytes } = checkVolumes(view, move, { source, target: there });
-    const row = { ...move, state: 'stopping', copiedBytes: 0, totalBytes: diskBytes } as const;
-    // Fails if another request has started a move meanwhile.
-    await this.store.propose([
-      last === undefined
-        ? volumeMoves.put(row)
-        : volumeMoves.patch(last, { ...row, error: undefined, replacedVolume: undefined }),
-    ]);
-    return this.showMove(volume);
+    return { ...move, state: 'stopping', copiedBytes: 0, totalBytes: diskBytes };
   }
 
   showMove(volume: string): MoveDto {
@@ -133,7 +162,8 @@ export class VolumesService {
     const { volume: copy } = await this.nodes.facts(node, checkName(volume), signal);
     if (copy === undefined)
       throw new EnxameError('not-found', `node ${node.hostname} has no volume named ${volume}`);
-    await proposeInSequence(this.store, () => planNewHome(this.store.view(), volume, node));
+    const plan = (): Change[] => planNewHome(this.store.view(), volume, node);
+    if (plan().length > 0) await proposeInSequence(this.store, plan);
     if (copy.movedTo !== undefined) await this.nodes.reinstate(node, volume, signal);
   }
 

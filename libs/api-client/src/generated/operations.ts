@@ -500,6 +500,23 @@ export interface ImportCertificate {
   pem: string;
 }
 
+export interface ImportPlan {
+  /** The host name of the node that would get the data */
+  node: string;
+  /** Whether the import needs `replace` */
+  hasFiles: boolean;
+  /** The services that mount the volume */
+  services: Array<string>;
+}
+
+export interface ImportProgress {
+  /** The import has succeeded only if the last line says `done` */
+  state: 'working' | 'done' | 'failed';
+  error?: string;
+  /** The name under which the earlier files are kept */
+  replacedVolume?: string;
+}
+
 export interface ImportedCertificate {
   /** `imported`, `kept` (the cluster has a certificate that is as good) or `skipped` (expired, or from a staging CA) */
   outcome: string;
@@ -539,6 +556,8 @@ export interface Move {
   from: string;
   to: string;
   state: 'stopping' | 'copying' | 'verifying' | 'done' | 'failed';
+  /** True while the tasks keep running during the copy */
+  isLive?: boolean;
   copiedBytes: number;
   /** The estimated total number of bytes to copy */
   totalBytes: number;
@@ -556,6 +575,8 @@ export interface MoveRequest {
   from?: string;
   /** Whether to rename a non-empty volume of the same name on the target node. If false, the move fails when such a volume exists */
   replace?: boolean;
+  /** Further volumes to move at the same time, so that their tasks stop only once */
+  together?: Array<string>;
 }
 
 export interface MuteAlerts {
@@ -2017,6 +2038,57 @@ export interface Operations {
     };
     response: VolumeOperation;
   };
+  /** Get a snapshot of a volume as a tar archive. If reading fails, the connection is cut */
+  exportVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+      query?: {
+        /** Required if several nodes have the volume */
+        node?: string;
+      };
+    };
+    response: void;
+  };
+  /** Check an import before sending its archive */
+  planVolumeImport: {
+    request: {
+      params: {
+        name: string;
+      };
+      query?: {
+        /** The host name or ID of the node that gets the data. By default, the node that has the volume */
+        node?: string;
+        /** Placement constraints for the node of a new volume */
+        constraint?: Array<string>;
+        /** The stack to name in the labels of the volume */
+        stack?: string;
+        /** Required if the volume has files. They are kept under another name */
+        replace?: boolean;
+      };
+    };
+    response: ImportPlan;
+  };
+  /** Fill a volume from the tar archive in the request body, which may be compressed with gzip or zstd */
+  importVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+      query?: {
+        /** The host name or ID of the node that gets the data. By default, the node that has the volume */
+        node?: string;
+        /** Placement constraints for the node of a new volume */
+        constraint?: Array<string>;
+        /** The stack to name in the labels of the volume */
+        stack?: string;
+        /** Required if the volume has files. They are kept under another name */
+        replace?: boolean;
+      };
+    };
+    line: ImportProgress;
+  };
   /** Cancel a volume move. The tasks restart on the source node */
   cancelVolumeMove: {
     request: {
@@ -2142,6 +2214,9 @@ export const routes = {
   backUpVolume: ['POST', '/enxame/v1/volumes/{name}/backup'],
   listVolumeBackups: ['GET', '/enxame/v1/volumes/{name}/backups'],
   drillVolume: ['POST', '/enxame/v1/volumes/{name}/drill'],
+  exportVolume: ['POST', '/enxame/v1/volumes/{name}/export'],
+  planVolumeImport: ['GET', '/enxame/v1/volumes/{name}/import-plan'],
+  importVolume: ['PUT', '/enxame/v1/volumes/{name}/import'],
   cancelVolumeMove: ['DELETE', '/enxame/v1/volumes/{name}/move'],
   getVolumeMove: ['GET', '/enxame/v1/volumes/{name}/move'],
   moveVolume: ['POST', '/enxame/v1/volumes/{name}/move'],

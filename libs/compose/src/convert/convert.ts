@@ -72,6 +72,7 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
     inactive: project.inactive
       .flatMap((key) => [key, hookKeyPrefix(key)])
       .map((key) => resources.serviceName(key)),
+    dataDirectories: binds.dataDirectories(),
     warnings: project.sources.warnings,
   };
 }

@@ -14,6 +14,7 @@ import {
   type SentFile,
 } from './project-files.js';
 import type { Resources } from './resources.js';
+import type { Stack } from './stack.js';
 
 /** What one entry under `volumes` becomes. */
 export interface ConvertedMount {
@@ -57,6 +58,17 @@ export class ProjectBinds {
       .filter(({ isFile }) => !isFile)
       .map(({ path }) => posix.join(place.subpath, path));
     return { mounts: [this.#mount(bind, place, bind.target, mountPoints), ...mounts], files: firstFiles };
+  }
+
+  dataDirectories(): Stack['dataDirectories'] {
+    const all = [...this.#places];
+    const writers = new Map(
+      all.flatMap(([bind, { volume }]) => (bind.usage === 'data' ? [[volume, bind] as const] : [])),
+    );
+    return [...writers].flatMap(([volume, { user }]) => {
+      const [root] = all.find(([, place]) => place.volume === volume && place.subpath === '') ?? [];
+      return root?.exists ? { volume, path: root.path, shown: this.#shown(root.path), user } : [];
+    });
   }
 
   #mount(
@@ -137,7 +149,7 @@ export class ProjectBinds {
     );
     const content = isCopied
       ? `. It is copied there once, and later changes to ${shown} are not deployed. If the program only reads it, add ":ro"`
-      : `. Files in ${shown} are not copied to the volume`;
+      : `. Files in ${shown} are not copied to the volume by default`;
     field.warn(
       `${shown} is replaced by ${subpath && `${subpath} in `}the named volume ${volume}${isReadOnly ? '' : content}`,
     );

@@ -18,6 +18,8 @@ export interface Stack {
   externals: { kind: ResourceKind; name: string; at: Position }[];
   /** Services of inactive profiles and their hooks: not deployed, and not pruned either. */
   inactive: string[];
+  /** Data directories of the project that `--binds-as-volumes` has replaced. `path` is absolute, and `shown` is for messages. */
+  dataDirectories: { volume: string; path: string; shown: string; user: string | undefined }[];
   warnings: Warning[];
 }
 

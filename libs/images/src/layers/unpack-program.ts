@@ -125,6 +125,17 @@ export async function writeLayer(
   return { sizeBytes: Number(sizeBytes), diffId: `sha256:${hex}` as Digest };
 }
 
+/** Like `writeLayer`, for the files of a volume. Returns whether the archive gave the top directory an owner and a mode. */
+export async function writeVolume(
+  folder: string,
+  input: AsyncIterable<Buffer>,
+  bytesMax: number,
+): Promise<boolean> {
+  const result = await run(defaultUnpackProgram(), ['volume', folder, String(bytesMax)], input);
+  if (result.exitCode !== 0) throw failure('cannot unpack the archive', result);
+  return result.output !== '';
+}
+
 /** Waits until everything on the folder's file system is on the disk. */
 export async function syncFileSystem(program: string, folder: string): Promise<void> {
   const result = await run(program, ['sync', folder], undefined);

@@ -96,4 +96,6 @@ export interface VolumeNotes {
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */
   movedTo?: string | undefined;
+  /** No container may mount the old copy. Moves before version 0.6.0 kept only the tasks of pinned volumes away. */
+  isClosed?: boolean;
 }

@@ -1,6 +1,6 @@
 import type { ImageStore, ImageUse } from '#libs/images';
 import type { ContainerId, FaultDomains, ImageId } from '#libs/model';
-import type { ContainerRuntime } from '#libs/runtime';
+import type { BuildCgroup, ContainerRuntime } from '#libs/runtime';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { CacheFolders } from './cache-folders.js';
 
@@ -8,6 +8,7 @@ import type { CacheFolders } from './cache-folders.js';
 export interface BuildDependencies {
   images: ImageStore;
   runtime: Pick<ContainerRuntime, 'run' | 'attach' | 'wait' | 'kill' | 'upperDir' | 'get'>;
+  cgroup: Pick<BuildCgroup, 'use'>;
   /** Creates a container as `POST /containers/create` does. */
   createContainer(body: unknown, options: { withoutVolumes: boolean }): Promise<ContainerId>;
   /** Removes a container with its anonymous volumes. */

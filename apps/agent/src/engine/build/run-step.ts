@@ -7,7 +7,7 @@ import {
   type ImageWork,
   type StoredLayer,
 } from '#libs/images';
-import { EnxameError, type ContainerId, type ImageId } from '#libs/model';
+import { EnxameError, formatBytes, type ContainerId, type ImageId } from '#libs/model';
 import type { ContainerAttachment } from '#libs/runtime';
 import { StringDecoder } from 'node:string_decoder';
 import { shortId, type BuildOutput } from './build-output.js';
@@ -20,8 +20,13 @@ export class CommandFailure extends EnxameError {
   constructor(
     readonly command: readonly string[],
     readonly exitCode: number,
+    /** Continues Docker's message. */
+    readonly explanation = '',
   ) {
-    super('failed-precondition', `The command '${command.join(' ')}' returned a non-zero code: ${exitCode}`);
+    super(
+      'failed-precondition',
+      `The command '${command.join(' ')}' returned a non-zero code: ${exitCode}${explanation}`,
+    );
   }
 }
 
@@ -39,7 +44,22 @@ export interface RunStep {
   signal: AbortSignal;
 }
 
-export async function runStep(deps: BuildDependencies, step: RunStep): Promise<StoredLayer> {
+/** `--cgroup-parent` takes a build out of the node's limits. Either way, the kernel kills a build first when memory runs out. */
+export function runStep(deps: BuildDependencies, step: RunStep): Promise<StoredLayer> {
+  return deps.cgroup.use(({ path, memoryBytes }) => {
+    const { Memory = Infinity, CgroupParent = path } = step.hostConfig;
+    const isNodeLimit = CgroupParent === path && Number(Memory) > memoryBytes;
+    const limit = isNodeLimit
+      ? `: to protect the services on this node, its builds may use ${formatBytes(memoryBytes)} together`
+      : '';
+    const hostConfig = { ...step.hostConfig, CgroupParent, OomScoreAdj: 1_000 };
+    return runLimited(deps, { ...step, hostConfig, outOfMemory: `. The build ran out of memory${limit}` });
+  });
+}
+
+type LimitedStep = RunStep & { outOfMemory: string };
+
+async function runLimited(deps: BuildDependencies, step: LimitedStep): Promise<StoredLayer> {
   const { request, output, signal } = step;
   signal.throwIfAborted();
   const body = {
@@ -105,7 +125,7 @@ async function mountPlaces({ images }: BuildDependencies, step: RunStep): Promis
   return places;
 }
 
-async function runToEnd(deps: BuildDependencies, id: ContainerId, step: RunStep): Promise<void> {
+async function runToEnd(deps: BuildDependencies, id: ContainerId, step: LimitedStep): Promise<void> {
   const { runtime } = deps;
   const { signal, output } = step;
   const onAbort = (): void => {
@@ -125,7 +145,8 @@ async function runToEnd(deps: BuildDependencies, id: ContainerId, step: RunStep)
     await relay(attachment, output);
     const exit = await runtime.wait(id);
     signal.throwIfAborted();
-    if (exit.exitCode !== 0) throw new CommandFailure(step.argv, exit.exitCode);
+    if (exit.exitCode !== 0)
+      throw new CommandFailure(step.argv, exit.exitCode, exit.oomKilled ? step.outOfMemory : '');
   } finally {
     signal.removeEventListener('abort', onAbort);
   }

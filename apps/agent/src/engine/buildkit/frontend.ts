@@ -215,7 +215,7 @@ function inBuildKitsWords(error: unknown): unknown {
   const command = error.command.join(' ');
   return new EnxameError(
     'failed-precondition',
-    `process "${command}" did not complete successfully: exit code: ${error.exitCode}`,
+    `process "${command}" did not complete successfully: exit code: ${error.exitCode}${error.explanation}`,
   );
 }
 

@@ -4,6 +4,7 @@ import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerExit, ContainerRuntime, ContainerState } from '#libs/runtime';
 import type { AutoRemover } from './auto-remover.js';
 import { existingContainer } from '../events/container-lookup.js';
+import { refuseOldCopy } from '../volumes/old-copy.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { settleNetworkOwner } from './network-owner.js';
 
@@ -167,10 +168,12 @@ async function startOnce(
 
 /** Prepares namespaces and addresses of other containers that this one uses. A failure shows in its state. */
 async function prepareOthers(
-  { runtime, networks }: ContainerRouteDependencies,
+  { runtime, networks, volumes }: ContainerRouteDependencies,
   state: ContainerState,
 ): Promise<void> {
   try {
+    for (const mount of state.config.mounts)
+      if (mount.type === 'volume') refuseOldCopy(volumes.get(mount.name));
     refusePrivateIpc(runtime, state.config);
     await settleNetworkOwner(runtime, state);
     await networks?.beforeStart(state.config);

@@ -8,6 +8,7 @@ import {
   selfTestFinish,
   selfTestReach,
   selfTestStart,
+  volumeCopies,
 } from '#libs/model';
 import { identityFromSubject, judgeManager, type ManagerRoster, type ManagerVerdict } from '#libs/pki';
 import type { Duplex } from 'node:stream';
@@ -59,9 +60,9 @@ export function callerOf({ nodeId, asManager }: Peer): Caller {
 
 const forManagers = new Set([leaderOfNode, nodeHealth, selfTestStart, selfTestReach, selfTestFinish]);
 
-/** Managers control the engine; workers may only fetch images. Private routes are for the machine's own root. */
+/** Managers control the engine; workers may only fetch images, and volumes that move to them. Private routes are for the machine's own root. */
 export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {
-  const isDistribution = path === '/v2' || path.startsWith('/v2/');
+  const isDistribution = path === '/v2' || path.startsWith('/v2/') || path.startsWith(`${volumeCopies}/`);
   const isPrivate = path.startsWith('/_enxame/') && !forManagers.has(path) && !isManagerApi(path);
   if (isDistribution || (peer.asManager === 'current' && !isPrivate)) return;
   // All managers may have been replaced while this node was off: the new leader must be able to call it back.

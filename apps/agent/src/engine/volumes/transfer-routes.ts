@@ -1,6 +1,6 @@
 /**
  * The node's part in `enxame volume ls` and `enxame volume move`. A copy arrives in a staging directory and becomes the volume by
- * one rename, after the leader has compared both checksums. The source is only read.
+ * one rename. The source is only read. The routes `archive`, `copy` and `digest` serve moves that go through the leader.
  */
 import { stringsOf, validateBody, type ApiRequest, type Route } from '#libs/docker-api';
 import type { Log } from '#libs/log';
@@ -14,6 +14,7 @@ import {
 } from '#libs/model';
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { IsBoolean, IsObject, IsOptional, IsString } from 'class-validator';
+import { existsSync } from 'node:fs';
 import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { slowRoute } from './slow-route.js';
@@ -123,7 +124,7 @@ async function readFacts(
   const facts = describe(deps, volume);
   const { labels, moveId, source, notes: { movedTo } = {} } = volume;
   const diskBytes = facts.isLocal ? await diskUsage(source, signal) : 0;
-  const isEmpty = facts.isLocal && (await readdir(source)).length === 0;
+  const isEmpty = facts.isLocal && (!existsSync(source) || (await readdir(source)).length === 0);
   return {
     freeBytes,
     volume: {
@@ -131,19 +132,24 @@ async function readFacts(
       labels,
       diskBytes,
       isEmpty,
+      createdAtMs: volume.createdAtMs,
       ...(moveId ? { moveId } : {}),
       ...(movedTo ? { movedTo } : {}),
     },
   };
 }
 
-function requireIdle(deps: TransferDependencies, name: string): LocalVolume {
+export function requireLocal(deps: TransferDependencies, name: string): LocalVolume {
   const volume = deps.volumes.get(name);
   if (volume === undefined) throw new EnxameError('not-found', `no such volume: ${name}`);
-  const { isLocal, users } = describe(deps, volume);
-  if (!isLocal)
+  if (!describe(deps, volume).isLocal)
     throw new EnxameError('conflict', `volume ${name} uses a volume plugin or the "device" option`);
-  const user = users.find(({ isRunning }) => isRunning);
+  return volume;
+}
+
+export function requireIdle(deps: TransferDependencies, name: string): LocalVolume {
+  const volume = requireLocal(deps, name);
+  const user = describe(deps, volume).users.find(({ isRunning }) => isRunning);
   if (user !== undefined)
     throw new EnxameError('conflict', `volume ${name} is in use by container ${user.name}`);
   return volume;

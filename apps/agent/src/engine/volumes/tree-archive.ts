@@ -47,7 +47,7 @@ export async function diskUsage(directory: string, signal: AbortSignal): Promise
 }
 
 /** Any message is a failure: tar only warns about an extended attribute that it cannot set, and continues on a full disk. */
-function finished(tar: ChildProcessWithoutNullStreams, signal: AbortSignal): Promise<void> {
+export function finished(tar: ChildProcessWithoutNullStreams, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     let message = '';
     const kill = (): void => {
@@ -66,7 +66,7 @@ function finished(tar: ChildProcessWithoutNullStreams, signal: AbortSignal): Pro
       if (code === 0 && message === '') return resolve();
       const [line = ''] = message.split('\n');
       const reason = line.replace(/Wrote only .*/, 'No space left on device');
-      reject(new EnxameError('internal', reason || 'tar was interrupted'));
+      reject(new EnxameError('internal', reason || 'the copy was interrupted'));
     });
   });
 }

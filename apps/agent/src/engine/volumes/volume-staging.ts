@@ -3,9 +3,10 @@ import { Turns } from '#libs/concurrency';
 import { EnxameError } from '#libs/model';
 import type { VolumeStore } from '#libs/runtime';
 import { randomUUID } from 'node:crypto';
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncTree } from './tree-archive.js';
+import { removeVolumeTree } from './volume-tree.js';
 
 export class VolumeStaging {
   readonly #volumes: Pick<VolumeStore, 'stagingOf' | 'adoptStaged'>;
@@ -57,7 +58,7 @@ export class VolumeStaging {
 
   #discard(name: string): Promise<void> {
     this.#receipts.delete(name);
-    return rm(dirname(this.#volumes.stagingOf(name)), { recursive: true, force: true });
+    return removeVolumeTree(dirname(this.#volumes.stagingOf(name)));
   }
 
   #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {

@@ -2,6 +2,7 @@
 import type { ImageStore } from '#libs/images';
 import { EnxameError, plainVolumeLabel, type ContainerId } from '#libs/model';
 import { volumeSource, type ContainerConfig, type ContainerMount, type VolumeStore } from '#libs/runtime';
+import { refuseOldCopy } from '../../volumes/old-copy.js';
 import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import type { HostConfigDto, MountDto } from './create-body.dto.js';
@@ -268,6 +269,7 @@ async function volumeOf(
     labels: asked.labels ?? {},
     anonymous: asked.anonymous ?? false,
   });
+  refuseOldCopy(volume);
   const isPlain = volume.driver === undefined && volume.options === undefined;
   if (!isPlain && asked.labels?.[plainVolumeLabel] !== undefined) {
     throw new EnxameError(

@@ -1,0 +1,82 @@
+/** The node's part in `enxame volume import` and `enxame volume export`. */
+import { validateBody, type Route } from '#libs/docker-api';
+import { writeVolume } from '#libs/images';
+import { describeError, EnxameError, formatBytes, nodeVolumes } from '#libs/model';
+import { IsInt } from 'class-validator';
+import { chmod, chown, rename, rmdir, stat, statfs } from 'node:fs/promises';
+import type { ServerResponse } from 'node:http';
+import { dirname, join } from 'node:path';
+import { requireSpace } from './disk-space.js';
+import { slowRoute } from './slow-route.js';
+import type { Snapshots } from './snapshots.js';
+import type { TransferDependencies } from './transfer-routes.js';
+import { packTree } from './tree-archive.js';
+
+class ExportDto {
+  @IsInt() maxPauseMs!: number;
+}
+
+export function archiveRoutes({
+  volumes,
+  staging,
+  snapshots,
+  log,
+}: TransferDependencies & { snapshots: Snapshots }): Route[] {
+  return [
+    slowRoute('PUT', '/:name/import', (name, { raw }) =>
+      staging.fill(name, (directory) =>
+        // The request must stay open after a failure, or the sender would not get the reason.
+        unpackImport(directory, raw.iterator({ destroyOnReturn: false }), volumes.sourceOf(name)),
+      ),
+    ),
+    {
+      method: 'POST',
+      path: `${nodeVolumes}/:name/export`,
+      async handler(request, response) {
+        const {
+          params: { name = '' },
+          signal,
+        } = request;
+        const { maxPauseMs } = validateBody(ExportDto, await request.json());
+        let output: ServerResponse | undefined;
+        try {
+          await snapshots.withSnapshot({ volumes: [name], maxPauseMs, signal }, async ({ directory }) => {
+            output = response.stream(200, { 'Content-Type': 'application/x-tar' });
+            await packTree(join(directory, name), output, signal);
+            output.end();
+          });
+        } catch (error) {
+          if (output === undefined) throw error;
+          if (!signal.aborted) log('warn', 'cannot export a volume', { volume: name, error });
+          output.destroy();
+        }
+      },
+    },
+  ];
+}
+
+/** Not with tar, because the archive may come from a limited token. `directory` must be alone in its parent. */
+export async function unpackImport(
+  directory: string,
+  input: AsyncIterable<Buffer>,
+  replaced: string,
+): Promise<void> {
+  const folder = dirname(directory);
+  const { reserveBytes } = await requireSpace(folder, 0, 'unpack the archive');
+  const { bavail, bsize } = await statfs(folder);
+  const bytesMax = Math.max(0, bavail * bsize - reserveBytes);
+  const hasRoot = await writeVolume(folder, input, bytesMax).catch((error: unknown) => {
+    if (!describeError(error).includes('exceeds the size limit')) throw error;
+    throw new EnxameError(
+      'resource-exhausted',
+      `not enough disk space: there is room for ${formatBytes(bytesMax)}`,
+    );
+  });
+  await rename(join(folder, 'fs'), directory);
+  await rmdir(join(folder, 'trash'));
+  // `tar c *` leaves out the top directory, and PostgreSQL refuses one that belongs to root.
+  const before = hasRoot ? undefined : await stat(replaced).catch(() => undefined);
+  if (before === undefined) return;
+  await chown(directory, before.uid, before.gid);
+  await chmod(directory, before.mode);
+}

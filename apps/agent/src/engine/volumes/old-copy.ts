@@ -1,0 +1,12 @@
+import { EnxameError } from '#libs/model';
+import type { LocalVolume } from '#libs/runtime';
+
+/** Also a reader is refused: a backup script would save the old data night after night. */
+export function refuseOldCopy(volume: LocalVolume | undefined): void {
+  if (volume?.notes?.movedTo === undefined || !volume.notes.isClosed) return;
+  const { name, notes } = volume;
+  throw new EnxameError(
+    'conflict',
+    `volume ${name} was moved to ${notes.movedTo}, and this node has only the old copy. Remove that with "docker volume rm ${name}", or choose a copy with "enxame volume use ${name} --on NODE"`,
+  );
+}
