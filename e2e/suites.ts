@@ -69,7 +69,9 @@ export const releaseFiles = [
   'oci-validation',
   'plugins',
   'podman',
+  'quorum-alerts',
   'readme',
+  'reboot-alerts',
   'self-test',
 ];
 

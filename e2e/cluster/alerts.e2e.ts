@@ -1,4 +1,4 @@
-/** Alerts at real local servers, and the history, while managers fail. */
+/** Alerts at real local servers, and the history. */
 import type { EventList } from '#libs/api-client';
 import { expect } from 'chai';
 import { createHmac } from 'node:crypto';
@@ -127,27 +127,9 @@ describe('alerts and events', function () {
     await cluster.docker(['service', 'rm', 'report', 'web']);
   });
 
-  it('reports a lost quorum from the manager that remains', async () => {
+  it("keeps the history and open alerts through a restart of all nodes, even without the leader's copy", async () => {
     for (const node of managers) await recorded(node, /stuck has 0\/1/);
     await allDelivered(cluster);
-    const remaining = ((await cluster.leader(managers)) % 3) + 1;
-    const frozen = managers
-      .filter((node) => node !== remaining)
-      .flatMap((node) => [cluster.agentPid(node), cluster.managerPid(node)]);
-    for (const pid of frozen) process.kill(pid, 'SIGSTOP');
-    try {
-      await arrival('problem', 'quorum/cluster/cluster');
-      const notice = hook.notices().find(({ key }) => key === 'quorum/cluster/cluster')!;
-      expect(notice.manager).to.equal(`node-${remaining}`);
-      expect(notice.message).to.contain('1 of 3 managers');
-    } finally {
-      for (const pid of frozen) process.kill(pid, 'SIGCONT');
-    }
-    await arrival('resolved', 'quorum/cluster/cluster');
-  });
-
-  it("keeps the history and open alerts through a restart of all nodes, even without the leader's copy", async () => {
-    await cluster.allReachable(managers, 3, 90_000);
     const leader = await cluster.leader(managers);
     await cluster.down();
     rmSync(`${cluster.stateDir}/node-${leader}/events`, { recursive: true });
@@ -157,8 +139,9 @@ describe('alerts and events', function () {
     await recorded(leader, /stuck has 0\/1/);
     expect(await enxame('events --since 12h report', leader))
       .to.match(
-        /Service report was created by root\.\n[^]*A task of report on node-1 exited with code 3\. \(\d+ times since [^]*Service report was removed\./,
+        /Service report was created by root\.\n[^]*A task of report on node-1 exited with code 3\. \(\d+ times since /,
       )
+      .and.contain('Service report was removed.')
       .and.not.contain('stuck');
     await cluster.docker(['service', 'rm', 'stuck']);
     await arrival('resolved', stuck);

@@ -155,6 +155,7 @@ describe('alerts', function () {
         store,
         leaderStore: store,
         leadership,
+        config: { nodeName: 'node-1' },
         history: api.local.history,
         clock: { nowMs: () => nowMs },
         log: () => undefined,
@@ -177,6 +178,9 @@ describe('alerts', function () {
       );
       await deliverFor(10);
       expect(sent).to.deep.equal([...Array<string>(5).fill('problem invalid'), 'problem next']);
+      expect(JSON.stringify((await api.local.history.read({}).next()).value)).to.contain(
+        'An alert was dropped',
+      );
     });
 
     it('report a lost quorum and its end once, even if the manager keeps restarting', async () => {

@@ -4,6 +4,7 @@ import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.j
 import { LeaderLoop } from '../leader-loop.js';
 import { destinations, queuedMessages, queueOf, type Destination } from './alert-tables.js';
 import { Courier } from './courier.js';
+import type { Notice } from './notice.js';
 
 const heartbeatIntervalMs = 60_000;
 const retryMs = { first: 2_000, max: 60_000 };
@@ -70,7 +71,7 @@ export class DeliveryLoop extends LeaderLoop {
 
   /** Returns the pause before the lane's next delivery. */
   async #sendNext(destination: Readonly<Destination>, lane: Lane): Promise<number> {
-    const { store, leadership, log } = this.deps;
+    const { store, leadership } = this.deps;
     // A leader that is cut off must neither send what its successor sends, nor tell a monitor that all is well.
     await leadership.current();
     const [message] = queueOf(store.view(), destination.id);
@@ -82,11 +83,7 @@ export class DeliveryLoop extends LeaderLoop {
     lane.rejections = failure?.isRejected ? lane.rejections + 1 : 0;
     const changes = this.courier.outcomeChanges(destination.id, failure);
     if (message && (!failure || lane.rejections >= rejectionsMax)) {
-      if (failure)
-        log('warn', 'dropped an alert that its destination rejects', {
-          destination: destination.name,
-          key: message.notice.key,
-        });
+      if (failure) this.#recordDrop(destination, message.notice);
       lane.rejections = 0;
       changes.push(queuedMessages.delete(message.id));
     }
@@ -97,5 +94,11 @@ export class DeliveryLoop extends LeaderLoop {
       failure.retryAfterMs ?? 0,
       Math.min(retryMs.first * 2 ** (lane.failures - 1), retryMs.max),
     );
+  }
+
+  #recordDrop({ name }: Readonly<Destination>, notice: Notice): void {
+    const { history, clock } = this.deps;
+    const message = `An alert was dropped because ${name} keeps rejecting it: ${notice.message}`;
+    history.add({ id: notice.id, atMs: clock.nowMs(), kind: 'destination', name, level: 'problem', message });
   }
 }

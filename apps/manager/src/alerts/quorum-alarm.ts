@@ -118,12 +118,16 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   }
 
   async #send(destination: Readonly<Destination>, outage: Outage, type: Notice['type']): Promise<void> {
-    const { clock, log } = this.deps;
+    const { clock, config, log } = this.deps;
     const { id, name } = destination;
     const { problem, sinceMs, sentAtMs, endedAtMs: atMs = clock.nowMs() } = outage;
     this.#notBeforeMs.set(id, Infinity);
     const notice = {
       ...subjectOf(problem),
+      details: [
+        `This is what ${config.nodeName} sees. If only that node is cut off, the others are still working.`,
+        ...problem.details,
+      ],
       id: `${id}-${sentAtMs[id] ?? sinceMs}-${type}`,
       type,
       sinceMs,

@@ -91,8 +91,9 @@ function* ofService(name: string, { before, after }: RowChange<Service>): Genera
   const status = after.updateStatus;
   const hasNewSpec = !isDeepStrictEqual(before.spec, after.spec);
   const isNewState = status?.state !== before.updateStatus?.state;
+  const isNewRollout = isNewState || status?.startedAtMs !== before.updateStatus?.startedAtMs;
   // A rollback that has no task to replace is complete in the entry that starts it.
-  if (hasNewSpec && status?.state.startsWith('rollback')) {
+  if (hasNewSpec && isNewRollout && status?.state.startsWith('rollback')) {
     if (author !== 'enxame') return yield info(`Service ${name} was rolled back${by}.`);
     const reason = status.reason ?? /due to (.*)/s.exec(status.message)?.[1];
     const commands = [
