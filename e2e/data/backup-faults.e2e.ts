@@ -140,8 +140,27 @@ describe('failures during volume backups', function () {
     await expectBackups('command', 'files');
   });
 
+  it('finishes a restore under a new leader', async () => {
+    await db.client.query('drop table kept');
+    const killLeader = async (): Promise<void> => {
+      await eventually('the restore', 120_000, async () => (await db.state()).running);
+      await eventually('restic', 60_000, () =>
+        Promise.resolve()
+          .then(() => process.kill(resticPid(), 'SIGSTOP'))
+          .catch(() => false),
+      );
+      process.kill(cluster.managerPid(await cluster.leader([1])), 'SIGKILL');
+    };
+    await Promise.all([db.enxame('volume restore data --yes'), killLeader()]);
+    expect(
+      await eventually('the port', 30_000, () =>
+        db.client.query('select id from kept').catch(() => undefined),
+      ),
+    ).to.equal('42');
+  });
+
   for (const [kind, start] of Object.entries({ s3: startS3, sftp: startSftp }))
-    it(`backs up and restores over ${kind}, until the server is gone`, async () => {
+    it(`backs up and drills over ${kind}, until the server is gone`, async () => {
       const server = await start(cluster);
       try {
         await db.enxame(`backup target set ${server.address} --credentials ${server.credentialsFile}`);
@@ -173,6 +192,27 @@ describe('failures during volume backups', function () {
       ).to.equal('42');
       await eventually('a scheduled backup', 300_000, async () => (await fresh.state()).lastBackup);
       await fresh.label('rm', 'enxame.backup');
+    });
+
+    it('backs up two volumes at one instant, and restores both on another node', async () => {
+      const options =
+        '--name pair --stop-grace-period 1s --mount source=a,target=/data --mount source=b,target=/tmp';
+      await cluster.docker(
+        `service create -d --no-resolve-image ${options} enxame/postgres:1 sleep 9999`.split(' '),
+      );
+      await cluster.allRunning('pair', 1, 120_000);
+      const from =
+        (await cluster.docker(['service', 'ps', '--format', '{{.Node}}', 'pair'])) === 'node-1' ? 1 : 2;
+      const to = 3 - from;
+      for (const name of ['a', 'b']) writeFileSync(join(await fresh.pathOf(name, from), name), name);
+      expect(await fresh.enxame('volume backup b')).to.match(/Backed up a at (\S+) .*\nBacked up b at \1/);
+      expect(await fresh.refused(`volume restore a --node node-${to} --yes`)).to.contain(
+        'also needs volume b',
+      );
+      await fresh.enxame(`volume restore a b --node node-${to} --yes`);
+      const [task] = await cluster.allRunning('pair', 1);
+      const read = ['exec', task!.Status.ContainerStatus!.ContainerID, 'cat', '/data/a', '/tmp/b'];
+      expect(await cluster.docker(read, { node: to })).to.equal('ab');
     });
 
     it('backs up and restores an empty volume that no service has used', async () => {

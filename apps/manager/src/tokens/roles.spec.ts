@@ -74,7 +74,7 @@ describe('roles', function () {
           // An admin's request for a private route goes to the agent, which has its own.
           const needed = roles.indexOf(permission.role === 'local' ? 'admin' : permission.role);
           const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || permission.scoped);
-          const line = `${method} ${path.replace(':name+', 'shop_web')}`;
+          const line = `${method} ${path.replace(':name+', 'shop_web').replace('/volumes/:name/', '/volumes/shop_data/')}`;
           const status = await statusOf(token, line);
           expect(status === 403, `${line}: ${status}`).to.equal(!isAllowed);
           expect(status, line).to.not.equal(401);

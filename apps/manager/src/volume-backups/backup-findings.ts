@@ -1,6 +1,6 @@
 /** What `enxame status`, the alerts and the metrics say about volume backups. Pure. */
 import { formatSpan, isCommandRun, serviceLabels, type ClusterView, type Gauge } from '#libs/model';
-import { isLostVolume, resolveNode, servicesMounting } from '#libs/orchestrator';
+import { isLostVolume, resolveNode, servicesMounting, usesAnonymousVolumes } from '#libs/orchestrator';
 import { about, advice, problem, type Found, type Identified } from '#libs/status';
 import { targetOf } from '../backup/target-table.js';
 import { dataNodesOf, setWith } from './backup-sources.js';
@@ -93,6 +93,16 @@ function* findingsOf(
     yield [
       'backup-cleanup',
       advice(`Old backups of volume ${volume} could not be removed: ${cleanupError}`, backUp),
+    ];
+  const owner = schedule && view.serviceByName(service);
+  // With a volume on the parent of the image's VOLUME, backups are empty and drills pass on a new database.
+  if (owner !== undefined && !command.isSetOn(owner.spec) && usesAnonymousVolumes(view, owner.id))
+    yield [
+      'backup-partial',
+      advice(
+        `Backups of volume ${volume} leave out an anonymous volume of service ${service}, such as its image's VOLUME. Mount a named volume at that path if it holds data, or else a tmpfs.`,
+        `enxame volume backups ${volume}`,
+      ),
     ];
   if (lastDrill?.result === 'failed')
     yield [

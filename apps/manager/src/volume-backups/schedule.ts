@@ -10,9 +10,9 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isLostVolume, nextTime, parseSchedule, type CronSchedule } from '#libs/orchestrator';
+import { isLostVolume, nextTime, parseSchedule, resolveNode, type CronSchedule } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
-import { dataNodesOf, volumeSetsOf } from './backup-sources.js';
+import { dataNodesOf, volumeSetsOf, whyUnusable } from './backup-sources.js';
 import {
   activeOperationsOn,
   backupOperations,
@@ -99,7 +99,11 @@ export function planSchedule(
       ],
     };
   const { drill } = schedulesOf(service.spec);
-  const saved = sets.filter((set) => set.every((volume) => recordOf(view, volume)?.lastBackup));
+  // A drill waits for the volume's own node. Another would get the volume's key and the service's secrets unasked.
+  const canDrill = (volume: string): boolean =>
+    recordOf(view, volume)?.lastBackup !== undefined &&
+    dataNodesOf(view, volume).every((node) => whyUnusable(resolveNode(view, node)) === undefined);
+  const saved = sets.filter((set) => set.every(canDrill));
   const drillAtMs = drill === undefined || saved.length === 0 ? Infinity : nextTime(drill, row.drillAtMs);
   if (drillAtMs <= nowMs)
     return {

@@ -1,0 +1,280 @@
+import {
+  labelErrors,
+  settingsOf,
+  supportedFeatures,
+  type Change,
+  type Mount,
+  type NodeId,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
+import { replicaNodes } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
+import { World } from '../leader/testing/world.js';
+import { TokenApi } from '../tokens/testing/token-api.js';
+import { backupFindings, backupGauges } from './backup-findings.js';
+import { backupRule } from './backup-rule.js';
+import { sourceNodeOf } from './backup-sources.js';
+import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
+import { checkRestore, chooseNode, parseLimitMs } from './restore-rules.js';
+import { planSchedule } from './schedule.js';
+import { activeOperations, backupOperations, backupRecords, backupSchedules, recordOf } from './tables.js';
+
+const hourMs = 3_600_000;
+const hourly = { 'enxame.backup': '@every 1h' };
+const pinned = { 'enxame.volumes': 'pinned' };
+const putTarget = (): Change =>
+  backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' });
+
+function specOf(Labels: Record<string, string>, sources = ['data'], Replicas = 1): ServiceSpec {
+  const Mounts = sources.map(
+    (Source): Mount => ({
+      Type: Source.startsWith('/') ? 'bind' : 'volume',
+      Source,
+      Target: `/at-${Source.replace(/\W/g, '')}`,
+    }),
+  );
+  return {
+    Name: 'db',
+    Labels,
+    Mode: { Replicated: { Replicas } },
+    TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } },
+  };
+}
+
+describe('volume backups on the leader', () => {
+  let world: World;
+  const db = 'db' as ServiceId;
+  const requested = (): string[] =>
+    activeOperations(world.view).map(({ kind, volumes }) => `${kind} ${volumes.join()}`);
+  const findings = (): string[] =>
+    backupFindings(world.view, world.nowMs).map(({ kind, key }) => `${kind} ${key}`);
+  const objections = (spec: ServiceSpec): string =>
+    [...labelErrors(spec), ...backupRule({ view: world.view, spec, before: world.view.services.get(db) })]
+      .map((each) => (typeof each === 'string' ? `warning: ${each}` : each.message))
+      .join('\n');
+
+  function pass(ms: number): void {
+    world.runFor(ms);
+    for (let step = 0; step < 3; step++) world.commit(planSchedule(world.view, db, world).changes);
+  }
+
+  function deploy(...spec: Parameters<typeof specOf>): void {
+    world.createService(specOf(...spec));
+    pass(30_000);
+  }
+
+  function finish(outcome?: Outcome): void {
+    const { nowMs } = world;
+    world.commit(planStart(world.view, activeOperations(world.view)[0]!));
+    const operation = activeOperations(world.view)[0]!;
+    const backup = { atMs: nowMs, kind: 'files', sizeBytes: 9, addedBytes: 5, pauseMs: 20 } as const;
+    const backups = operation.volumes.map((volume) => ({ volume, backup }));
+    world.commit(
+      planEnd(world.view, operation, outcome ?? { backups }, {
+        target: '/backups',
+        startedAtMs: nowMs,
+        nowMs,
+      }),
+    );
+  }
+
+  function loseNode(id: NodeId): void {
+    world.killNode(id);
+    world.declareDown(id);
+    world.runFor(60_000);
+  }
+
+  beforeEach(() => {
+    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 1000, lifeMs: () => 100 });
+    for (const id of ['n1', 'n2'].map((name) => world.addNode(name))) {
+      const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+      world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+    }
+    world.commit([putTarget()]);
+  });
+
+  it('takes a service’s volumes together, and makes one run of those that were missed or overlap', () => {
+    deploy(hourly, ['data', 'wal']);
+    expect(requested()).to.deep.equal([]);
+    pass(5 * hourMs);
+    pass(hourMs);
+    expect(requested()).to.deep.equal(['backup data,wal']);
+    finish();
+    pass(1_000);
+    expect(backupOperations.rows(world.view).size).to.equal(0);
+    world.removeService(db);
+    pass(hourMs);
+    expect([backupSchedules.rows(world.view).size, findings()]).to.deep.equal([0, []]);
+  });
+
+  it('backs up each replica’s own volume, and a service without tasks', () => {
+    deploy(hourly, ['data-{{.Task.Slot}}'], 2);
+    pass(hourMs);
+    expect(requested()).to.deep.equal(['backup data-1', 'backup data-2']);
+    finish();
+    finish();
+    world.updateService(db, specOf(hourly, ['data-{{.Task.Slot}}'], 0));
+    pass(hourMs);
+    expect(requested()).to.deep.equal(['backup data-1']);
+  });
+
+  it('drills weekly, never beside a backup of the same repository, and reports a failed drill', () => {
+    deploy(hourly);
+    pass(hourMs);
+    finish();
+    pass(7 * 24 * hourMs);
+    expect(requested()).to.deep.equal(['backup data', 'drill data']);
+    const running = startable(world.view, []);
+    expect([running.length, startable(world.view, running)]).to.deep.equal([1, []]);
+    finish();
+    finish({ error: 'db exited' });
+    expect(findings()).to.deep.equal(['wrong drill-failed/volume/data']);
+    expect(backupGauges(world.view, world.nowMs)).to.deep.include([
+      'enxame_volume_drill_failed',
+      { volume: 'data' },
+      1,
+    ]);
+    loseNode(sourceNodeOf(world.view, ['data']).id);
+    pass(7 * 24 * hourMs);
+    expect(requested()).to.deep.equal(['backup data']);
+  });
+
+  it('reports late and failed backups without a command’s output, and retries after an hour', () => {
+    deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
+    pass(24 * hourMs);
+    expect(findings()).to.deep.equal([]);
+    pass(2 * hourMs);
+    expect(findings()).to.deep.equal(['wrong backup-late/volume/data']);
+    finish({ error: 'exited with code 1\nhunter2' });
+    expect(findings()).to.deep.equal(['wrong backup-failed/volume/data']);
+    expect(JSON.stringify(backupFindings(world.view, world.nowMs)))
+      .to.contain('code 1')
+      .and.not.contain('hunter2');
+    pass(hourMs);
+    finish();
+    expect(findings()).to.deep.equal([]);
+    world.commit([backupTargets.patch(targetOf(world.view)!, { address: '/other' })]);
+    expect(recordOf(world.view, 'data')).to.equal(undefined);
+    world.commit([backupTargets.delete(targetId)]);
+    expect(findings()).to.deep.equal(['wrong backup-failed/volume/data']);
+  });
+
+  it('never backs up the empty volume of a displaced task', () => {
+    deploy(hourly);
+    const { id } = sourceNodeOf(world.view, ['data']);
+    loseNode(id);
+    expect(() => sourceNodeOf(world.view, ['data'])).to.throw('is down');
+    world.reviveNode(id);
+    expect(() => sourceNodeOf(world.view, ['data'])).to.throw('runs on another node with a separate copy');
+  });
+
+  it('refuses a volume that has several copies', () => {
+    deploy(hourly, ['data'], 2);
+    expect(() => sourceNodeOf(world.view, ['data'])).to.throw('on several nodes (n1, n2)');
+  });
+
+  it('points out anonymous volumes, which may have the real data', () => {
+    deploy(hourly);
+    world.commit([replicaNodes.put({ id: 'db/1', serviceId: db, nodeId: 'n1' as NodeId })]);
+    expect(findings()).to.deep.equal(['advice backup-partial/volume/data']);
+  });
+
+  it('separates a service’s volumes in a restore only if their node is gone', () => {
+    deploy(pinned, ['data', 'wal']);
+    expect(findings()).to.deep.equal(['advice no-backup/volume/data', 'advice no-backup/volume/wal']);
+    const home = chooseNode(world.view, ['data']);
+    const other = [...world.view.nodes.all()].find(({ id }) => id !== home.id)!;
+    expect(() => checkRestore(world.view, ['data'], other)).to.throw('also needs volume wal');
+    expect(checkRestore(world.view, ['data', 'wal'], home)).to.deep.equal([]);
+    loseNode(home.id);
+    expect(chooseNode(world.view, ['data']).id).to.equal(other.id);
+    expect(checkRestore(world.view, ['data'], other)[0]).to.contain('tasks will wait');
+  });
+
+  it('admits only labels that can work, and says what they leave out', () => {
+    const command = { ...hourly, 'enxame.backup.command': 'pg_dumpall' };
+    const cases: [ServiceSpec, RegExp][] = [
+      [specOf({ 'enxame.backup': 'TZ=Europe/Lisbon 30 3 * * *' }), /^$/],
+      [specOf({ 'enxame.backup': 'true' }), /^invalid label enxame.backup=true/],
+      [specOf({ ...hourly, 'enxame.backup.drill': 'soon' }), /^invalid label enxame.backup.drill/],
+      ...['', '0', '7d,8d', '7 days', '-1'].map((keep): [ServiceSpec, RegExp] => [
+        specOf({ ...hourly, 'enxame.backup.keep': keep }),
+        /^invalid label enxame.backup.keep/,
+      ]),
+      [specOf(hourly, ['/srv']), /^invalid.*no named local volume/],
+      [specOf(hourly, ['data', '/srv']), /^warning.*leave out \/at-srv/],
+      [{ ...specOf(hourly), Mode: { Global: {} } }, /^invalid.*separate copy/],
+      [specOf(hourly, ['data'], 2), /^warning.*pinned/],
+      [specOf({ ...command, 'enxame.cron': '@daily' }), /^invalid.*needs a running task/],
+      [specOf(command, ['data', 'uploads']), /^warning.*uploads are not backed up/],
+    ];
+    for (const [spec, expected] of cases) expect(objections(spec)).to.match(expected);
+    expect(settingsOf(specOf({ 'enxame.backup.keep': ' 3, 7D 1y' })).backup.keep).to.deep.equal({
+      last: 3,
+      daily: 7,
+      yearly: 1,
+    });
+    deploy(hourly);
+    expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
+  });
+
+  it('reads --at up to the end of its last unit', () => {
+    const limit = (text: string): string => new Date(parseLimitMs(text, Date.UTC(2026, 2, 30))).toISOString();
+    expect(
+      ['2026-03-29', '2026-03-29 14:00+01:00', '2026-03-29 14:00:05 UTC', '2h ago'].map(limit),
+    ).to.deep.equal([
+      '2026-03-29T23:59:59.999Z',
+      '2026-03-29T13:00:59.999Z',
+      '2026-03-29T14:00:05.999Z',
+      '2026-03-29T22:00:00.000Z',
+    ]);
+    for (const text of ['', 'yesterday', '2026-02-30']) expect(() => limit(text)).to.throw('invalid time');
+  });
+});
+
+describe('volume backups with API tokens', () => {
+  let api: TokenApi;
+  before(async () => {
+    api = await new TokenApi().start();
+    const lastDrill = { atMs: 0, result: 'failed', detail: 'exited\nhunter2' } as const;
+    await api.local.store.propose([
+      putTarget(),
+      ...['shop_data', 'blog_data'].map((id) => backupRecords.put({ id, target: '/backups', lastDrill })),
+    ]);
+  });
+  after(() => api.close());
+
+  it('limits a deployer to the volumes of its stack', async () => {
+    const token = await api.token('deployer', { stacks: ['shop'] });
+    const { body } = await api.local.call('POST', '/enxame/v1/volumes/blog_data/backup');
+    const cases: [number, string, object?][] = [
+      [202, 'POST volumes/shop_data/backup'],
+      [403, 'POST volumes/blog_data/backup'],
+      [403, 'POST volumes/blog_data/drill'],
+      [403, 'GET volumes/blog_data/backups'],
+      [403, 'DELETE volumes/blog_data/operations'],
+      [404, `GET volume-operations/${(body as { id: string }).id}`],
+      [403, 'POST volume-restores', { volumes: ['shop_data', 'blog_data'] }],
+      [403, 'POST volume-restores', { volumes: ['blog_data'], as: 'shop_copy' }],
+      [403, 'POST volume-restores', { volumes: ['shop_data'], as: 'blog_copy' }],
+      [400, 'POST volume-restores', { volumes: ['shop_data/sub'] }],
+    ];
+    for (const [status, line, request] of cases)
+      expect((await api.call(token, line.replace(' ', ' /enxame/v1/'), request)).status, line).to.equal(
+        status,
+      );
+    expect((await api.call(token, 'GET /enxame/v1/volume-backups')).text)
+      .to.contain('hunter2')
+      .and.not.contain('blog');
+  });
+
+  it('shows a viewer no output of a command, and lets it start nothing', async () => {
+    const token = await api.token('viewer');
+    expect((await api.call(token, 'GET /enxame/v1/volume-backups')).text)
+      .to.contain('exited')
+      .and.not.contain('hunter2');
+    expect((await api.call(token, 'POST /enxame/v1/volumes/shop_data/backup')).status).to.equal(403);
+  });
+});
