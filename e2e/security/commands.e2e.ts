@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from '../harness/cluster.js';
+import { OutsideClient } from '../harness/outside-client.js';
 import { postgresChanges, postgresClient, postgresRoot } from '../harness/postgres.js';
 
 const project = `name: shop
@@ -19,7 +20,7 @@ services:
     environment: { PGUSER: postgres }
     secrets: [key]
     healthcheck: { test: psql -h /tmp -l, interval: 1s, start_period: 2m }
-    deploy: { placement: { constraints: [node.role==worker] } }
+    deploy: { placement: { constraints: [node.hostname==node-2] } }
   echo:
     image: shop_postgres
     command: nc -ll -p 7000 -e cat
@@ -31,7 +32,7 @@ secrets: { key: { file: key } }
 
 describe('exec, run, forward and private ports', function () {
   this.timeout(180_000);
-  const cluster = new TestCluster('e2e-commands', 1);
+  const cluster = new TestCluster('e2e-commands', 2);
   const directory = mkdtempSync(join(tmpdir(), 'enxame-commands-'));
   const noise = randomBytes(12_000_000);
   const children: ChildProcess[] = [];
@@ -194,6 +195,76 @@ describe('exec, run, forward and private ports', function () {
     await once(connect(forward.port, '127.0.0.1').resume(), 'error');
     expect(await forward.ended).to.match(/token is not valid.*\nexit 1$/);
     await noRunIsLeft();
+  });
+
+  it('lets only allowed clients reach a private port, and only at its bound addresses', async () => {
+    const client = new OutsideClient(cluster.addressOf(1));
+    const [v4, v6] = [cluster.addressOf(1).replace(/\d+$/, ''), 'fd98:c0::'];
+    const adding = (host: number): string =>
+      `ip addr replace ${v4}${host}/24 dev eth0 && ip addr add ${v6}${host}/64 dev eth0 nodad`;
+    // Not node 1, which shares this machine's own network.
+    const onNode = (node: 2 | 3, line: string): Promise<string> =>
+      shell({}, `ip netns exec enxame-${cluster.name}-node-${node} sh -c '${line}'`);
+    /** Each connection that works, as `CLIENT>NODE:PORT`, for IPv4 and for IPv6. */
+    const openWays = (): Promise<string[]> =>
+      Promise.all(
+        [v4, v6].map(async (prefix) => {
+          const host = prefix.includes(':') ? `[${prefix}$node]` : `${prefix}$node`;
+          const script = `for from in 7 8; do for node in 3 2; do for port in 8001 8002 8003; do
+            curl -sgf --noproxy '*' -m 10 -o /dev/null --interface ${prefix}$from "http://${host}:$port/passwd" && printf "$from>$node:$port "
+          done; done; done`;
+          return (await client.run('sh', ['-c', script])).stdout.trim();
+        }),
+      );
+    const settlesAt = (...ways: string[]): Promise<unknown> =>
+      eventually('the ports follow the labels', 30_000, async () =>
+        Boolean(expect(await openWays()).to.deep.equal(ways)),
+      );
+    try {
+      for (const node of [2, 3] as const) await onNode(node, adding(node));
+      await client.run('sh', ['-c', `${adding(7)} && ${adding(8)}`]);
+      const web = {
+        image: 'shop_postgres',
+        command: 'httpd -f -p 8000 -h /etc',
+        stop_signal: 'SIGKILL',
+        ports: [
+          '8001:8000',
+          { published: 8002, target: 8000, mode: 'host' },
+          `${v4}3:8003:8000`,
+          `[${v6}2]:8003:8000`,
+        ],
+        deploy: { placement: { constraints: ['node.hostname==node-2'] } },
+      };
+      writeFileSync(join(directory, 'vpn.json'), JSON.stringify({ name: 'vpn', services: { web } }));
+      await shell(root, 'enxame deploy -f vpn.json --yes --resolve-image never');
+      const allowed = ['7>3:8001 7>3:8003 7>2:8001 7>2:8002', '7>3:8001 7>2:8001 7>2:8002 7>2:8003'];
+      await settlesAt(...allowed.map((ways) => `${ways} ${ways.replaceAll('7>', '8>')}`));
+      const update = 'docker service update -d --no-resolve-image vpn_web --label-add enxame.ports.allow';
+      await shell(root, `${update}='${v4}7, ${v4}5/30, ${v6.toUpperCase()}0:7, ::ffff:${v4}8'`);
+      await settlesAt(...allowed);
+
+      await shell(root, 'docker service rollback -d vpn_web');
+      const agent = cluster.agentPid(2);
+      process.kill(agent, 'SIGKILL');
+      expect(await openWays()).to.deep.equal(allowed);
+      await eventually(
+        'the agent is back',
+        60_000,
+        async () => (await cluster.ask(2, 'GET', '/version')).status === 200,
+      );
+      expect(await openWays()).to.deep.equal(allowed);
+
+      await shell(root, `${update}=0.0.0.0/0`);
+      await settlesAt(`${allowed[0]} ${allowed[0]?.replaceAll('7>', '8>')}`, '');
+      await shell(root, 'docker service rm vpn_web');
+      await eventually(
+        'the rules are gone',
+        30_000,
+        async () => !/-relay|clients_/.test(await onNode(2, 'nft list ruleset')),
+      );
+    } finally {
+      client.close();
+    }
   });
 
   it('ends and removes a run whose manager is killed', async () => {

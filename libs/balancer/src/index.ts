@@ -10,6 +10,7 @@ export {
 export type { ElementSet } from './element-set.js';
 export type { Ruleset } from './ruleset.js';
 export { buildIpv6Ruleset } from './ipv6-ruleset.js';
+export { buildRelayRuleset, relayTable } from './relay-ruleset.js';
 export { buildUnderlayRuleset, underlayTable } from './underlay-ruleset.js';
 export { diffPrograms, diffRulesets, readGeneration, removalScript } from './script.js';
 export { portKey } from './translations.js';

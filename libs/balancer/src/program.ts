@@ -71,6 +71,16 @@ export interface KeptPort {
   address: string;
 }
 
+/** The limits of a published port. Both lists mix IPv4 and IPv6, and an absent one allows everything. */
+export interface PortLimits {
+  serviceId: string;
+  protocol: BalancedProtocol;
+  publishedPort: number;
+  /** The same for all ports of a service. */
+  allowedClients?: readonly string[];
+  addresses?: readonly string[];
+}
+
 /** How the nodes' own programs reach each other by encrypted links. */
 export interface NodeLinks {
   /** `address . port` of the other nodes' programs. */
@@ -115,6 +125,7 @@ export interface BalancerProgram {
   localBackends: readonly string[];
   /** Former backends on nodes that are down. Connections to them are reset. */
   lostBackends?: readonly string[];
+  portLimits?: readonly PortLimits[];
   keptPorts?: readonly KeptPort[];
   /** The machine is shutting down: it serves as before, but ignores probes so that the other nodes stop using it. */
   isStopping?: boolean;

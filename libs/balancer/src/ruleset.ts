@@ -1,6 +1,7 @@
 /** A balancer program as an nftables table: fixed base chains, and the sets, maps and chains that change. */
 import { markMask, translatedIndex } from '#libs/model';
 import { keys, mapOf, networkSets, setOf, type ElementSet } from './element-set.js';
+import { checkPortLimits, portLimitRules } from './port-limits.js';
 import type { BalancedPeer, BalancerProgram } from './program.js';
 import { switchedForwarding, switchedInput, switchedSets } from './switched-networks.js';
 import { portKey, translations } from './translations.js';
@@ -210,6 +211,7 @@ function fixedChains(program: BalancerProgram): string {
     ip daddr . ${port} vmap @published_addresses
   }
   chain published_everywhere {
+    ${checkPortLimits}
     jump to_container
     ${port} vmap @published_ports
     jump refuse
@@ -375,6 +377,8 @@ function nodesByLinks({ encrypted }: BalancerProgram): string {
 /** Renders a program. Equal programs make equal rulesets, whatever order their lists came in. */
 export function buildRuleset(program: BalancerProgram): Ruleset {
   const { chains, virtual, published } = translations('ipv4_addr', program);
+  const limits = portLimitRules('ip', program.portLimits ?? []);
+  for (const [name, rules] of limits.chains) chains.set(name, rules);
   const portsTaken = (isEverywhere: boolean): Map<string, string> =>
     keys(
       program.publishedPorts.filter(({ address }) => (address === undefined) === isEverywhere).map(portKey),
@@ -441,6 +445,7 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
       ? []
       : [['offloaded', setOf('inet_proto', keys(program.flowTable === 'open' ? ['tcp'] : []))] as const]),
     ...published,
+    ...limits.maps,
   ]);
   return { table: `ip ${tableName(program.tag)}`, fixed: fixedChains(program), sets, chains };
 }

@@ -146,12 +146,19 @@ export interface EndpointItem {
   networks: TaskNetwork[];
 }
 
+/** `addresses`: the only addresses of the nodes at which the port is published. */
+export type PrivatePort = ServiceEndpoint['ports'][number] & { addresses?: readonly string[] };
+
 /** Endpoints of a service, for the balancer and for DNS. */
 export interface BalanceItem {
   kind: 'balance';
   id: ServiceId;
   name: string;
+  /** Without the private ports, so that an older node, which could not guard them, does not publish them. See `publishedPortsOf`. */
   endpoint: ServiceEndpoint;
+  privatePorts?: PrivatePort[];
+  /** The ranges that may connect to the private ports. Absent: all. */
+  allowedClients?: readonly string[];
   /** DNS aliases by network id. */
   aliases: Record<NetworkId, string[]>;
   /** Sorted by task id. */

@@ -33,6 +33,8 @@ export const features = {
   cron: '0.4.0',
   'cron-control': '0.5.0',
   placement: '0.4.0',
+  // The labels of private ports. It has no table, but an older leader would open the ports to everybody.
+  'private-ports': '0.6.0',
   rollouts: '0.4.0',
   // Waiting, streaming and abandoned requests, in the request counts of `rollouts`.
   'unanswered-requests': '0.5.0',

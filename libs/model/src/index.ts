@@ -30,6 +30,7 @@ export * from './node-config.js';
 export * from './log-search.js';
 export * from './objects.js';
 export * from './built-images.js';
+export * from './private-ports.js';
 export * from './project-volumes.js';
 export * from './public-api.js';
 export * from './shown-spec.js';

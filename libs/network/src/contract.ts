@@ -204,6 +204,9 @@ export interface ServicePort {
   targetPort: number;
   /** True for a port that is open only where a task of the service runs. */
   isHostMode: boolean;
+  /** The limits of a private port: see `BalanceItem`. */
+  allowedClients?: readonly string[];
+  addresses?: readonly string[];
 }
 
 /** A port at which other nodes ask this one. */

@@ -1,6 +1,6 @@
 /** Gives the node's HTTP gateway its part of the assignments. */
 import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
-import type { CertificateItem, ChallengeItem } from '#libs/model';
+import { publishedPortsOf, type CertificateItem, type ChallengeItem } from '#libs/model';
 import { gatewayPorts, type GatewayAssignment } from '../gateway/assignment.js';
 import type { AssignmentSet } from './assignment-set.js';
 import type { Consumer } from './consumers.js';
@@ -45,10 +45,12 @@ function publishersOf({ tables }: AssignmentSet): GatewayAssignment['publishers'
         serviceId === id && (desiredState === 'ready' || desiredState === 'running'),
     );
   const wanted: number[] = Object.values(gatewayPorts);
-  return [...tables.balance.values()].flatMap(({ id, name, endpoint }) =>
-    endpoint.ports
+  return [...tables.balance.values()].flatMap((item) =>
+    publishedPortsOf(item)
+      // A port on IPv4 addresses alone needs no socket, so the gateway keeps serving the node's other addresses.
+      .filter(({ addresses }) => addresses?.some((address) => address.includes(':')) ?? true)
       .filter(({ Protocol, PublishedPort }) => Protocol === 'tcp' && wanted.includes(PublishedPort))
-      .filter(({ PublishMode }) => PublishMode !== 'host' || hasTaskHere(id))
-      .map(({ PublishedPort: port }) => ({ port, service: name })),
+      .filter(({ PublishMode }) => PublishMode !== 'host' || hasTaskHere(item.id))
+      .map(({ PublishedPort: port }) => ({ port, service: item.name })),
   );
 }

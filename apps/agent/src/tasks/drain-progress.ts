@@ -1,5 +1,5 @@
 /** Decides, from one look at its connections after another, when a draining task may get its stop signal. Pure. */
-import type { BalanceItem, RevisionItem, TaskItem } from '#libs/model';
+import { publishedPortsOf, type BalanceItem, type RevisionItem, type TaskItem } from '#libs/model';
 import type { ConnectionCount, ServerSocket } from '#libs/network';
 import { stopGraceMsOf } from './create-request.js';
 import { Dialogues } from './dialogues.js';
@@ -52,7 +52,7 @@ export function drainLimitsOf(revision: RevisionItem, leftGateway?: TaskItem['le
 /** Whether no other task takes this one's clients. Those of a host-mode port have no other: it leads to one node's task. */
 export function isLastTask(task: Pick<TaskItem, 'id'>, service: BalanceItem | undefined): boolean {
   if (service === undefined || service.endpoints.every(({ taskId }) => taskId === task.id)) return true;
-  return service.endpoint.ports.some(({ PublishMode }) => PublishMode === 'host');
+  return publishedPortsOf(service).some(({ PublishMode }) => PublishMode === 'host');
 }
 
 export class DrainProgress {

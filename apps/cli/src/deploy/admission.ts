@@ -1,4 +1,5 @@
 /** Asks the cluster whether it would accept the whole plan, so that a refusal comes before the first change. */
+import { features, hasPrivatePorts } from '#libs/model';
 import type { ApiClient, Operations } from '#libs/api-client';
 import { unexpectedWarnings, type Leftover, type Plan, type Position, type Warning } from '#libs/compose';
 import { UserError } from '../user-error.js';
@@ -16,6 +17,7 @@ export interface Admission {
 export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolean): Promise<Admission> {
   const departed = prunes ? plan.leftovers.filter(({ kind }) => kind === 'service') : [];
   if (changingIn(plan).length === 0) return { fit: undefined, refusals: [], warnings: [] };
+  await requirePrivatePorts(api, plan);
   const answer = await dryRun(api, plan, departed);
   const places = new Map<string, { at: Position; title: string }>([
     ...plan.services.map(
@@ -37,6 +39,17 @@ export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolea
       );
   }
   return admission;
+}
+
+/** An older cluster would ignore the labels, and publish the ports to everybody. */
+async function requirePrivatePorts(api: ApiClient, plan: Plan): Promise<void> {
+  const limited = changingIn(plan).find(({ spec }) => hasPrivatePorts(spec));
+  if (limited === undefined) return;
+  const known = await unless(404, api.call('listFeatures'));
+  if (!known?.items.some(({ name }) => name === 'private-ports'))
+    throw new UserError(
+      `the ports of ${limited.spec.Name} would be public: limiting them needs Enxame ${features['private-ports']} or newer on the cluster. Run "enxame upgrade"`,
+    );
 }
 
 function changingIn({ services }: Plan): Plan['services'] {

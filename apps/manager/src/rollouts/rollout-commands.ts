@@ -13,7 +13,7 @@ import {
   isOnTrial,
   lastGoodEntry,
   specHistory,
-  withRolloutLabelsOf,
+  withKeptLabelsOf,
   withScaleOf,
   type HistoryEntry,
 } from '#libs/orchestrator';
@@ -64,7 +64,7 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
 }
 
 function restored(current: ServiceSpec, earlier: ServiceSpec): ServiceSpec {
-  return withScaleOf(current, withRolloutLabelsOf(current, earlier));
+  return withScaleOf(current, withKeptLabelsOf(current, earlier));
 }
 
 function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {

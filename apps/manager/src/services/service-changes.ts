@@ -23,7 +23,7 @@ import {
   recordSpecChange,
   specUpdate,
   splitUpdate,
-  withRolloutLabelsOf,
+  withKeptLabelsOf,
 } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { routeClaimChanges } from '../gateway/cluster-routes.js';
@@ -133,7 +133,7 @@ export function rollbackTarget(
 ): Restoration {
   if (previousSpec === undefined)
     throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
-  return { spec: withRolloutLabelsOf(spec, previousSpec), action: 'rolled back' };
+  return { spec: withKeptLabelsOf(spec, previousSpec), action: 'rolled back' };
 }
 
 export function planRestore(

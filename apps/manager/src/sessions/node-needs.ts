@@ -3,18 +3,19 @@
  * and the nodes it exchanges packets with. Nearly all of it is told by topic, the same to all members; the rest to single nodes.
  * Kept up to date change by change.
  */
-import type {
-  AssignmentKind,
-  Attachment,
-  BalanceItem,
-  ClusterView,
-  Network,
-  NetworkId,
-  Node,
-  NodeId,
-  ServiceId,
-  Task,
-  TaskId,
+import {
+  publishedPortsOf,
+  type AssignmentKind,
+  type Attachment,
+  type BalanceItem,
+  type ClusterView,
+  type Network,
+  type NetworkId,
+  type Node,
+  type NodeId,
+  type ServiceId,
+  type Task,
+  type TaskId,
 } from '#libs/model';
 import { isTold, isUnconfined, splitKey, type ItemKey } from './assignment-items.js';
 import { Audience } from './audience.js';
@@ -389,8 +390,9 @@ function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): s
   return [runsService(serviceId), ...(isOnHost ? [unconfined] : own)];
 }
 
-function reachOf({ endpoint, endpoints, aliases, sleepsAfterMs }: BalanceItem, isRouted: boolean): Reach {
-  const isPublished = isRouted || endpoint.ports.some(({ PublishMode }) => PublishMode !== 'host');
+function reachOf(item: BalanceItem, isRouted: boolean): Reach {
+  const { endpoint, endpoints, aliases, sleepsAfterMs } = item;
+  const isPublished = isRouted || publishedPortsOf(item).some(({ PublishMode }) => PublishMode !== 'host');
   const networks = new Set(endpoint.virtualIps.map(({ networkId }) => networkId));
   // A lookup must be able to wake a service that has neither tasks nor a virtual IP.
   if (sleepsAfterMs !== undefined) for (const id of Object.keys(aliases)) networks.add(id as NetworkId);

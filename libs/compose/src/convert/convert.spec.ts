@@ -336,6 +336,17 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     ).to.deep.equal([80]);
   });
 
+  it('binds ports to their addresses, and suggests forwarding for loopback ports', () => {
+    const ports = '127.0.0.1:15432:5432 10.8.0.1:81:80 [fd00::1]:81:80 10.8.0.1::53/udp 10.8.0.1:90:90 90:90';
+    const stack = stackOf(
+      withWeb(`ports: ${JSON.stringify(ports.split(' '))}\nlabels: {enxame.ports.bind: "10.8.0.2:81"}`),
+    );
+    expect(stack.services[0]?.spec.Labels?.['enxame.ports.bind']).to.equal(
+      '10.8.0.1:81,[fd00::1]:81,10.8.0.1::53/udp,10.8.0.2:81',
+    );
+    expect(warningsOf(stack).join()).to.match(/enxame.http=HOSTNAME.*enxame forward web 15432:5432/);
+  });
+
   it('refuses with the line what it cannot deploy', () => {
     const large = Object.fromEntries(Array.from({ length: 101 }, (_each, index) => [`site/${index}`, 'x']));
     const cases: [string, string][] = [

@@ -104,6 +104,7 @@ function serviceOf(
     deploy.get(key).ignore('jobs have no rolling updates. A job runs again when you change it');
     return undefined;
   };
+  const endpoint = endpointOf(service);
   const spec: ServiceSpec = compact({
     Name,
     TaskTemplate: compact({
@@ -122,9 +123,12 @@ function serviceOf(
     Mode,
     UpdateConfig: rolloutOf('update_config'),
     RollbackConfig: rolloutOf('rollback_config'),
-    EndpointSpec: endpointOf(service),
+    EndpointSpec: endpoint.spec,
   });
   spec.Labels = resources.labels({ ...labelsOf(service, relations, resources), [imageLabel]: written });
+  // The user's own bindings add to those of `ports`. Replacing them would make those ports public.
+  for (const [name, value] of Object.entries(endpoint.labels ?? {}))
+    spec.Labels[name] = [value, spec.Labels[name]].filter(Boolean).join(',');
   spec.Labels = { ...spec.Labels, ...pinLabelOf(spec) };
   Object.assign(spec, startFirstDefaults(spec, service));
   noteLocalKeys(service);

@@ -1,5 +1,5 @@
 /** A service's networks and published ports. */
-import { bridgeNetwork, hostNetwork, serviceLabels } from '#libs/model';
+import { bindingKey, bridgeNetwork, formatBindings, hostNetwork, serviceLabels } from '#libs/model';
 import type { EndpointSpec, NetworkAttachmentConfig, PortConfig } from '#libs/model';
 import { portRange, portsMax } from '../load/short-syntax.js';
 import { byText, compact, unlessEmpty, type Field } from './field.js';
@@ -30,36 +30,56 @@ export function networksOf(service: Field, resources: Resources): NetworkAttachm
     .sort(byText(({ Target }) => Target));
 }
 
-export function endpointOf(service: Field): EndpointSpec {
+/** `labels` has the addresses that ports are bound to, for which a service spec has no field. */
+export function endpointOf(service: Field): { spec: EndpointSpec; labels?: Record<string, string> } {
   const Mode = service.get('deploy').get('endpoint_mode').oneOf('vip', 'dnsrr');
   const list = service.get('ports');
   // Every port of a task is open to the other tasks of its networks.
   service.get('expose').skip();
   if (service.get('network_mode').text() === hostNetwork) {
     list.ignore("network_mode is host, so the container listens directly on the node's ports");
-    return compact({ Mode });
+    return { spec: compact({ Mode }) };
   }
   const ports = new Map<string, PortConfig>();
+  const addresses = new Map<string, string[]>();
   for (const field of list.children()) {
-    for (const port of portsOf(field)) ports.set(JSON.stringify(port), port);
+    const address =
+      field
+        .get('host_ip')
+        .text()
+        ?.replace(/^\[|\]$/g, '') || '0.0.0.0';
+    for (const port of portsOf(field, address, service.key)) {
+      ports.set(JSON.stringify(port), port);
+      addresses.set(bindingKey(port), [...(addresses.get(bindingKey(port)) ?? []), address]);
+    }
     if (ports.size > portsMax) field.fail(`a service can publish at most ${portsMax} ports`);
   }
   const Ports = [...ports.values()].sort(
     (a, b) => (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0) || (a.TargetPort ?? 0) - (b.TargetPort ?? 0),
   );
-  return compact({ Mode, Ports });
+  const bound = new Map([...addresses].filter(([, all]) => !all.includes('0.0.0.0') && !all.includes('::')));
+  return {
+    spec: compact({ Mode, Ports }),
+    ...(bound.size > 0 && { labels: { [serviceLabels.ports.bindings.name]: formatBindings(bound) } }),
+  };
 }
 
-function portsOf(field: Field): PortConfig[] {
-  const address = field.get('host_ip').text() ?? '0.0.0.0';
+function portsOf(field: Field, address: string, service: string): PortConfig[] {
   if (/^(127\.|::1$|localhost$)/.test(address)) {
+    const [target, local = target] = ['target', 'published'].map(
+      (key) => field.get(key).text()?.split('-')[0],
+    );
+    const forward =
+      (field.get('protocol').text() ?? 'tcp') === 'tcp'
+        ? `. To reach it from your machine: enxame forward ${service} ${local === target ? '' : `${local}:`}${target}`
+        : '';
     field.ignore(
-      `a cluster cannot limit a port to ${address}, so the port is not published. Other services still reach it by the service's name. If it serves a website, add the label ${serviceLabels.http.sites.name}=HOSTNAME`,
+      `a port on ${address} is not published. Other services still reach it by the service's name. If it serves a website, add the label ${serviceLabels.http.sites.name}=HOSTNAME${forward}`,
     );
     return [];
   }
   if (address !== '0.0.0.0' && address !== '::')
-    field.warn(`the port is published on all addresses of the nodes, not only on ${address}`);
+    field.warn(`the port is published only on a node that has the address ${address}`);
   field.get('app_protocol').skip();
   const published = field.get('published');
   const numbers = portRange(published.text() ?? '0') ?? published.fail('expected a port or a range of ports');

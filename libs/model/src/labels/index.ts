@@ -2,6 +2,7 @@
 export { overlapPolicies } from './cron.js';
 export type { HttpSite } from './http.js';
 export { invalidLabel, type Label, type LabelGroup, type Labelled } from './label.js';
+export { bindingKey, formatBindings } from './ports.js';
 export type { ScaleRange } from './scale.js';
 export * from './settings.js';
 export type { Dependency, StartCondition } from './start-order.js';

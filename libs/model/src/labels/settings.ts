@@ -9,6 +9,7 @@ import { compose } from './compose.js';
 import { cron } from './cron.js';
 import { http } from './http.js';
 import { placement } from './placement.js';
+import { ports } from './ports.js';
 import { rollout } from './rollout.js';
 import { scale } from './scale.js';
 import { startOrder } from './start-order.js';
@@ -18,6 +19,7 @@ import { volumes } from './volumes.js';
 const groups = {
   http,
   certificate,
+  ports,
   rollout,
   scale,
   startOrder,

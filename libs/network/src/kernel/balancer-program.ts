@@ -10,6 +10,7 @@ import {
 } from '#libs/balancer';
 import {
   endpointsInUse,
+  publishedPortsOf,
   remembered,
   type BalanceItem,
   type EndpointItem,
@@ -68,7 +69,7 @@ function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[]
   const to = backendsOf(item, ({ networks }) => networks[0]?.address);
   // A host port exists only where the task is; elsewhere the port is the node's own.
   if (isHostMode && to.backends.length === 0) return [];
-  return item.endpoint.ports
+  return publishedPortsOf(item)
     .filter(
       ({ PublishMode, PublishedPort }) => (PublishMode === 'host') === isHostMode && PublishedPort !== 0,
     )
@@ -98,13 +99,15 @@ const balancedEverywhere = remembered((item: BalanceItem) => ({
  * own. On the host network the program itself answers.
  */
 export function servicePortsOf({ balance, self }: NetworkProgram): ServicePort[] {
-  return balance.flatMap(({ id, endpoint, endpoints }) => {
+  return balance.flatMap((item) => {
+    const { id, endpoints, allowedClients } = item;
     const isHere = endpoints.some(({ nodeId, networks }) => nodeId === self && networks.length > 0);
-    return endpoint.ports.flatMap((port) => {
+    return publishedPortsOf(item).flatMap((port) => {
       const isHostMode = port.PublishMode === 'host';
       if (port.PublishedPort === 0 || (isHostMode && !isHere)) return [];
-      const { Protocol: protocol, PublishedPort: publishedPort, TargetPort: targetPort } = port;
-      return [{ serviceId: id, protocol, publishedPort, targetPort, isHostMode }];
+      const { Protocol: protocol, PublishedPort: publishedPort, TargetPort: targetPort, addresses } = port;
+      const limits = { ...(allowedClients && { allowedClients }), ...(addresses && { addresses }) };
+      return [{ serviceId: id, protocol, publishedPort, targetPort, isHostMode, ...limits }];
     });
   });
 }
@@ -253,7 +256,7 @@ export function balancerProgramOf(
     everywhere.ports.forEach(publishService);
     const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
     // A task can meet itself only behind an address of the service or a port.
-    if (here.length === 0 || item.endpoint.virtualIps.length + item.endpoint.ports.length === 0) continue;
+    if (here.length === 0 || item.endpoint.virtualIps.length + publishedPortsOf(item).length === 0) continue;
     publishedPorts({ ...item, endpoints: here }, true).forEach(publishService);
     for (const { networks } of here) for (const { address } of networks) localBackends.add(address);
   }
@@ -326,6 +329,7 @@ export function balancerProgramOf(
     virtualAddresses,
     publishedPorts: [...ports.values()],
     localBackends: [...localBackends].sort(),
+    portLimits: servicePortsOf({ ...program, balance: balance.filter(({ privatePorts }) => privatePorts) }),
     keptPorts: kept.flatMap(({ protocol, port, address }) =>
       address === undefined ? [] : { protocol, port, address },
     ),

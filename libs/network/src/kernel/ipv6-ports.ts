@@ -40,12 +40,19 @@ export function openIpv6Ports(services: readonly ServicePort[], local: LocalProg
   });
 }
 
+/** False for a port that is bound to IPv4 addresses alone. */
+export function isRelayed({ addresses }: ServicePort): boolean {
+  return addresses?.some(isIpv6) ?? true;
+}
+
 /** List for the program: protocol, address and port, and where they lead. Pure. */
 export function ipv6PortsOf(services: readonly ServicePort[], { endpoints }: LocalProgram): string[] {
   // Connections to a service's port are spread where its IPv4 ones are.
-  const ofServices = services.map(({ protocol, publishedPort }) =>
-    line({ protocol, address: '::', port: publishedPort, to: `127.0.0.1 ${publishedPort}` }),
-  );
+  const ofServices = services
+    .filter(isRelayed)
+    .map(({ protocol, publishedPort }) =>
+      line({ protocol, address: '::', port: publishedPort, to: `127.0.0.1 ${publishedPort}` }),
+    );
   const ofContainers = endpoints
     .flatMap(({ ports }) => ports)
     .flatMap(({ protocol, hostAddress, hostPort, address, port }) =>

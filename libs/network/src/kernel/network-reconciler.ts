@@ -3,7 +3,7 @@ import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
 import { buildRuleset, diffRulesets, readGeneration, removalScript, tableName } from '#libs/balancer';
 import type { BalancerProgram, Ruleset } from '#libs/balancer';
 import { containerTable, describeError, EnxameError, type NetworkItem } from '#libs/model';
-import type { NetworkProgram, NodeNetworkOptions } from '../contract.js';
+import type { NetworkProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
 import { balancerProgramOf, ipv6ProgramOf } from './balancer-program.js';
 import { removeObjects, runBatch, runCommand } from './command.js';
 import type { ConnectionTable } from './connection-table.js';
@@ -28,6 +28,7 @@ import type { SharedPorts } from './shared-ports.js';
 import { StaleFlows } from './stale-flows.js';
 import { diffKernelStates, forwardingRemovals, movedRoutes, parentAdditions } from './reconcile.js';
 import { RefusedOverlays } from './refused-overlays.js';
+import { RelayGuard } from './relay-guard.js';
 import type { RoutingGuard } from './routing-guard.js';
 import { SingleRouteTable } from './single-routes.js';
 import { acceptAnySource, applySysctls, repairDeviceSysctls } from './sysctls.js';
@@ -69,6 +70,7 @@ export class NetworkReconciler {
   /** The nodes that were unreachable when the balancer was last programmed. */
   #unreachable: ReadonlySet<string> = new Set();
   readonly #flows: FlowTable;
+  readonly #relayGuard: RelayGuard;
   readonly #underlayGuard: UnderlayGuard;
   /** Absent: this node has no IPv6 addresses, or no program to answer there. */
   readonly #ipv6Ports: Ipv6Ports | undefined;
@@ -97,6 +99,7 @@ export class NetworkReconciler {
       options.listings,
       () => void this.reconcile().catch(() => undefined),
     );
+    this.#relayGuard = new RelayGuard(node.tag, this.#nft);
     this.#underlayGuard = new UnderlayGuard(node.tag, this.#nft);
     if (node.ports !== undefined && hasOwnIpv6()) this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
     this.#refused = new RefusedOverlays(
@@ -144,6 +147,7 @@ export class NetworkReconciler {
     await this.#ipv6.remove();
     await this.#underlayGuard.remove();
     await this.#ipv6Ports?.end();
+    await this.#relayGuard.remove();
     const left = await readKernelState(tag, markBase);
     const changes = diffKernelStates(left, emptyKernelState(), false);
     const lines = [
@@ -276,7 +280,10 @@ export class NetworkReconciler {
     const devices = [...(this.#kernel?.devices.keys() ?? []), ...(this.#kernel?.parents.keys() ?? [])];
     if (this.#balancer.program.encrypted !== undefined) devices.push(this.#balancer.program.encrypted.device);
     const { rules = new Set<string>() } = this.#kernel ?? {};
-    const whole = devices.every(hasDevice) && (await hasRules(rules, node.markBase));
+    const whole =
+      devices.every(hasDevice) &&
+      (await this.#relayGuard.isWhole()) &&
+      (await hasRules(rules, node.markBase));
     if (whole && readGeneration(stdout) === generation) {
       if (this.#ipv6Ports?.isWhole === false) await this.reconcile();
       return;
@@ -290,7 +297,8 @@ export class NetworkReconciler {
   async #reconcileOnce(): Promise<void> {
     const { node, wanted, local, links, withdrawals, sharedPorts } = this.#options;
     const { tag, markBase } = node;
-    const { program: whole, address } = wanted;
+    // A newer program may arrive meanwhile, and the relay, its guard and the balancer must follow the same one.
+    const { program: whole, address, publishedPorts } = wanted;
     if (!whole) return;
     const program = this.#refused.withoutClashes(whole);
     await local.claim([
@@ -335,7 +343,7 @@ export class NetworkReconciler {
     else await acceptAnySource(...changes.newDevices, ...wanted.bridges);
     failures.push(...(await runBatch('bridge', changes.addBridge)));
     const own = { ...node, address: wanted.innerAddress(program) };
-    const kept = await sharedPorts.follow(wanted.publishedPorts);
+    const kept = await sharedPorts.follow(publishedPorts);
     const flowTable = await this.#flows.use();
     const logGroup = await this.#options.logGroupFor(program);
     const { unreachable, isStopping } = withdrawals;
@@ -351,23 +359,24 @@ export class NetworkReconciler {
       flowTable,
     });
     const balancer = { ...balanced, isStopping, lostBackends: this.#lost.update(program, Date.now()) };
-    const relay = (): Promise<void> | undefined =>
-      this.#ipv6Ports?.reconcile(ipv6PortsOf(sharedPorts.relayed(wanted.publishedPorts), wanted.local));
+    const relayed = this.answersIpv6 ? sharedPorts.relayed(publishedPorts) : [];
+    const relay = (ports: readonly ServicePort[]): Promise<void> | undefined =>
+      this.#ipv6Ports?.reconcile(ipv6PortsOf(ports, wanted.local));
     // The relay goes first here, so that it never leads IPv6 clients to a program that listens on 127.0.0.1 only.
-    if (kept.length > 0) await relay();
+    if (kept.length > 0) await relay(relayed.filter((port) => this.#relayGuard.covers(port)));
     // A container may have tens of thousands of ports: each of these steps takes its time then.
     await othersHaveTheirTurn();
     const ruleset = buildRuleset(balancer);
     await othersHaveTheirTurn();
     const script = diffRulesets(this.#balancer?.ruleset, ruleset);
-    if (script !== '') await this.#nft.run(script);
+    await this.#relayGuard.applyWith(script, relayed, fresh);
     await this.#flows.follow(this.#balancer?.ruleset.fixed !== ruleset.fixed);
     await this.#underlayGuard.reconcile(program, balancer, { address, linked, fresh });
     const ipv6Options = { tag, own: node.own, ipv6Bridge: local.ipv6?.subnet };
     const ipv6 = ipv6ProgramOf(ipv6Options, wanted.local, program, balancer);
     await this.#ipv6.reconcile(ipv6, fresh);
     await othersHaveTheirTurn();
-    await relay();
+    await relay(relayed);
     await othersHaveTheirTurn();
     const change = { fresh, hasLostPeer: [...unreachable].some((id) => !this.#unreachable.has(id)) };
     this.#unreachable = unreachable;

@@ -19,6 +19,7 @@ export class SavedProgram {
   #newest: NetworkProgram | undefined;
   #timer: NodeJS.Timeout | undefined;
   #delayMs = saveDelayMs;
+  #portLimits = '[]';
 
   constructor(stateDir: string) {
     this.#file = join(stateDir, 'program.json');
@@ -27,6 +28,15 @@ export class SavedProgram {
   save(program: NetworkProgram): void {
     this.#newest = program;
     this.#timer ??= setTimeout(() => this.#write(), this.#delayMs).unref();
+    const limits = JSON.stringify(
+      program.balance.flatMap(({ privatePorts, allowedClients }) =>
+        privatePorts ? [privatePorts, allowedClients] : [],
+      ),
+    );
+    if (limits === this.#portLimits) return;
+    this.#portLimits = limits;
+    // At the next start an older copy would open ports that are private by now, so no copy is better.
+    (this.#write() ? this.#copies.settled() : this.remove()).catch(() => undefined);
   }
 
   /** Resolves when all that was saved is on the disk. */
@@ -47,7 +57,7 @@ export class SavedProgram {
     await Promise.all(this.#copies.namesOf(this.#file).map((name) => rm(name, { force: true })));
   }
 
-  #write(): void {
+  #write(): boolean {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     const fromMs = performance.now();
@@ -55,7 +65,9 @@ export class SavedProgram {
       this.#copies.write(this.#file, JSON.stringify(this.#newest));
     } catch {
       // On a full disk an older copy is the best there is; the leader's next program makes up for it.
+      return false;
     }
     this.#delayMs = Math.max(saveDelayMs, (performance.now() - fromMs) * restPerWrite);
+    return true;
   }
 }

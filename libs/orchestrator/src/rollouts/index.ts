@@ -12,7 +12,7 @@ export { hasJustLostTask, nodesOnTrial } from './lost-nodes.js';
 export { phaseText } from './progress-message.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
-export { withRolloutLabelsOf, withScaleOf } from './restored-spec.js';
+export { withKeptLabelsOf, withScaleOf } from './restored-spec.js';
 export { specUpdate } from './spec-update.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';

@@ -1,5 +1,12 @@
 /** What a rollback keeps of the spec that it replaces. */
-import { serviceLabels, shownTaskSpec, type ServiceSpec } from '#libs/model';
+import {
+  formatBindings,
+  hasPrivatePorts,
+  serviceLabels,
+  settingsOf,
+  shownTaskSpec,
+  type ServiceSpec,
+} from '#libs/model';
 import { canonical } from '../template.js';
 import { sideBySideRefusal } from './settings.js';
 
@@ -11,14 +18,39 @@ export function withScaleOf(current: Readonly<ServiceSpec>, earlier: Readonly<Se
   return current.Mode?.Replicated === undefined ? earlier : { ...earlier, Mode: current.Mode };
 }
 
+export function withKeptLabelsOf(
+  current: Readonly<ServiceSpec>,
+  earlier: Readonly<ServiceSpec>,
+): ServiceSpec {
+  return withPortLimitsOf(current, withRolloutLabelsOf(current, earlier));
+}
+
+function hasSameTasks(a: Readonly<ServiceSpec>, b: Readonly<ServiceSpec>): boolean {
+  return canonical(shownTaskSpec(a.TaskTemplate)) === canonical(shownTaskSpec(b.TaskTemplate));
+}
+
+/** A rollback never makes a private port public. Today's limits win over earlier ones, unless the rollback is only about the labels. */
+function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
+  if (!hasPrivatePorts(current)) return earlier;
+  const { allow, bindings } = serviceLabels.ports;
+  const [weaker, stronger] = hasSameTasks(current, earlier) ? [current, earlier] : [earlier, current];
+  const allowed = allow.textIn(stronger) ?? allow.textIn(weaker);
+  const bound = new Map([weaker, stronger].flatMap((spec) => [...(settingsOf(spec).ports.bindings ?? [])]));
+  return {
+    ...earlier,
+    Labels: {
+      ...earlier.Labels,
+      ...(allowed !== undefined && { [allow.name]: allowed }),
+      ...(bound.size > 0 && { [bindings.name]: formatBindings(bound) }),
+    },
+  };
+}
+
 /**
  * An earlier spec with today's rollout labels, which the attempt after a failed one needs most. A rollback that leaves the tasks as they
  * are is about the labels themselves, and restores them.
  */
-export function withRolloutLabelsOf(
-  current: Readonly<ServiceSpec>,
-  earlier: Readonly<ServiceSpec>,
-): ServiceSpec {
+function withRolloutLabelsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
   const kept = Object.entries(current.Labels ?? {}).filter(isRolloutLabel);
   if (
     kept.length === 0 ||
@@ -26,8 +58,7 @@ export function withRolloutLabelsOf(
     sideBySideRefusal(earlier) !== undefined
   )
     return earlier;
-  if (canonical(shownTaskSpec(current.TaskTemplate)) === canonical(shownTaskSpec(earlier.TaskTemplate)))
-    return earlier;
+  if (hasSameTasks(current, earlier)) return earlier;
   return { ...earlier, Labels: { ...earlier.Labels, ...Object.fromEntries(kept) } };
 }
 

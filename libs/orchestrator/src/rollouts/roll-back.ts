@@ -3,7 +3,7 @@ import { isWanted } from '#libs/model';
 import { isOnTrial, rolledBackStatus } from '../rollout-status.js';
 import type { ServiceBoard } from '../service-board.js';
 import { recordSpecChange } from './history.js';
-import { withRolloutLabelsOf, withScaleOf } from './restored-spec.js';
+import { withKeptLabelsOf, withScaleOf } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 
 /** `reason` follows "due to". Returns false if there is no spec to go back to. */
@@ -13,7 +13,7 @@ export function rollBack(board: ServiceBoard, reason: string): boolean {
   const { previousSpec, previousRevisionId } = service;
   if (previousSpec === undefined || previousRevisionId === undefined) return false;
   const { strategy, deadlineMs } = rolloutSettings(service.spec);
-  const earlier = withRolloutLabelsOf(service.spec, previousSpec);
+  const earlier = withKeptLabelsOf(service.spec, previousSpec);
   const spec = strategy === undefined ? earlier : withScaleOf(service.spec, earlier);
   const change = { spec, author: 'enxame', atMs: nowMs, rollbackReason: reason };
   const { release, rows } = recordSpecChange(view, service, change);

@@ -11,12 +11,14 @@ import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../gateway/site-rules.js';
 import { backupRule } from '../../volume-backups/backup-rule.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
+import { privatePortRule } from './port-rule.js';
 
 /** About one service and the features that it combines. These never refuse a rollback. */
 export const specRules: readonly ServiceRule[] = [
   ({ spec }) => labelErrors(spec),
   constraintRule,
   ignoredLabelRule,
+  privatePortRule,
   siteRule,
   certificateRule,
   rolloutRule,

@@ -1,0 +1,95 @@
+import {
+  formatBindings,
+  labelErrors,
+  settingsOf,
+  splitPorts,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { withKeptLabelsOf } from '#libs/orchestrator';
+import { expect } from 'chai';
+import fc from 'fast-check';
+import { MemoryStore, smallCluster } from '../../api/testing/test-api.js';
+import { privatePortRule } from './port-rule.js';
+
+const [allow, bind] = ['enxame.ports.allow', 'enxame.ports.bind'];
+const port = { Protocol: 'tcp', TargetPort: 80, PublishedPort: 30_000, PublishMode: 'ingress' } as const;
+const specOf = (Labels: Record<string, string>, more: Partial<ServiceSpec> = {}): ServiceSpec => ({
+  Name: 'db',
+  Labels,
+  TaskTemplate: { ContainerSpec: { Image: 'db:1' } },
+  EndpointSpec: { Ports: [port] },
+  ...more,
+});
+const limited = specOf({ [allow]: '10.0.0.0/8' });
+
+describe('private ports', () => {
+  for (const [what, spec, privatePorts] of [
+    ['a limited port', limited, [port]],
+    [
+      'a bound port whose number the cluster chose',
+      specOf({ [bind]: '10.8.0.1::80' }, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }),
+      [{ ...port, addresses: ['10.8.0.1'] }],
+    ],
+    ['a port with an invalid stored label', specOf({ [allow]: 'office' }), []],
+    ['a port that was removed with its label', specOf({}, { EndpointSpec: {} }), []],
+  ] as const)
+    it(`hides from older nodes ${what}`, () => {
+      const item = splitPorts(
+        { spec, previousSpec: limited },
+        { mode: 'vip', virtualIps: [], ports: [port] },
+      );
+      expect([item.endpoint.ports, item.privatePorts]).to.deep.equal([[], privatePorts]);
+    });
+
+  for (const [spec, expected] of [
+    [specOf({}), 'Warning: port 30000/tcp becomes public'],
+    [limited, 'Warning: node node-1 keeps private ports closed'],
+    [{ ...limited, EndpointSpec: {} }, 'Warning: .* publishes no ports'],
+    [{ ...limited, TaskTemplate: { Networks: [{ Target: 'host' }] } }, 'invalid label .* host network'],
+    [specOf({ [bind]: '10.8.0.1:80' }), 'invalid label .* does not publish port 80/tcp'],
+  ] as [ServiceSpec, string][])
+    it(`says "${expected}"`, async () => {
+      const view = new MemoryStore(await smallCluster()).view();
+      const found = [...privatePortRule({ view, spec, before: { spec: limited } as Service })];
+      expect(
+        found.map((each) => (typeof each === 'string' ? `Warning: ${each}` : each.message)).join('\n'),
+      ).to.match(new RegExp(`^${expected}`, 'm'));
+    });
+
+  it('stay limited in a rollback, which restores an earlier list only if the tasks are the same', () => {
+    const current = specOf({ [allow]: '10.1.1.1', [bind]: '10.8.0.1:30000' });
+    expect(withKeptLabelsOf(current, specOf({})).Labels).to.deep.equal(current.Labels);
+    expect(withKeptLabelsOf(current, { ...limited, TaskTemplate: {} }).Labels).to.deep.equal(current.Labels);
+    expect(withKeptLabelsOf(current, limited).Labels).to.deep.equal({ ...current.Labels, ...limited.Labels });
+  });
+
+  it('refuse what is no address', () => {
+    for (const text of [
+      '',
+      '10.1',
+      '10.0.0.0/33',
+      '010.0.0.1',
+      '1.1.1.1;accept',
+      'fe80::1%eth0',
+      '0.0.0.0:80',
+      '1.1.1.1:0',
+    ])
+      expect(labelErrors(specOf({ [allow]: text, [bind]: text })), text).to.have.length(2);
+  });
+
+  it('read any address, and the bindings that they print', () => {
+    const addresses = fc.oneof(fc.ipV4(), fc.ipV6()).filter((address) => /[1-9a-f]/.test(address));
+    const read = (text: string) => settingsOf(specOf({ [bind]: text })).ports.bindings;
+    fc.assert(
+      fc.property(addresses, fc.constantFrom('80/tcp', ':53/udp'), (address, key) => {
+        const { allow: canonical = [] } = settingsOf(
+          specOf({ [allow]: ` ${address.toUpperCase()},\r\n` }),
+        ).ports;
+        expect(canonical.join()).to.match(/^([\d.]+|[\da-f:]+)$/);
+        expect(read(formatBindings(new Map([[key, [address]]])))).to.deep.equal(new Map([[key, canonical]]));
+      }),
+      { seed: 1 },
+    );
+  });
+});

@@ -1,0 +1,36 @@
+/** Published ports that are limited to some clients, or to some addresses of the nodes. Whatever is in doubt stays closed. */
+import type { BalanceItem, PrivatePort } from './assignment.js';
+import { bindingKey, serviceLabels, settingsOf, type Labelled } from './labels/index.js';
+import type { Service, ServiceEndpoint } from './objects.js';
+
+export function hasPrivatePorts(spec: Labelled | undefined): boolean {
+  const { allow, bindings } = serviceLabels.ports;
+  return spec !== undefined && (allow.isSetOn(spec) || bindings.isSetOn(spec));
+}
+
+export function publishedPortsOf({ endpoint, privatePorts }: BalanceItem): readonly PrivatePort[] {
+  return privatePorts === undefined ? endpoint.ports : [...endpoint.ports, ...privatePorts];
+}
+
+/** The ports as nodes are told of them. */
+export function splitPorts(
+  { spec, previousSpec }: Pick<Service, 'spec' | 'previousSpec'>,
+  endpoint: ServiceEndpoint,
+): Pick<BalanceItem, 'endpoint' | 'privatePorts' | 'allowedClients'> {
+  if (!hasPrivatePorts(spec) && !hasPrivatePorts(previousSpec)) return { endpoint };
+  const { allow, bindings, error } = settingsOf(spec).ports;
+  const asked = new Set(spec.EndpointSpec?.Ports?.map((port) => `${bindingKey(port)} ${port.TargetPort}`));
+  const ports: PrivatePort[] = [];
+  const privatePorts: PrivatePort[] = [];
+  for (const port of error === undefined ? endpoint.ports : []) {
+    const key = [port, { ...port, PublishedPort: 0 }]
+      .map(bindingKey)
+      .find((each) => asked.has(`${each} ${port.TargetPort}`));
+    // The endpoint lags behind the spec. A port that was removed together with its label must not be public meanwhile.
+    if (key === undefined) continue;
+    const addresses = bindings?.get(key);
+    if (addresses !== undefined) privatePorts.push({ ...port, addresses });
+    else (allow === undefined ? ports : privatePorts).push(port);
+  }
+  return { endpoint: { ...endpoint, ports }, privatePorts, ...(allow && { allowedClients: allow }) };
+}

@@ -1,0 +1,52 @@
+/** Keeps the table that checks IPv6 clients of private ports. It exists only while there are such ports. */
+import { buildRelayRuleset, diffRulesets, relayTable, type Ruleset } from '#libs/balancer';
+import type { ServicePort } from '../contract.js';
+import { runCommand } from './command.js';
+import { isRelayed } from './ipv6-ports.js';
+import type { NftScripts } from './nft-scripts.js';
+
+export class RelayGuard {
+  readonly #tag: string;
+  readonly #nft: NftScripts;
+  #ruleset: Ruleset | undefined;
+
+  constructor(tag: string, nft: NftScripts) {
+    this.#tag = tag;
+    this.#nft = nft;
+  }
+
+  /**
+   * Runs the balancer's script and the guard's changes as one transaction, so the relay never leads to an unguarded port.
+   * `fresh`: what the kernel has is unknown.
+   */
+  async applyWith(balancerScript: string, ports: readonly ServicePort[], fresh: boolean): Promise<void> {
+    const limits = ports.filter((port) => (port.allowedClients ?? port.addresses) && isRelayed(port));
+    const before = fresh ? undefined : this.#ruleset;
+    const ruleset = limits.length === 0 ? undefined : buildRelayRuleset(this.#tag, limits);
+    const script = balancerScript + (ruleset === undefined ? '' : diffRulesets(before, ruleset));
+    if (script !== '') await this.#nft.run(script);
+    if (ruleset === undefined && (fresh || before !== undefined)) await this.remove();
+    this.#ruleset = ruleset;
+  }
+
+  /** False for a private port that the table does not check yet. */
+  covers({ protocol, publishedPort, allowedClients, addresses }: ServicePort): boolean {
+    if ((allowedClients ?? addresses) === undefined) return true;
+    return [...(this.#ruleset?.sets.values() ?? [])].some(({ elements }) =>
+      elements.has(`${protocol} . ${publishedPort}`),
+    );
+  }
+
+  /** False if another program has removed or flushed the table. */
+  async isWhole(): Promise<boolean> {
+    if (this.#ruleset === undefined) return true;
+    const { stdout } = await runCommand('nft', ['list', 'chain', 'ip6', relayTable(this.#tag), 'incoming']);
+    return stdout.includes('vmap');
+  }
+
+  /** The table may not be there, and a kernel without IPv6 cannot have it. */
+  async remove(): Promise<void> {
+    await runCommand('nft', ['delete', 'table', 'ip6', relayTable(this.#tag)]);
+    this.#ruleset = undefined;
+  }
+}
