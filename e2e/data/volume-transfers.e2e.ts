@@ -125,6 +125,9 @@ describe('volume transfers', function () {
         `was moved to node-${home}`,
       ),
     );
+    await eventually('the removal', waitMs, () =>
+      cluster.docker(['volume', 'rm', 'shop_uploads'], { node: old }),
+    );
   });
 
   it('export a running volume, and import it again with one restart', async () => {

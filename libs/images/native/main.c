@@ -81,7 +81,8 @@ static int unpack_volume(const char *folder, const char *bytes_max) {
   input_open(limit);
   while (tar_next(&entry)) {
     if (++entries > entries_max) fail_archive("the archive has more than %d entries", entries_max);
-    if (entry.type == '3' || entry.type == '4') fail_archive("\"%s\" is a device, which cannot be imported", entry.name);
+    if (entry.type == '3' || entry.type == '4')
+      fail_archive("\"%s\" is a device, which cannot be imported", entry.name);
     has_root |= !*entry.name;
     tree_write(&entry);
   }
@@ -130,6 +131,7 @@ int main(int argc, char **argv) {
   fprintf(stderr,
           "usage: enxame-unpack remove|sync FOLDER\n       enxame-unpack pack FOLDER [PLACE...]\n       enxame-unpack "
           "layer|growing|volume FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n"
-          "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n       enxame-unpack measure|send|receive FOLDER\n");
+          "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n"
+          "       enxame-unpack measure|send|receive FOLDER\n");
   return exit_usage;
 }

@@ -84,7 +84,8 @@ static void set_owner(void) {
   if (errno != ENOTSUP) check(length);
   for (ssize_t at = 0; at < length; at += (ssize_t)strlen(names + at) + 1)
     /* SELinux lets nobody remove its label. */
-    if (strcmp(names + at, "security.selinux") != 0 && lremovexattr(name, names + at) < 0 && errno != ENODATA) check(-1);
+    if (strcmp(names + at, "security.selinux") != 0 && lremovexattr(name, names + at) < 0 && errno != ENODATA)
+      check(-1);
 }
 
 static void set_attribute(void) {

@@ -94,6 +94,6 @@ export function containerRoutes(deps: ContainerRouteDependencies, remover: AutoR
     ...execRoutes(deps),
     statsRoute(deps),
     topRoute(deps),
-    ...volumeRoutes(deps),
+    ...volumeRoutes({ ...deps, removeContainer: (id) => removeContainer(deps.runtime, remover, id) }),
   ];
 }

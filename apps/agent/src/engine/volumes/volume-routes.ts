@@ -10,7 +10,7 @@ import {
   type Filters,
   type Route,
 } from '#libs/docker-api';
-import { EnxameError, isEnxameError } from '#libs/model';
+import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { IsObject, IsOptional, IsString } from 'class-validator';
 import { randomBytes } from 'node:crypto';
@@ -29,6 +29,7 @@ export class VolumeCreateDto {
 export interface VolumeRouteDependencies {
   volumes: VolumeStore;
   runtime: Pick<ContainerRuntime, 'list'>;
+  removeContainer(id: ContainerId): Promise<void>;
   notify: Notify;
 }
 
@@ -102,6 +103,7 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
         const name = request.params['name'] ?? '';
         try {
           const volume = volumes.get(name);
+          if (volume?.notes?.movedTo !== undefined) await removeEndedTasks(deps, name);
           await volumes.remove(name);
           if (volume !== undefined) notice(deps, 'destroy', volume);
         } catch (error) {
@@ -113,6 +115,15 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
       },
     },
   ];
+}
+
+/** The tasks that a move has stopped stay as history, and would keep the user from removing the old copy. */
+async function removeEndedTasks(deps: VolumeRouteDependencies, name: string): Promise<void> {
+  for (const { phase, config } of deps.runtime.list()) {
+    const isUser = config.mounts.some((mount) => mount.type === 'volume' && mount.name === name);
+    if (isUser && phase === 'exited' && 'com.docker.swarm.task.id' in config.labels)
+      await deps.removeContainer(config.id);
+  }
 }
 
 function notice(
