@@ -196,7 +196,7 @@ describe('failures during volume backups', function () {
 
     it('backs up two volumes at one instant, and restores both on another node', async () => {
       const options =
-        '--name pair --stop-grace-period 1s --mount source=a,target=/data --mount source=b,target=/tmp';
+        '--name pair --stop-grace-period 1s --mount source=one,target=/data --mount source=two,target=/tmp';
       await cluster.docker(
         `service create -d --no-resolve-image ${options} enxame/postgres:1 sleep 9999`.split(' '),
       );
@@ -204,15 +204,17 @@ describe('failures during volume backups', function () {
       const from =
         (await cluster.docker(['service', 'ps', '--format', '{{.Node}}', 'pair'])) === 'node-1' ? 1 : 2;
       const to = 3 - from;
-      for (const name of ['a', 'b']) writeFileSync(join(await fresh.pathOf(name, from), name), name);
-      expect(await fresh.enxame('volume backup b')).to.match(/Backed up a at (\S+) .*\nBacked up b at \1/);
-      expect(await fresh.refused(`volume restore a --node node-${to} --yes`)).to.contain(
-        'also needs volume b',
+      for (const name of ['one', 'two']) writeFileSync(join(await fresh.pathOf(name, from), name), name);
+      expect(await fresh.enxame('volume backup two')).to.match(
+        /Backed up one at (\S+) .*\nBacked up two at \1/,
       );
-      await fresh.enxame(`volume restore a b --node node-${to} --yes`);
+      expect(await fresh.refused(`volume restore one --node node-${to} --yes`)).to.contain(
+        'also needs volume two',
+      );
+      await fresh.enxame(`volume restore one two --node node-${to} --yes`);
       const [task] = await cluster.allRunning('pair', 1);
-      const read = ['exec', task!.Status.ContainerStatus!.ContainerID, 'cat', '/data/a', '/tmp/b'];
-      expect(await cluster.docker(read, { node: to })).to.equal('ab');
+      const read = ['exec', task!.Status.ContainerStatus!.ContainerID, 'cat', '/data/one', '/tmp/two'];
+      expect(await cluster.docker(read, { node: to })).to.equal('onetwo');
     });
 
     it('backs up and restores an empty volume that no service has used', async () => {
