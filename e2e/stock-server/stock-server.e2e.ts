@@ -132,6 +132,25 @@ describe(`a stock Debian ${release} server`, function () {
     expect(await server.sh('dmesg | grep DENIED || true')).to.equal('');
   });
 
+  it('backs up the volume while its task is frozen', async () => {
+    // Emulation can take longer than the default pause.
+    const said = await server.sh(`enxame backup target set /srv/backups --quiet > recovery.key
+      docker service update -d --label-add enxame.backup.max-pause=5m shop_web
+      docker exec ${task} sh -c 'echo backed up >> /data/history'
+      enxame volume backup shop_data`);
+    expect(said).to.match(/paused for [1-9]/);
+  });
+
+  it('loses all its data, and gets the stack back with one command', async () => {
+    await server.sh('enxame sweep; systemctl stop enxame; find /var/lib/enxame -mindepth 1 -delete');
+    const said = await server.sh('enxame restore --from /srv/backups --key-file recovery.key');
+    expect(said).to.contain('1 service, 1 secret').and.contain('volume shop_data (');
+    await server.awaitPage(site, 'version 2, password sesame', ...throughGateway);
+    expect(await server.sh(`docker exec ${task} cat /data/history`)).to.match(
+      /^started 1\n[^]*\nbacked up\nstarted 2$/,
+    );
+  });
+
   it('purges the package without a trace', async () => {
     await server.sh(`${apt} purge enxame`);
     expect(await server.sh(traces)).to.equal(tracesBefore);

@@ -350,7 +350,7 @@ export interface ImageStore {
    * The archive of `docker save`. Rejects with `not-found` before the first byte when a name is unknown; what the
    * archive needs is kept until it is read or destroyed.
    */
-  save(names: readonly string[]): Promise<Readable>;
+  save(names: readonly string[], options?: { keepsDigests?: boolean }): Promise<Readable>;
   /**
    * Resolves a reference without fetching layers, for `/distribution/{name}/json`. Sources are asked in
    * the order of `pull`.
@@ -391,7 +391,9 @@ export interface ImageStore {
     },
   ): Promise<({ Untagged: string } | { Deleted: string })[]>;
   /** Digest of the manifest or index that a name stands for here, and whether it came from a registry. */
-  resolve(reference: string): { digest: Digest; origin: 'registry' | 'local' } | undefined;
+  resolve(
+    reference: string,
+  ): { digest: Digest; origin: 'registry' | 'local'; namedAtMs?: number } | undefined;
   /** Every tag of this node, by its familiar name. */
   heldTags(): Map<string, HeldTag>;
   /**

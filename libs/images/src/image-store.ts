@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { importArchive } from './archive/import.js';
 import { loadArchive } from './archive/load.js';
-import { saveArchive, selectSaved } from './archive/save.js';
+import { saveArchive, selectNamed, selectSaved } from './archive/save.js';
 import { ClusterPulls } from './cluster/cluster-pulls.js';
 import type { ContentSource, ContentTarget } from './content/content-place.js';
 import { ContentStore } from './content/content-store.js';
@@ -276,8 +276,8 @@ class DiskImageStore implements ImageStore {
     return searchRegistry(this.#context, request);
   }
 
-  async save(names: readonly string[]): Promise<Readable> {
-    const images = selectSaved(this.#storage, names);
+  async save(names: readonly string[], { keepsDigests = false } = {}): Promise<Readable> {
+    const images = (keepsDigests ? selectNamed : selectSaved)(this.#storage, names);
     const lease = this.#garbage.lease();
     const bytes = saveArchive(this.#storage, lease, images);
     const stream = Readable.from(bytes, { objectMode: false, highWaterMark: 1024 * 1024 });
@@ -370,7 +370,7 @@ class DiskImageStore implements ImageStore {
     return { stream: content.stream(digest, from), sizeBytes, mediaType };
   }
 
-  resolve(reference: string): { digest: Digest; origin: Origin } | undefined {
+  resolve(reference: string): { digest: Digest; origin: Origin; namedAtMs?: number } | undefined {
     return this.#storage.catalog.nameOf(reference);
   }
 

@@ -1,5 +1,6 @@
 /** Head of a cluster's backup. */
 import type { ClusterId, NodeId } from './ids.js';
+import type { BackupPlan } from './objects.js';
 
 export const backupFormat = 1;
 
@@ -7,8 +8,31 @@ export const backupFormat = 1;
 export const clusterBackup = '/_enxame/backup';
 export const backupMade = '/_enxame/backup-made';
 
+/** The same two through any Docker context. */
+export const publicBackup = '/enxame/v1/backup';
+export const publicBackupMade = '/enxame/v1/backup-made';
+
+/** `isRemote`: the backup was stored by another machine, so its destination must not replace that of the daily backups. */
+export type BackupReport = Partial<BackupPlan> & { isRemote?: boolean };
+
+/** On a node: takes a list of image names, and returns a `HeldImage` for each one that the node has. */
+export const heldImagesPath = '/_enxame/held-images';
+
+export interface HeldImage {
+  reference: string;
+  digest: string;
+  isInRegistry: boolean;
+  namedAtMs: number;
+}
+
+/** With this in its query, `GET /images/get` keeps names of the form NAME@DIGEST, which Docker drops. */
+export const keepDigestsParameter = 'enxame-digests';
+
 /** In a node's state folder from the beginning of a restore to its end. */
 export const unfinishedRestoreFile = 'restore-unfinished';
+
+/** In a node's state folder until `enxame restore --from` has brought back all images and volumes. */
+export const recoveryFile = 'recovery.json';
 
 /** In the state folder of a restored manager until it has found that it is alone. */
 export const restoredFile = 'restored.json';
@@ -32,4 +56,12 @@ export interface BackupHead {
   atMs: number;
   /** Where external CAs alone sign: what they know that manager by. PEM. */
   credentials?: { keyPem: string; certificatePem: string };
+}
+
+/** How the backups of the cluster's state to its target are going. */
+export interface TargetBackupHealth {
+  /** The time of the last backup, or else of the request for the first. */
+  sinceMs: number;
+  error?: string | undefined;
+  isRestoring?: true | undefined;
 }

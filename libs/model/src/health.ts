@@ -1,4 +1,5 @@
 /** Health of the nodes beyond Docker's API, for `enxame status`. */
+import type { TargetBackupHealth } from './backup.js';
 import type { NodeId } from './ids.js';
 import type { BackupPlan } from './objects.js';
 import type { TaskFailure } from './task-failure.js';
@@ -80,6 +81,7 @@ export interface ClusterHealth {
   rootEndsAtMs: number;
   /** Absent: nobody has made a backup. */
   backup?: BackupPlan;
+  targetBackup?: TargetBackupHealth;
   /** Of traffic between the nodes. Absent, as two fields of nodes are: from a manager of an earlier version. */
   encryption?: TrafficEncryption;
   nodes: GatheredHealth[];

@@ -22,7 +22,7 @@ export {
   writePendingKey,
 } from './identity-files.js';
 export * from './join-token.js';
-export { findLivingManager } from './living-manager.js';
+export { findLivingManager, findNodeAt } from './living-manager.js';
 export * from './manager-roster.js';
 export * from './node-certificate.js';
 export * from './renewal.js';

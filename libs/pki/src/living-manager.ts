@@ -20,12 +20,17 @@ export async function findLivingManager(
 }
 
 async function isManagerOf(address: string, clusterId: ClusterId): Promise<boolean> {
+  const holder = await findNodeAt(address);
+  return holder?.role === 'manager' && holder.clusterId === clusterId;
+}
+
+/** The node that answers at a cluster port or an engine port, if any does. */
+export async function findNodeAt(address: string): Promise<CertifiedIdentity | undefined> {
   for (let attempt = 1; ; attempt++) {
     try {
-      const holder = await holderAt(address);
-      return holder?.role === 'manager' && holder.clusterId === clusterId;
+      return await holderAt(address);
     } catch {
-      if (attempt === attemptsMax) return false;
+      if (attempt === attemptsMax) return undefined;
       await sleep(againMs);
     }
   }
@@ -36,7 +41,7 @@ function holderAt(address: string): Promise<CertifiedIdentity | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect({
       ...splitHostPort(address),
-      ALPNProtocols: ['h2'],
+      ALPNProtocols: ['h2', 'http/1.1'],
       rejectUnauthorized: false,
       timeout: answerWaitMs,
     });

@@ -5,3 +5,5 @@ export { ResticError, type ResticFailure } from './restic-error.js';
 export type { RepositoryAccess, ResticOptions, RunOptions } from './run-restic.js';
 export { hostKeyFingerprint, withHostKey } from './ssh.js';
 export { isDirectory, parseTarget, type Target } from './target.js';
+export * from './cluster-snapshots.js';
+export * from './tables.js';

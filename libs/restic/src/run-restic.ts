@@ -12,7 +12,7 @@ import { text } from 'node:stream/consumers';
 import { finished, pipeline } from 'node:stream/promises';
 import { failureOf, ResticError } from './restic-error.js';
 import { watchSilence } from './silence.js';
-import { withSshOptions } from './ssh.js';
+import { logIn, withSshOptions } from './ssh.js';
 import { variablesOf, type Target } from './target.js';
 
 /** All that a node needs to use one repository. Plain JSON, and secret. */
@@ -51,6 +51,7 @@ const limits = {
   transfer: { silenceMs: 180_000, retries: Infinity },
   other: { silenceMs: 30_000, retries: 3 },
 };
+const lastingFailures = ['full', 'denied', 'no-repository'];
 const stderrLengthMax = 16_384;
 
 /** `args` begins with restic's command. Only exit code 0 is success. */
@@ -75,6 +76,9 @@ export async function runRestic(
     );
   } catch (error) {
     options.stdin?.destroy();
+    // restic often exits before it has passed on why ssh failed.
+    if (target.ssh !== undefined && error instanceof ResticError && error.kind === 'failed')
+      await logIn(target);
     throw error;
   }
 }
@@ -118,9 +122,9 @@ async function run(
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
     stderr = (stderr + chunk).slice(-stderrLengthMax);
     const retries = stderr.split('retrying after').length - 1;
-    if (retries < limits.other.retries) return;
+    if (retries === 0) return;
     const failure = failureOf(location, 1, stderr);
-    if (retries >= limit.retries || failure.kind === 'full' || failure.kind === 'denied') stop(failure);
+    if (retries >= limit.retries || lastingFailures.includes(failure.kind)) stop(failure);
   });
   // If restic stops reading, its exit code says why.
   child.stdin.on('error', () => undefined);

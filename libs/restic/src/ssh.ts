@@ -44,8 +44,19 @@ export async function withSshOptions<T>(
 
 /** Logs in to an SFTP target and records its host key, unless the user gave one. Later connections accept no other key. */
 export async function withHostKey(target: Target): Promise<Target> {
-  const { address, ssh } = target;
+  const { ssh } = target;
   if (ssh === undefined || ssh.knownHosts !== undefined) return target;
+  return {
+    ...target,
+    ssh: { ...ssh, knownHosts: await logIn(target, ['-oStrictHostKeyChecking=accept-new']) },
+  };
+}
+
+/** Returns the known hosts afterwards, or throws ssh's reason. */
+export async function logIn(
+  { address, ssh = {} }: Target,
+  overrides: readonly string[] = [],
+): Promise<string> {
   const { user, host = '', port } = sftpServerOf(address) ?? {};
   const server = [
     ...(user ? ['-l', user] : []),
@@ -57,7 +68,7 @@ export async function withHostKey(target: Target): Promise<Target> {
   ];
   return withSshOptions(ssh, async (options, knownHostsFile) => {
     // For each setting, ssh uses the first value.
-    const login = promisify(execFile)('ssh', ['-oStrictHostKeyChecking=accept-new', ...options, ...server], {
+    const login = promisify(execFile)('ssh', [...overrides, ...options, ...server], {
       timeout: loginWaitMs,
       env: { PATH: process.env.PATH },
     });
@@ -72,7 +83,7 @@ export async function withHostKey(target: Target): Promise<Target> {
       // Only 255 is ssh's own failure. Some servers end an empty SFTP session with another code.
       if (code === 255 || typeof code !== 'number') throw failureOf(address, 255, stderr);
     });
-    return { ...target, ssh: { ...ssh, knownHosts: readFileSync(knownHostsFile, 'utf8') } };
+    return readFileSync(knownHostsFile, 'utf8');
   });
 }
 

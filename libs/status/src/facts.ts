@@ -2,6 +2,7 @@
 import type { Operations } from '#libs/api-client';
 import type {
   BackupPlan,
+  TargetBackupHealth,
   GatheredHealth,
   LinkFault,
   NodeHealth,
@@ -31,6 +32,7 @@ export interface ClusterFacts {
   certificateLifeMs: number;
   rootEndsAtMs: number;
   backup?: BackupPlan;
+  targetBackup?: TargetBackupHealth;
   /** Why the leader's Redis is not storing events and stats. */
   redisProblem?: string;
   /** What only the leader knows, such as failing requests. Absent if it runs an earlier version. */

@@ -1,6 +1,6 @@
 /** The checks of `enxame status`, in the order they are shown. Pure. */
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
-import { backupAge, redis, rootCertificate } from './findings/cluster.js';
+import { backupAge, redis, rootCertificate, targetBackupAge } from './findings/cluster.js';
 import {
   about,
   forLogin,
@@ -48,6 +48,7 @@ const clusterChecks: Check[] = [
   replicasOnOneNode,
   ofCluster('root-certificate', rootCertificate),
   ofCluster('backup', backupAge),
+  ofCluster('state-backup', targetBackupAge),
   ofCluster('redis', redis),
   warnings,
 ];

@@ -108,7 +108,7 @@ export function machineFacts(
   gathered: ClusterHealth,
   spec: { CAConfig?: { NodeCertExpiry?: number } } | undefined,
 ): Omit<ClusterFacts, 'nowMs' | 'services'> {
-  const { backup, rootEndsAtMs, encryption = 'off' } = gathered;
+  const { backup, targetBackup, rootEndsAtMs, encryption = 'off' } = gathered;
   return {
     kind: 'cluster',
     nodes: (nodes === undefined
@@ -118,6 +118,7 @@ export function machineFacts(
     certificateLifeMs: (spec?.CAConfig?.NodeCertExpiry ?? 0) / 1e6 || nodeCertificateLifeMs,
     rootEndsAtMs,
     ...(backup === undefined ? {} : { backup }),
+    ...(targetBackup && { targetBackup }),
     blocked: blockedAmong(nodes, gathered),
     encryption,
     warnings: [],

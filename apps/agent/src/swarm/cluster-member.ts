@@ -7,6 +7,7 @@ import {
   eventsDirectory,
   describeError,
   managerLockedFile,
+  recoveryFile,
   restoredFile,
   unfinishedRestoreFile,
   type MachineStop,
@@ -327,6 +328,6 @@ export function memberStateIn(stateDir: string): string[] {
 }
 
 export function removeMemberState(stateDir: string): void {
-  for (const name of [eventsDirectory, ...memberState])
+  for (const name of [eventsDirectory, recoveryFile, ...memberState])
     rmSync(join(stateDir, name), { recursive: true, force: true });
 }

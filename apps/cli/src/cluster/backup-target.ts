@@ -1,9 +1,10 @@
-/** `enxame backup target` and `enxame backup key`. */
+/** `enxame backup target`, `enxame backup now` and `enxame backup key`. */
 import { formatSpan } from '#libs/model/units';
 import { passwordOf } from '#libs/restic';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { aligned } from '../output.js';
-import { readFileOf } from '../user-error.js';
+import { readFileOf, UserError } from '../user-error.js';
 
 export interface TargetOptions {
   credentials?: string;
@@ -58,6 +59,19 @@ export async function showTarget(): Promise<void> {
     ...(lastError === undefined ? [] : [['Last error:', lastError]]),
   ];
   console.log(aligned(rows).join('\n'));
+}
+
+export async function backUpNow(): Promise<void> {
+  const api = apiClient();
+  await api.call('requestStateBackup');
+  for (;;) {
+    await sleep(500);
+    const { target } = await api.call('getBackupTarget');
+    if (target === undefined) throw new UserError('the backup target was removed');
+    if (target.isPending) continue;
+    if (target.lastError !== undefined) throw new UserError(`the backup failed: ${target.lastError}`);
+    return console.log(`Backed up the cluster's state and images to ${target.address}.`);
+  }
 }
 
 export function ageOf(time: string | number): string {

@@ -2,13 +2,11 @@
 import { replaceDurably } from '#libs/files';
 import { describeError, historyOf } from '#libs/model';
 import { decodeSnapshot } from '#libs/store';
-import { existsSync } from 'node:fs';
-import { runRoot } from '../dev/layout.js';
+import { currentEndpoint } from '../endpoint/endpoint.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
 import { placeAt } from './backup-place.js';
-import { fetchBackup, reportBackup } from './fetch-backup.js';
-import { nodeOfState } from './node-of-state.js';
+import { defaultManagerSocket, fetchBackup, reportBackup } from './fetch-backup.js';
 
 const secrecy = "Keep the backup secret: it contains the cluster's CA key.";
 
@@ -23,18 +21,11 @@ export async function backup({ to, output, ...options }: BackupOptions): Promise
   if (output === undefined && process.stdout.isTTY) {
     throw new UserError('cannot write a backup to a terminal: use --to DESTINATION, --output FILE or > FILE');
   }
-  await writeBackup(options.managerSocket ?? defaultManagerSocket(), output);
-}
-
-/** This machine's node. Without one, the local cluster "dev", which was the default of `enxame cluster backup`. */
-function defaultManagerSocket(): string {
-  const own = nodeOfState({}).managerSocket;
-  const dev = `${runRoot}/dev/node-1/manager.sock`;
-  return !existsSync(own) && existsSync(dev) ? dev : own;
+  await writeBackup(options.managerSocket ?? (await defaultManagerSocket()), output);
 }
 
 /** Writes a backup to a file or to standard output. */
-async function writeBackup(managerSocket: string, output: string | undefined): Promise<void> {
+async function writeBackup(managerSocket: string | undefined, output: string | undefined): Promise<void> {
   const bytes = await fetchBackup(managerSocket);
   if (output === undefined) {
     await new Promise<void>((resolve, reject) => {
@@ -63,11 +54,17 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
   const { to, keep, daily } = command;
   if (keep < 1) throw new UserError('--keep must be at least 1');
   const place = placeAt(to);
-  const managerSocket = command.managerSocket ?? nodeOfState({}).managerSocket;
-  const bytes = await fetchBackup(managerSocket);
-  const { head, state } = parseBackup(bytes, managerSocket);
+  const managerSocket = command.managerSocket ?? (await defaultManagerSocket());
+  const isRemote = managerSocket === undefined && !currentEndpoint().host.startsWith('unix://');
+  if (isRemote && daily && !to.startsWith('ssh://'))
+    throw new UserError(
+      `the managers make the daily backups, and cannot write to ${to} on this machine. Run the command on a manager, or use: enxame backup target set`,
+    );
+  let bytes = await fetchBackup(managerSocket);
+  const { head, state } = parseBackup(bytes, 'the manager');
+  const { cluster } = decodeSnapshot([state]);
   // A restored copy never counts the backups of the cluster it was made of as its own.
-  const { atMs: restoredAtMs } = historyOf(decodeSnapshot([state]).cluster);
+  const { atMs: restoredAtMs } = historyOf(cluster);
   const series = `enxame-${head.clusterId}${restoredAtMs === 0 ? '' : `.${restoredAtMs}`}-`;
   const name = `${series}${new Date(head.atMs).toISOString().replace(/[-:]|\.\d+/g, '')}.backup`;
   await place.put({ name, bytes, keep, series });
@@ -77,7 +74,13 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
     lastAtMs: head.atMs,
     lastBytes: bytes.length,
     ...(daily === undefined ? {} : { daily }),
+    ...(isRemote && { isRemote }),
   });
+  // The schedule is stored only once the destination has worked. A cluster that is restored from this backup must have it too.
+  if (daily !== undefined && (cluster?.backup?.daily !== daily || cluster.backup.to !== place.address)) {
+    bytes = await fetchBackup(managerSocket);
+    await place.put({ name, bytes, keep, series });
+  }
   const repeated = daily === true ? ' The leader will repeat this backup every day.' : '';
   return `${place.address}/${name}: ${bytes.length} bytes.${repeated} ${secrecy}`;
 }

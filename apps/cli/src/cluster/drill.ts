@@ -17,8 +17,8 @@ import { readBackupAt } from './backup-place.js';
 const id = 'd'.repeat(16);
 const tables = ['nodes', 'services', 'tasks', 'networks', 'secrets', 'configs'] as const;
 
-export async function drill(place: string): Promise<string> {
-  const { head, state } = parseBackup(await readBackupAt(place), place);
+export async function drill(place: string, bytes?: Buffer): Promise<string> {
+  const { head, state } = parseBackup(bytes ?? (await readBackupAt(place)), place);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-drill-'));
   const keys = [makeStorageKey()];
   const { index, term, clusterId } = head;

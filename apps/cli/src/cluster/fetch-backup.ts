@@ -1,29 +1,57 @@
-/** The state of a running cluster, from the private socket of one of its managers. */
+/** The state of a running cluster, through the Docker context or from the private socket of one of its managers. */
 import { ApiError, type TransportResponse } from '#libs/api-client';
-import { backupMade, clusterBackup, describeError, type BackupPlan } from '#libs/model';
+import { nodeSocket } from '#libs/configuration';
+import {
+  backupMade,
+  clusterBackup,
+  describeError,
+  publicBackup,
+  publicBackupMade,
+  type BackupReport,
+} from '#libs/model';
+import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { apiClient } from '../api.js';
+import { runRoot } from '../dev/layout.js';
+import { currentEndpoint } from '../endpoint/endpoint.js';
+import { isClientOnly } from '../node/client-only.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
+import { nodeOfState } from './node-of-state.js';
 
 const answerWaitMs = 30_000;
 
+/** Undefined if the Docker context is to be used. Without a context: this machine's manager, or else that of the local cluster "dev". */
+export async function defaultManagerSocket(): Promise<string | undefined> {
+  if (isClientOnly()) return undefined;
+  const hasContext = currentEndpoint().host !== `unix://${nodeSocket}`;
+  // dockerd and older managers lack this route. Earlier versions of this command ignored such a context.
+  if (hasContext && (await apiClient().text('GET', '/enxame/v1/backup-target')).status !== 404)
+    return undefined;
+  return [nodeOfState({}).managerSocket, `${runRoot}/dev/node-1/manager.sock`].find((path) =>
+    existsSync(path),
+  );
+}
+
 /** Whole: its checksum has been compared. */
-export async function fetchBackup(managerSocket: string): Promise<Buffer> {
-  const answer = await call(managerSocket, 'GET', clusterBackup);
+export async function fetchBackup(managerSocket: string | undefined): Promise<Buffer> {
+  const answer = await (managerSocket === undefined
+    ? apiClient().open('POST', publicBackup)
+    : call(managerSocket, 'GET', clusterBackup));
   let bytes: Buffer;
   try {
     bytes = await buffer(answer.body);
   } catch (cause) {
     throw new UserError('the backup was interrupted; run the command again', { cause });
   }
-  parseBackup(bytes, managerSocket);
+  parseBackup(bytes, managerSocket ?? currentEndpoint().host);
   return bytes;
 }
 
 /** Reports a backup for `enxame status`, and to the leader where it is to be repeated. */
-export async function reportBackup(managerSocket: string, made: Partial<BackupPlan>): Promise<void> {
-  await buffer((await call(managerSocket, 'POST', backupMade, made)).body);
+export async function reportBackup(managerSocket: string | undefined, body: BackupReport): Promise<void> {
+  if (managerSocket === undefined) await apiClient().json('POST', publicBackupMade, { body });
+  else await buffer((await call(managerSocket, 'POST', backupMade, body)).body);
 }
 
 async function call(

@@ -76,6 +76,7 @@ describe('enxame cluster restore', () => {
       `Restored cluster ${cluster.id} as of 2026-01-01T00:00:00.000Z into ${stateDir}.`,
       'Start the node: it is now the only manager. Former managers must leave and rejoin.',
       'The manager starts locked: run "docker swarm unlock" with the key that was valid when the backup was made.',
+      'The join tokens are those of the backup. If you had replaced them since, run "docker swarm join-token --rotate" for worker and manager.',
     ]);
     expect([readStorageKeys(stateDir)?.kind, readStoredIdentity(stateDir)?.kind]).to.deep.equal([
       'locked',
@@ -86,7 +87,7 @@ describe('enxame cluster restore', () => {
     mkdirSync(stateDir);
     write('config.json', { apiSocket: join(folder, 'node.sock'), address: '10.0.0.1', clusterPort: 2377 });
     writeFileSync(file, backupOf({ cluster: { ...cluster, rootCa } }));
-    expect((await restore(file, { stateDir })).split('\n')).to.deep.equal(said.slice(0, 2));
+    expect((await restore(file, { stateDir })).split('\n')).to.deep.equal(said.toSpliced(2, 1));
     expect(readStorageKeys(stateDir)?.kind).to.equal('open');
   });
 });

@@ -11,8 +11,10 @@ import {
   historyOf,
   joinHostPort,
   restoredFile,
+  supportedFeatures,
   unfinishedRestoreFile,
   type BackupHead,
+  type Change,
   type Cluster,
   type Node,
   type NodeConfig,
@@ -30,12 +32,14 @@ import {
   writeStorageKeys,
 } from '#libs/pki';
 import { foundGroup, nodeDisk } from '#libs/raft';
-import { decodeSnapshot, encodeSnapshot, type StoreState } from '#libs/store';
+import { applyChanges, decodeSnapshot, encodeSnapshot, type StoreState } from '#libs/store';
 import { callEngine } from '../dev/engine-client.js';
+import { offer } from '../machines/prompts.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
 import { readBackupAt } from './backup-place.js';
 import { nodeOfState, readJson, type NodeChoice } from './node-of-state.js';
+import { planOlderState, returningTokens, type Adjustment } from './older-state.js';
 
 /** Raft terms that are skipped: generations that the old cluster gave out after the backup must be lower than new ones. */
 const termsSkipped = 100_000;
@@ -48,35 +52,93 @@ const stateOfMember = [swarmFile, 'certificates', 'raft', 'raft-id', storageKeys
 export interface RestoreOptions extends NodeChoice {
   /** Restores although the cluster that the backup was made of may still run. */
   takeOver?: boolean;
+  revokeTokens?: boolean;
 }
 
 /** Resolves with what the user is to know now. */
 export async function restore(file: string, options: RestoreOptions): Promise<string> {
   const { takeOver = false } = options;
-  const { head, state: stored } = parseBackup(await readBackupAt(file), file);
+  const bytes = await readBackupAt(file);
   const config = nodeOfState(options);
   const { stateDir } = config;
-  const present = requireRoom(stateDir);
+  requireRoom(stateDir);
   if (await isRunning(config)) {
     throw new UserError(
       `cannot restore into ${stateDir} while the node is running: stop the node, run this command again, then start the node`,
     );
   }
+  const backup = openBackup(bytes, file);
+  const { head, cluster } = backup;
+  const { changes, notes } = await adjustToPresent(backup, options);
+  const answered = takeOver ? undefined : await findLivingManager(backup.managers, cluster.id);
+  await writeState(config, changed(backup, changes), { takeOver, answered });
+  const words = [
+    `Restored cluster ${cluster.id} as of ${new Date(head.atMs).toISOString()} into ${stateDir}.`,
+    answered === undefined
+      ? 'Start the node: it is now the only manager. Former managers must leave and rejoin.'
+      : `The original cluster is still running (the manager at ${answered} responded), so the restored cluster stays isolated: it starts ` +
+        'no tasks and contacts no nodes. To replace the running cluster, restore again with --take-over.',
+  ];
+  if (cluster.unlockKey)
+    words.push(
+      'The manager starts locked: run "docker swarm unlock" with the key that was valid when the backup was made.',
+    );
+  return [...words, ...notes].join('\n');
+}
+
+export interface OpenBackup {
+  head: BackupHead;
+  state: StoreState;
+  cluster: Readonly<Cluster>;
+  /** The addresses of the managers when the backup was made. */
+  managers: string[];
+}
+
+export function openBackup(bytes: Buffer, from: string): OpenBackup {
+  const { head, state: stored } = parseBackup(bytes, from);
+  const state = decodeSnapshot([stored]);
+  const { cluster } = state;
+  if (cluster === undefined) throw new UserError(`${from}: the backup contains no cluster state`);
+  const unknown = Object.entries(cluster.features ?? {}).find(([name]) => !supportedFeatures.includes(name));
+  if (unknown !== undefined)
+    throw new UserError(`${from}: restoring this backup needs Enxame ${unknown[1]} or newer`);
+  return { head, state, cluster, managers: managersIn(state) };
+}
+
+export function changed(backup: OpenBackup, changes: readonly Change[]): OpenBackup {
+  const at = { index: backup.state.index, atMs: Date.now() };
+  // One at a time, because a transaction has a size limit.
+  return {
+    ...backup,
+    state: changes.reduce((state, change) => applyChanges(state, [change], at).state, backup.state),
+  };
+}
+
+/** Asks about the tokens before the cluster starts, so that a revoked one is never valid. */
+export async function adjustToPresent({ state }: OpenBackup, options: RestoreOptions): Promise<Adjustment> {
+  const tokens = returningTokens(state, Date.now()).join(', ');
+  const question = `The backup has these API tokens, including any that you revoked later: ${tokens}.\nRevoke them all?`;
+  const revokeTokens = options.revokeTokens === true || (tokens !== '' && (await offer(question)));
+  return planOlderState(state, { nowMs: Date.now(), revokeTokens });
+}
+
+/** `answered`: a manager of the original cluster that still runs. */
+export async function writeState(
+  config: NodeConfig,
+  { head, managers, ...before }: OpenBackup,
+  { takeOver, answered }: { takeOver: boolean; answered?: string | undefined },
+): Promise<void> {
+  const { stateDir } = config;
   const raftId = randomBytes(8).toString('hex');
-  const before = decodeSnapshot([stored]);
-  if (before.cluster === undefined) throw new UserError(`${file}: the backup contains no cluster state`);
   const address = joinHostPort(config.address, config.clusterPort);
   const cluster = {
     ...before.cluster,
     restored: { atMs: Math.max(Date.now(), historyOf(before.cluster).atMs + 1), takesOver: takeOver },
   };
-  const state = asOnlyManager(before, { nodeId: head.nodeId, raftId, address }, cluster);
+  const state = asOnlyManager(before.state, { nodeId: head.nodeId, raftId, address }, cluster);
   const identity = await certify(cluster, head);
 
-  const managers = managersIn(before);
-  const answered = takeOver ? undefined : await findLivingManager(managers, cluster.id);
-
-  makeRoom(stateDir, present);
+  makeRoom(stateDir, requireRoom(stateDir));
   const keys = [makeStorageKey()];
   writeStorageKeys(stateDir, { keys, earlierUnlockKeys: [] }, cluster.unlockKey || undefined);
   replaceDurablySync(join(stateDir, 'raft-id'), `${raftId}\n`);
@@ -108,21 +170,9 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   replaceDurablySync(join(stateDir, swarmFile), `${JSON.stringify(swarm, null, 2)}\n`);
   rmSync(join(stateDir, unfinishedRestoreFile));
   nodeDisk.syncDirectory(stateDir);
-  const words = [
-    `Restored cluster ${cluster.id} as of ${new Date(head.atMs).toISOString()} into ${stateDir}.`,
-    answered === undefined
-      ? 'Start the node: it is now the only manager. Former managers must leave and rejoin.'
-      : `The original cluster is still running (the manager at ${answered} responded), so the restored cluster stays isolated: it starts ` +
-        'no tasks and contacts no nodes. To replace the running cluster, restore again with --take-over.',
-  ];
-  if (cluster.unlockKey)
-    words.push(
-      'The manager starts locked: run "docker swarm unlock" with the key that was valid when the backup was made.',
-    );
-  return words.join('\n');
 }
 
-async function isRunning({ apiSocket: socketPath }: NodeConfig): Promise<boolean> {
+export async function isRunning({ apiSocket: socketPath }: NodeConfig): Promise<boolean> {
   try {
     await callEngine({ socketPath, method: 'GET', path: '/_ping', timeoutMs: pingWaitMs });
     return true;
@@ -152,7 +202,7 @@ async function certify(
 }
 
 /** Finds the remains of an interrupted restore, to begin anew. Refuses the state of any other member. */
-function requireRoom(stateDir: string): string[] {
+export function requireRoom(stateDir: string): string[] {
   const present = stateOfMember.filter((name) => existsSync(join(stateDir, name)));
   const isOfMember = present.some((name) => name !== swarmFile) || isInCluster(stateDir);
   // A copy that has never taken its place is worth no more than the backup.
@@ -166,7 +216,7 @@ function requireRoom(stateDir: string): string[] {
 }
 
 /** A node that has left its cluster says so in its file. */
-function isInCluster(stateDir: string): boolean {
+export function isInCluster(stateDir: string): boolean {
   const file = join(stateDir, swarmFile);
   return existsSync(file) && readJson<Pick<NodeConfig, 'membership'>>(file).membership.kind !== 'none';
 }

@@ -2,13 +2,17 @@
 import { Option } from 'commander';
 import type { TargetOptions } from '../cluster/backup-target.js';
 import type { BackupOptions } from '../cluster/backup.js';
-import type { RestoreOptions } from '../cluster/restore.js';
+import type { RestoreFromOptions } from '../cluster/restore-from.js';
+import { UserError } from '../user-error.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
 const { backup } = lazy(() => import('../cluster/backup.js'));
-const { printKey, removeTarget, setTarget, showTarget } = lazy(() => import('../cluster/backup-target.js'));
+const { backUpNow, printKey, removeTarget, setTarget, showTarget } = lazy(
+  () => import('../cluster/backup-target.js'),
+);
 const { drill } = lazy(() => import('../cluster/drill.js'));
+const { restoreFrom } = lazy(() => import('../cluster/restore-from.js'));
 const { restore } = lazy(() => import('../cluster/restore.js'));
 
 export function addBackupCommands(program: CliCommand): void {
@@ -23,7 +27,7 @@ export function addBackupCommands(program: CliCommand): void {
 function addBackup(parent: CliCommand): CliCommand {
   return parent
     .command('backup')
-    .description("Back up the cluster's state, including its keys. Run this command on a manager")
+    .description("Back up the cluster's state, including its keys, or manage the backup target")
     .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
     .option('--keep <count>', 'Number of recent backups to keep at the destination', wholeNumber, 7)
     .option('--daily', 'Repeat this backup every day. Requires --to')
@@ -36,7 +40,7 @@ function addBackup(parent: CliCommand): CliCommand {
     )
     .option(
       '--manager-socket <path>',
-      'Path to the Unix socket of the manager process, manager.sock (default: the manager on this machine)',
+      'Path to the Unix socket of the manager process, manager.sock (default: the Docker context)',
     )
     .example('sudo enxame backup --to ssh://backup@10.0.1.20/srv/enxame --daily')
     .example('sudo enxame backup --output cluster.backup')
@@ -71,6 +75,11 @@ function addTargetCommands(parent: CliCommand): void {
     .example('enxame backup target rm')
     .action(() => removeTarget());
   parent
+    .command('now')
+    .description("Back up the cluster's state and images to the target now")
+    .example('enxame backup now')
+    .action(() => backUpNow());
+  parent
     .command('key')
     .description("Print the recovery key, or restic's password for one repository")
     .argument('[repository]', '"cluster" or volumes/VOLUME')
@@ -83,9 +92,15 @@ function addRestore(parent: CliCommand): void {
     .command('restore')
     .description('Restore a cluster from a backup. This machine becomes its only manager')
     .argument(
-      '<backup>',
+      '[backup]',
       'Backup file, directory or ssh://USER@HOST/PATH. For a directory, the newest backup is used',
     )
+    .option('--from <target>', "Restore the cluster's state, images and volumes from this backup target")
+    .option('--credentials <file>', credentialsHelp)
+    .option('--key-file <file>', "File with the target's recovery key")
+    .option('--at <time>', 'Use the latest backups up to this time (ISO 8601), or at least this old (2h)')
+    .option('--cluster <id>', 'Cluster to restore, if the target has backups of several')
+    .option('--revoke-tokens', 'Revoke all API tokens in the backup', false)
     .option('--drill', 'Only test that the backup can be restored; change nothing', false)
     .option('--state-dir <directory>', "Directory to restore into (default: this node's state directory)")
     .option(
@@ -93,9 +108,18 @@ function addRestore(parent: CliCommand): void {
       'Node configuration file (default: config.json in the state directory if that file exists, otherwise /etc/enxame/config.json)',
     )
     .option('--take-over', 'Restore even if the original cluster is running, and take over its nodes', false)
+    .example(
+      'sudo enxame restore --from s3:https://s3.example.com/bucket --credentials s3.env --key-file recovery.key',
+    )
     .example('sudo enxame restore --drill /mnt/backups')
     .example('sudo enxame restore ssh://backup@10.0.1.20/srv/enxame')
-    .action(async (source: string, options: RestoreOptions & { drill: boolean }) =>
-      console.log(await (options.drill ? drill(source) : restore(source, options))),
-    );
+    .action(async (source: string | undefined, options: RestoreFromOptions & { from?: string }) => {
+      const { from, credentials, keyFile, at, cluster } = options;
+      if (from !== undefined && source === undefined) return restoreFrom(from, options);
+      if (from !== undefined || source === undefined)
+        throw new UserError('name either a backup file or directory, or a target with --from');
+      if (credentials ?? keyFile ?? at ?? cluster)
+        throw new UserError('--credentials, --key-file, --at and --cluster need --from TARGET');
+      console.log(await (options.drill ? drill(source) : restore(source, options)));
+    });
 }

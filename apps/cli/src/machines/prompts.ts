@@ -14,6 +14,12 @@ export async function askYesOrNo(question: string): Promise<boolean> {
   return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
 }
 
+/** A question whose answer is no unless somebody at a terminal says yes. */
+export async function offer(question: string): Promise<boolean> {
+  if (!process.stdin.isTTY || !process.stdout.isTTY) return false;
+  return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
+}
+
 export async function askForPassword(prompt: string): Promise<string> {
   // Echo is off once the question is asked, so the prompt is printed after that.
   const password = ask('', new Writable({ write: (_chunk, _encoding, done) => done() }), true);

@@ -264,9 +264,15 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
       ["! The cluster's root certificate expires in 30 days.", 'docker swarm ca --rotate'],
       [
         '+ This cluster has no backup.',
-        'enxame backup --to DIRECTORY --daily   # or --to ssh://USER@HOST/PATH',
+        'enxame backup target set --help   # back up to S3, SFTP or a shared directory',
       ],
     ],
+  ],
+  ['a backup target instead of files', { ...well, backup: undefined, targetBackup: { sinceMs: nowMs } }, []],
+  [
+    'a backup target that fails',
+    { ...well, targetBackup: { sinceMs: nowMs, error: 'no space left' } },
+    [["! The last backup of the cluster's state failed: no space left", 'enxame backup now']],
   ],
   [
     'a daily backup that fails',

@@ -52,7 +52,7 @@ describe('a manager that came from a backup', () => {
     restoredWith({ clusterId, managers: ['127.0.0.1:1', address] });
     expect(await start()).to.equal(false);
     expect(readFileSync(managerFailureFile(config()), 'utf8')).to.contain(
-      `the manager at ${address} responds`,
+      `the manager at ${address} responded`,
     );
     rmSync(managerFailureFile(config()));
     const kept = JSON.parse(readFileSync(join(stateDir, restoredFile), 'utf8')) as object;

@@ -41,7 +41,7 @@ export async function mayBegin(
 
 function apartWords(answered: string): string {
   return (
-    `This cluster was restored from a backup and stays isolated: the manager at ${answered} responds, so the original ` +
-    'cluster is still running. To replace the original cluster, stop this node and restore with --take-over'
+    `This cluster was restored from a backup and stays isolated: the manager at ${answered} responded after the restore, so the original ` +
+    'cluster may still be running. To replace it, or if it is gone by now, stop this node and restore with --take-over'
   );
 }

@@ -1,16 +1,16 @@
 /** The cluster's backup target, with its credentials and the recovery key. */
-import { EnxameError, FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
-import { clusterRepository, isDirectory, passwordOf, type RepositoryAccess, type Target } from '#libs/restic';
+import { EnxameError, type ClusterView } from '#libs/model';
+import {
+  clusterRepository,
+  isDirectory,
+  passwordOf,
+  type RepositoryAccess,
+  type StoredTarget,
+  backupTargets,
+  targetId,
+} from '#libs/restic';
 
-export interface StoredTarget extends ObjectMeta, Target {
-  id: string;
-  recoveryKey: string;
-}
-
-/** A cluster has at most one target. */
-export const targetId = 'target';
-
-export const backupTargets = new FeatureTable<StoredTarget>({ name: 'backup-target/target' });
+export { backupTargets, targetId };
 
 export function targetOf(view: ClusterView): Readonly<StoredTarget> | undefined {
   return backupTargets.rows(view).get(targetId);

@@ -9,13 +9,16 @@ import {
   passwordOf,
   Repository,
   ResticError,
+  stateBackupOf,
+  stateBackups,
   withHostKey,
+  type StateBackup,
   type Target,
 } from '#libs/restic';
-import { Body, Controller, Delete, Get, HttpCode, Inject, Post, Put } from '@nestjs/common';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Put } from '@nestjs/common';
+import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { randomToken, storeToken, type RandomBytes } from '../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access } from '../api/routing/index.js';
-import { stateBackupOf, stateBackups } from './state-backup-table.js';
 import { backupTargets, requireTarget, targetId, targetOf } from './target-table.js';
 import {
   BackupTargetStatusDto,
@@ -70,15 +73,21 @@ export class TargetController {
     const recoveryKey = givenKey ?? before?.recoveryKey ?? createRecoveryKey(this.randomBytes);
     const target = await withHostKey(parsed);
     await (givenKey === undefined ? prepare : testAccess)(target, recoveryKey);
-    const state = stateBackupOf(this.store.view());
-    await this.store.propose([
-      before === undefined
-        ? backupTargets.put({ id: targetId, ...target, recoveryKey })
-        : backupTargets.patch(before, { ssh: undefined, ...target, recoveryKey }),
-      state === undefined
-        ? stateBackups.put({ id: targetId, requested: 1, answered: 0 })
-        : stateBackups.patch(state, { requested: state.requested + 1, last: undefined, failure: undefined }),
-    ]);
+    await proposeInSequence(this.store, () => {
+      const state = stateBackupOf(this.store.view());
+      return [
+        before === undefined
+          ? backupTargets.put({ id: targetId, ...target, recoveryKey })
+          : backupTargets.patch(before, { ssh: undefined, ...target, recoveryKey }),
+        state === undefined
+          ? stateBackups.put({ id: targetId, requested: 1, answered: 0 })
+          : stateBackups.patch(state, {
+              requested: state.requested + 1,
+              last: undefined,
+              failure: undefined,
+            }),
+      ];
+    });
     return { ...present(this.store.view()), recoveryKey };
   }
 
@@ -93,6 +102,42 @@ export class TargetController {
     await this.store.propose([backupTargets.delete(targetId), stateBackups.delete(targetId)]);
   }
 
+  @Post('backup')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({ summary: "Start a backup of the cluster's state and images to the target" })
+  requestStateBackup(): Promise<void> {
+    return proposeInSequence(this.store, () => {
+      const state = requireState(this.store.view());
+      if (state.isRestoring)
+        throw new EnxameError(
+          'conflict',
+          'the cluster is being restored. If "enxame restore --from" was interrupted, run it again',
+        );
+      return [stateBackups.patch(state, { requested: state.requested + 1 })];
+    });
+  }
+
+  @Post('restored/:node')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({ summary: 'End a restore of the cluster: let the restored node run tasks, and resume backups' })
+  async finishClusterRestore(@Param('node') id: string): Promise<void> {
+    const view = this.store.view();
+    const [state, node] = [requireState(view), view.nodes.get(id)];
+    if (node === undefined) throw new EnxameError('not-found', `node ${id} not found`);
+    if (!state.isRestoring) return;
+    await this.store.propose([
+      stateBackups.patch(state, { isRestoring: undefined }),
+      {
+        op: 'patch',
+        table: 'nodes',
+        id: node.id,
+        fields: { spec: { ...node.spec, Availability: 'active' } },
+      },
+    ]);
+  }
+
   /** A POST, so that the audit log records it. */
   @Post('key')
   @HttpCode(200)
@@ -101,6 +146,12 @@ export class TargetController {
   revealRecoveryKey(): RecoveryKeyDto {
     return { recoveryKey: requireTarget(this.store.view()).recoveryKey };
   }
+}
+
+/** The row is written and deleted together with the target. */
+function requireState(view: ClusterView): Readonly<StateBackup> {
+  requireTarget(view);
+  return stateBackupOf(view)!;
 }
 
 function repositoryAt(target: Target, recoveryKey: string): Repository {

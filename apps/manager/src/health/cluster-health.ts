@@ -9,6 +9,7 @@ import {
   type Node,
   type NodeHealth,
 } from '#libs/model';
+import { targetBackupHealth } from '#libs/restic';
 import { X509Certificate } from 'node:crypto';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import type { EngineClient } from '../api/engine/engine-client.js';
@@ -28,7 +29,7 @@ export async function gatherHealth(
   probesLinks: boolean,
 ): Promise<ClusterHealth> {
   const view = store.view();
-  const settings = clusterSettings(requireCluster(view));
+  const settings = { ...clusterSettings(requireCluster(view)), ...targetBackupHealth(view) };
   const services = [...view.services.all()].map((service) => serviceHealth(view, service, clock.nowMs()));
   // Only one round, so that a large outage does not delay the report.
   const troubled = services.flatMap(({ tasks }) => tasks).filter(({ containerId }) => containerId);

@@ -1,6 +1,7 @@
 /** The leader's latest answer from each node about its disk, clock, certificate and links. */
 import type { DockerNode } from '#libs/api-client';
 import type { ClusterView, GatheredHealth, NodeId } from '#libs/model';
+import { targetBackupHealth } from '#libs/restic';
 import { blockedWays, machineFacts } from '#libs/status';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import type { EngineClient } from '../api/engine/engine-client.js';
@@ -74,5 +75,9 @@ export function storedMachineFacts(
   const shown = all.map(
     (node) => presentNode(node, { leaderId, wanted: undefined }) as unknown as DockerNode,
   );
-  return machineFacts(shown, { ...clusterSettings(cluster), nodes }, cluster.spec);
+  return machineFacts(
+    shown,
+    { ...clusterSettings(cluster), ...targetBackupHealth(view), nodes },
+    cluster.spec,
+  );
 }

@@ -8,6 +8,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import { catchUpState } from '../backup/catch-up.js';
 import { targetOf } from '../backup/target-table.js';
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
@@ -100,7 +101,11 @@ export class OperationRunner extends LeaderLoop {
       await run.write(planStart);
       if (restore !== undefined) await this.#restore(restore, run);
       else if (kind === 'drill') await run.end({ drill: await this.jobs.drill(view, operation, signal) });
-      else await run.end({ backups: await this.jobs.backUp(view, operation, startedAtMs, signal) });
+      else {
+        const backups = await this.jobs.backUp(view, operation, startedAtMs, signal);
+        if (operation.isManual) await catchUpState(this.store, signal);
+        await run.end({ backups });
+      }
     } catch (error) {
       if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
       await run.end({ error: describeError(error).slice(0, errorLengthMax) });

@@ -1,7 +1,6 @@
 /** Chooses the backup and the node for a restore, before anything is changed. Pure. */
 import {
   EnxameError,
-  parseDurationMs,
   satisfiesConstraints,
   type ClusterView,
   type Node,
@@ -10,22 +9,13 @@ import {
 import {
   fixedVolumesOf,
   formatInstant,
-  parseInstant,
   resolveNode,
   servicesMounting,
   type NodeReference,
 } from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
 
-/** The latest instant that `--at` allows. A time counts to the end of its last unit, so that a listed time finds its backup. */
-export function parseLimitMs(input: string, nowMs: number): number {
-  const text = input.trim().replace(/ ?UTC$/i, 'Z');
-  const agoMs = parseDurationMs(text.replace(/ ago$/, ''));
-  if (agoMs !== undefined) return nowMs - agoMs;
-  const [time, seconds, fraction] = /[T ]\d\d:\d\d(:\d\d(\.\d+)?)?/i.exec(text) ?? [];
-  const unitMs = fraction ? 1 : seconds ? 1_000 : time ? 60_000 : 86_400_000;
-  return parseInstant(text) + unitMs - 1;
-}
+export { parseLimitMs } from '#libs/orchestrator';
 
 /** `backups` are oldest first. */
 export function chooseBackup(

@@ -1449,10 +1449,29 @@ export interface Operations {
     };
     response: AutoscalingPage;
   };
+  /** Record a backup that "enxame backup --to" has stored */
+  recordBackup: {
+    request: object;
+    response: void;
+  };
+  /** Start a backup of the cluster's state and images to the target */
+  requestStateBackup: {
+    request: object;
+    response: void;
+  };
   /** Show the recovery key */
   revealRecoveryKey: {
     request: object;
     response: RecoveryKey;
+  };
+  /** End a restore of the cluster: let the restored node run tasks, and resume backups */
+  finishClusterRestore: {
+    request: {
+      params: {
+        node: string;
+      };
+    };
+    response: void;
   };
   /** Stop backing up, and forget the credentials and the recovery key. No backup is deleted */
   removeBackupTarget: {
@@ -1470,6 +1489,11 @@ export interface Operations {
       body: SetBackupTarget;
     };
     response: NewBackupTarget;
+  };
+  /** Download the cluster's state, including its keys */
+  downloadBackup: {
+    request: object;
+    line: Record<string, unknown>;
   };
   /** Stream changes to services, tasks, nodes and rollouts */
   watchChanges: {
@@ -2146,10 +2170,14 @@ export const routes = {
   listAlerts: ['GET', '/enxame/v1/alerts'],
   listAudit: ['GET', '/enxame/v1/audit'],
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
+  recordBackup: ['POST', '/enxame/v1/backup-made'],
+  requestStateBackup: ['POST', '/enxame/v1/backup-target/backup'],
   revealRecoveryKey: ['POST', '/enxame/v1/backup-target/key'],
+  finishClusterRestore: ['POST', '/enxame/v1/backup-target/restored/{node}'],
   removeBackupTarget: ['DELETE', '/enxame/v1/backup-target'],
   getBackupTarget: ['GET', '/enxame/v1/backup-target'],
   setBackupTarget: ['PUT', '/enxame/v1/backup-target'],
+  downloadBackup: ['POST', '/enxame/v1/backup'],
   watchChanges: ['GET', '/enxame/v1/changes'],
   cancelCronRuns: ['POST', '/enxame/v1/cron/{service}/cancel'],
   pauseCronJob: ['POST', '/enxame/v1/cron/{service}/pause'],

@@ -49,6 +49,17 @@ describe('docker save', () => {
     ]);
   });
 
+  it('keeps for a backup the digest by which a service names an image, with its tag if that still fits', async () => {
+    const names: string[] = [];
+    for (const image of [plain, packed]) {
+      await load(from, ociLayout(image, { 'io.containerd.image.name': 'localhost:5000/x:1' }));
+      names.unshift(`localhost:5000/x:1@${from.store.resolve('localhost:5000/x:1')?.digest}`);
+    }
+    for (const name of names)
+      await load(to, await buffer(await from.store.save([name], { keepsDigests: true })));
+    expect(names.map((name) => to.store.find(name)?.tags)).to.deep.equal([['localhost:5000/x:1'], []]);
+  });
+
   it('writes a configuration as old as its image, which is what some look for', async () => {
     await load(from, ociLayout(packed, { 'io.containerd.image.name': 'docker.io/library/x:1' }));
     const times = new Map<string, number>();

@@ -7,7 +7,13 @@ import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { hexOf } from '../content/digest.js';
 import type { Lease } from '../content/leases.js';
 import { mediaTypes } from '../content/manifest.js';
-import { familiarName, familiarString, type Reference } from '../reference/reference.js';
+import {
+  familiarName,
+  familiarString,
+  parseReference,
+  withDefaultTag,
+  type Reference,
+} from '../reference/reference.js';
 import type { ImageStorage } from '../store/assembly.js';
 import type { ImageRecord, ManifestRecord } from '../store/image-records.js';
 import { tarEnd, tarFile, tarHeader, tarPadding } from './tar-writer.js';
@@ -50,6 +56,22 @@ export function selectSaved(storage: ImageStorage, names: readonly string[]): Sa
     }
   }
   return [...chosen.values()];
+}
+
+/** For a backup: each image under exactly the name that a service uses, even a digest, and with the tag that points to that digest. */
+export function selectNamed(storage: ImageStorage, names: readonly string[]): SavedImage[] {
+  const { catalog } = storage;
+  return names.flatMap((text) => {
+    const name = catalog.nameOf(text);
+    const record = name && catalog.recordOf(name.imageId);
+    if (name === undefined || record === undefined) return selectSaved(storage, [text]);
+    const { digest } = name;
+    const reference = withDefaultTag(parseReference(text));
+    const tags =
+      reference.digest === undefined ? [] : catalog.tagsOf(text.split('@')[0]!).map((tag) => tag.name);
+    const same = tags.filter((tag) => tag.digest === digest);
+    return { id: record.id, record, names: same.length > 0 ? same : [{ reference, digest }] };
+  });
 }
 
 interface OciDescriptor {

@@ -14,12 +14,33 @@ export function rootCertificate({ nowMs, rootEndsAtMs }: ClusterFacts): Found[] 
   return [problem(`The cluster's root certificate ${expiry}.`, 'docker swarm ca --rotate')];
 }
 
-export function backupAge({ backup: plan, nowMs }: ClusterFacts): Found[] {
+export function targetBackupAge({ targetBackup, nowMs }: ClusterFacts): Found[] {
+  if (targetBackup === undefined) return [];
+  const { sinceMs, error, isRestoring } = targetBackup;
+  if (isRestoring)
+    return [
+      problem(
+        'The restore of this cluster has not finished. If "enxame restore --from" was interrupted, run it again.',
+      ),
+    ];
+  if (error !== undefined)
+    return [problem(`The last backup of the cluster's state failed: ${error}`, 'enxame backup now')];
+  if (nowMs - sinceMs < backupAgeMsMax) return [];
+  return [
+    problem(
+      `The cluster's state has not been backed up for ${formatSpan(nowMs - sinceMs)}.`,
+      'enxame backup now',
+    ),
+  ];
+}
+
+export function backupAge({ backup: plan, targetBackup, nowMs }: ClusterFacts): Found[] {
+  if (targetBackup !== undefined && !plan?.daily) return [];
   if (plan?.lastAtMs === undefined && plan?.lastError === undefined) {
     return [
       advice(
         'This cluster has no backup.',
-        'enxame backup --to DIRECTORY --daily   # or --to ssh://USER@HOST/PATH',
+        'enxame backup target set --help   # back up to S3, SFTP or a shared directory',
       ),
     ];
   }

@@ -2,6 +2,7 @@
 import type { Caller } from '#libs/docker-api';
 import {
   EnxameError,
+  heldImagesPath,
   leaderOfNode,
   managerOfNode,
   nodeHealth,
@@ -58,7 +59,14 @@ export function callerOf({ nodeId, asManager }: Peer): Caller {
   return { kind: 'node', nodeId, role: asManager === 'current' ? 'manager' : 'worker' };
 }
 
-const forManagers = new Set([leaderOfNode, nodeHealth, selfTestStart, selfTestReach, selfTestFinish]);
+const forManagers = new Set([
+  heldImagesPath,
+  leaderOfNode,
+  nodeHealth,
+  selfTestStart,
+  selfTestReach,
+  selfTestFinish,
+]);
 
 /** Managers control the engine; workers may only fetch images, and volumes that move to them. Private routes are for the machine's own root. */
 export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {

@@ -22,6 +22,7 @@ import {
 import {
   EnxameError,
   imageCopiesParameter,
+  keepDigestsParameter,
   type ImageCopies,
   type ImageId,
   type RegistryAuth,
@@ -29,6 +30,7 @@ import {
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
+import { heldImagesRoute } from './backup-routes.js';
 import { download } from '../build/download.js';
 import { flagOf, listFilterNames, pruneFilterNames, selectImages } from './image-filters.js';
 import { searchOf } from './image-search.js';
@@ -54,6 +56,7 @@ function authOf(request: ApiRequest): RegistryAuth | undefined {
 export function imageRoutes(deps: ImageRouteDependencies): Route[] {
   const { images, cluster } = deps;
   return [
+    heldImagesRoute(images),
     {
       method: 'GET',
       path: '/images/json',
@@ -286,7 +289,7 @@ async function sendArchive(
     const image = images.find(name);
     if (image !== undefined) checkPlatforms(request.query, name, image);
   }
-  const archive = await images.save(names);
+  const archive = await images.save(names, { keepsDigests: queryFlag(request.query, keepDigestsParameter) });
   const output = response.stream(200, { 'Content-Type': 'application/x-tar' });
   try {
     await pipeline(archive, output, { signal: request.signal });

@@ -1,0 +1,150 @@
+/** Takes the machines that are gone out of a restored state, and holds back everything that needs their data. Pure. */
+import {
+  isJob,
+  isTerminal,
+  isWanted,
+  satisfiesConstraints,
+  type Change,
+  type ClusterView,
+  type Node,
+  type NodeId,
+  type Task,
+} from '#libs/model';
+import {
+  fixedVolumesOf,
+  hostPaths,
+  isLostVolume,
+  locationsOfVolume,
+  lostVolumes,
+  referenceTo,
+  resolveNode,
+  servicesMounting,
+  usesAnonymousVolumes,
+  volumeHomes,
+  volumeLocations,
+  volumeMoves,
+  type NodeReference,
+} from '#libs/orchestrator';
+import type { Adjustment } from './older-state.js';
+
+export interface Machines {
+  /** The new machine, which takes the place of the manager that made the backup. */
+  own: { id: NodeId; hostname: string; address: string };
+  /** Workers that still run. They keep their tasks and their volumes, which are newer than any backup. */
+  survivors: ReadonlySet<string>;
+}
+
+export interface Loss extends Adjustment {
+  /** The lost volumes that services mount. */
+  volumes: string[];
+  /** Why services will not start by themselves. */
+  obstacles: string[];
+}
+
+export function planLoss(view: ClusterView, { own, survivors }: Machines): Loss {
+  const loss: Loss = { changes: [], notes: [], volumes: [], obstacles: [] };
+  const before = view.nodes.get(own.id)!;
+  const fields: Pick<Node, 'spec' | 'description' | 'status'> = {
+    // Until the images are back, a task would ask a registry for an image of the same name.
+    spec: { ...before.spec, Availability: 'pause' },
+    description: { ...before.description, hostname: own.hostname },
+    status: { state: 'unknown', message: 'restored from a backup', address: own.address },
+  };
+  loss.changes.push({ op: 'patch', table: 'nodes', id: own.id, fields });
+  const kept = [...view.nodes.all()].filter(({ id }) => survivors.has(id));
+  const gone = [...view.nodes.all()].filter(({ id }) => !survivors.has(id));
+  for (const { id } of gone) if (id !== own.id) loss.changes.push({ op: 'delete', table: 'nodes', id });
+  for (const { id, nodeId } of view.attachments.all())
+    if (!survivors.has(nodeId)) loss.changes.push({ op: 'delete', table: 'attachments', id });
+  loss.notes.push(
+    `This machine is the only manager, and replaces ${namesOf(gone)}. To add machines, run: docker swarm join-token manager`,
+  );
+  if (kept.length > 0)
+    loss.notes.push(`These workers still run, and keep their tasks and volumes: ${namesOf(kept)}.`);
+  const node = { ...before, ...fields };
+  planServices(view, loss, survivors, [node, ...kept]);
+  planData(view, loss, survivors, referenceTo(node));
+  return loss;
+}
+
+const namesOf = (nodes: readonly Readonly<Node>[]): string =>
+  nodes
+    .map(({ description }) => description.hostname)
+    .sort()
+    .join(', ');
+
+function planServices(
+  view: ClusterView,
+  loss: Loss,
+  survivors: Machines['survivors'],
+  nodes: readonly Node[],
+): void {
+  for (const service of view.services.all()) {
+    const { Name: name, TaskTemplate: template, Mode: mode } = service.spec;
+    const tasks = view.tasksOfService(service.id).filter(({ nodeId = '' }) => !survivors.has(nodeId));
+    loss.changes.push(...planTasks(tasks));
+    if (isJob(service.spec) && tasks.some((task) => isLive(task) && task.run === undefined))
+      loss.notes.push(`Job ${name} had not finished when the backup was made, so it runs again.`);
+    if (tasks.length > 0 && usesAnonymousVolumes(view, service.id))
+      loss.notes.push(`The anonymous volumes of ${name} start empty: they are never backed up.`);
+    const constraints = template.Placement?.Constraints ?? [];
+    if (mode?.Global === undefined && !nodes.some((node) => satisfiesConstraints(node, constraints)))
+      loss.obstacles.push(
+        `Service ${name} waits for a node with ${constraints.join(' and ')}. Add such a node, or use: docker service update --constraint-rm`,
+      );
+  }
+}
+
+const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
+
+/** A slot that was running starts over, whatever its restart policy. Finished tasks of other slots stay, so that no job is repeated. */
+function planTasks(tasks: readonly Readonly<Task>[]): Change[] {
+  const slotOf = ({ slot, nodeId, run }: Readonly<Task>): string => `${run} ${slot || nodeId}`;
+  const running = new Set(tasks.filter(isLive).map(slotOf));
+  return tasks
+    .filter((task) => running.has(slotOf(task)) || !isTerminal(task.status.state))
+    .map(({ id }) => ({ op: 'delete', table: 'tasks', id }));
+}
+
+function planData(
+  view: ClusterView,
+  loss: Loss,
+  survivors: Machines['survivors'],
+  node: NodeReference,
+): void {
+  const survives = (reference: NodeReference): boolean =>
+    survivors.has(resolveNode(view, reference)?.id ?? '');
+  const volumes = new Set([
+    ...Array.from(volumeHomes.rows(view).all(), ({ id }) => id),
+    ...Array.from(volumeLocations.rows(view).all(), ({ volume }) => volume),
+    // The backup may be older than a service's first task.
+    ...[...view.services.all()].flatMap(({ spec }) => [...fixedVolumesOf(spec.TaskTemplate).keys()]),
+  ]);
+  for (const volume of [...volumes].sort()) {
+    const home = volumeHomes.rows(view).get(volume);
+    const locations = locationsOfVolume(view, volume);
+    if (home?.node ? survives(home.node) : locations.some((location) => survives(location.node))) continue;
+    if (!isLostVolume(view, volume)) loss.changes.push(lostVolumes.put({ id: volume }));
+    if (home !== undefined) loss.changes.push(volumeHomes.patch(home, { node }));
+    for (const location of locations)
+      loss.changes.push(
+        volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
+      );
+    if (volumeMoves.rows(view).get(volume) !== undefined) loss.changes.push(volumeMoves.delete(volume));
+    if (servicesMounting(view, volume).length > 0) loss.volumes.push(volume);
+    else
+      loss.notes.push(
+        `No service mounts volume ${volume}, so it was left out. If it has a backup, you can run: enxame volume restore ${volume}`,
+      );
+  }
+  for (const row of hostPaths.rows(view).all()) {
+    if (survives(row.node)) continue;
+    // The new machine may have the old one's ID or name, but it does not have the files.
+    loss.changes.push(hostPaths.patch(row, { node: { id: 'lost' as NodeId, hostname: 'a lost node' } }));
+    const [, path, service = ''] = /^[^:]*:(.*):([^:]*)$/.exec(row.id) ?? [];
+    if (view.serviceByName(service) !== undefined)
+      loss.obstacles.push(
+        `Host path ${path} is in no backup. Put its files back, then run: docker service update --constraint-add node.hostname==${node.hostname} ${service}`,
+      );
+  }
+}

@@ -1,0 +1,65 @@
+/** Keeps a restored cluster from repeating or undoing what happened after its backup was made. Pure. */
+import { isCommandRun, type Change, type ClusterView, type FeatureRow } from '#libs/model';
+import { cronRuns, cronStarts, isActiveMove, volumeLocks, volumeMoves } from '#libs/orchestrator';
+
+/** The fields of the manager's table that a restore needs. */
+type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; isSession?: true };
+
+const tokenTable = 'api-tokens/token';
+/** Work that was under way. Repeating the restore of a volume, for example, would replace newer data. */
+const tablesOfWork = [volumeLocks.name, 'volume-backups/operation', 'alerts/message'] as const;
+const unknownOutcome = 'the cluster was restored from a backup that does not show how this ended';
+
+export interface Adjustment {
+  changes: Change[];
+  /** Lines for the summary. */
+  notes: string[];
+}
+
+const tokensIn = (view: ClusterView): Token[] => [...view.table(tokenTable).all()] as Token[];
+
+/** The API tokens that a restore makes valid, as `NAME (ROLE)`. */
+export function returningTokens(view: ClusterView, nowMs: number): string[] {
+  return tokensIn(view)
+    .filter(({ isSession, expiresAtMs = Infinity }) => !isSession && expiresAtMs > nowMs)
+    .map(({ name, role }) => `${name} (${role})`)
+    .sort();
+}
+
+export function planOlderState(
+  view: ClusterView,
+  { nowMs, revokeTokens }: { nowMs: number; revokeTokens: boolean },
+): Adjustment {
+  const changes: Change[] = [];
+  const notes: string[] = [];
+  for (const table of tablesOfWork)
+    for (const { id } of view.table(table).all()) changes.push({ op: 'delete', table, id });
+  for (const { id, spec } of view.services.all())
+    if (isCommandRun(spec)) changes.push({ op: 'delete', table: 'services', id });
+  for (const move of volumeMoves.rows(view).all())
+    if (isActiveMove(move)) changes.push(volumeMoves.patch(move, { state: 'failed', error: unknownOutcome }));
+
+  for (const run of cronRuns.rows(view).all())
+    if (run.state === 'running')
+      changes.push(cronRuns.patch(run, { state: 'failed', reason: unknownOutcome }));
+  const starts = [...cronStarts.rows(view).all()];
+  for (const start of starts) changes.push(cronStarts.patch(start, { sinceMs: nowMs }));
+  if (starts.length > 0)
+    notes.push(
+      'Scheduled jobs continue at their next time. Runs since the backup are not repeated; to make one up, use: enxame cron run SERVICE',
+    );
+
+  for (const { id, isSession } of tokensIn(view))
+    if (isSession || revokeTokens) changes.push({ op: 'delete', table: tokenTable, id });
+  const tokens = returningTokens(view, nowMs).join(', ');
+  if (tokens !== '')
+    notes.push(
+      revokeTokens
+        ? `Revoked these API tokens: ${tokens}.`
+        : `These API tokens are valid again, even if you revoked them after the backup: ${tokens}. Revoke one with: enxame token rm NAME`,
+    );
+  notes.push(
+    'The join tokens are those of the backup. If you had replaced them since, run "docker swarm join-token --rotate" for worker and manager.',
+  );
+  return { changes, notes };
+}

@@ -1,0 +1,79 @@
+/** Brings images and volumes back to a restored node, and waits for the services. */
+import { jsonLines, type ApiClient } from '#libs/api-client';
+import { formatBytes } from '#libs/model';
+import { imageFile, type ImageSnapshot, type Repository } from '#libs/restic';
+import { PassThrough } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { throughOutage } from '../through-outage.js';
+
+const pollMs = 500;
+const servicesWaitMs = 300_000;
+const failuresMax = 3;
+
+export async function restoreImage(
+  api: ApiClient,
+  repository: Repository,
+  { id }: ImageSnapshot,
+): Promise<void> {
+  const upload = new PassThrough();
+  const load = async (): Promise<void> => {
+    const { body } = await api.open('POST', '/images/load', {
+      upload,
+      headers: { 'content-type': 'application/x-tar' },
+    });
+    for await (const { error } of jsonLines<{ error?: string }>(body)) if (error) throw new Error(error);
+  };
+  await Promise.all([repository.dump(id, imageFile, upload), load()]).finally(() => upload.destroy());
+}
+
+export interface RestoredVolume {
+  at: string;
+  size: string;
+}
+
+/** Returns undefined for a volume that has its data already: restoring it again would discard newer writes. */
+export async function restoreVolume(
+  api: ApiClient,
+  volume: string,
+  choice: { node: string; at?: string },
+): Promise<RestoredVolume | undefined> {
+  // The cluster carries on with the restore of a command that was interrupted.
+  while (
+    (await api.call('listVolumeBackupStates')).volumes.some(
+      (each) => each.volume === volume && each.running === 'restore',
+    )
+  )
+    await sleep(pollMs);
+  if (!(await api.call('getBackupTarget')).lostVolumes.includes(volume)) return undefined;
+  const body = { volumes: [volume], ...choice };
+  const backup = (await api.call('planVolumeRestore', { body })).backups[0]!;
+  const { id } = await api.call('restoreVolumes', { body: { ...body, backupIds: [backup.id] } });
+  for (;;) {
+    await sleep(pollMs);
+    const { state, error } = await throughOutage(() => api.call('getVolumeOperation', { params: { id } }));
+    if (state === 'failed') throw new Error(error);
+    if (state === 'done') return { at: backup.at, size: formatBytes(backup.sizeBytes) };
+  }
+}
+
+interface ShownTask {
+  ServiceID: string;
+  DesiredState: string;
+  Status: { State: string };
+}
+
+/** Returns the IDs of the services that do not run after some minutes, or that keep failing. */
+export async function waitForServices(api: ApiClient): Promise<string[]> {
+  const untilMs = performance.now() + servicesWaitMs;
+  for (;;) {
+    await sleep(2 * pollMs);
+    const tasks = await throughOutage(() => api.json<ShownTask[]>('GET', '/tasks'));
+    const isWaiting = ({ DesiredState, Status }: ShownTask): boolean =>
+      !['shutdown', 'remove'].includes(DesiredState) && !['running', 'complete'].includes(Status.State);
+    const failed = tasks.filter(({ Status }) => ['failed', 'rejected'].includes(Status.State));
+    const waiting = [...new Set(tasks.filter(isWaiting).map(({ ServiceID }) => ServiceID))];
+    const keepsFailing = (id: string): boolean =>
+      failed.filter(({ ServiceID }) => ServiceID === id).length > failuresMax;
+    if (waiting.every(keepsFailing) || performance.now() > untilMs) return waiting;
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * `enxame restore --from`: the whole cluster on a new machine, from its backup target. The node runs no task, and the cluster backs up
+ * nothing, until images and volumes are back. Running the command again continues a restore that was interrupted or incomplete.
+ */
+import type { ApiClient } from '#libs/api-client';
+import { forEachLimited } from '#libs/concurrency';
+import { replaceDurablySync } from '#libs/files';
+import {
+  describeError,
+  joinHostPort,
+  recoveryFile,
+  unfinishedRestoreFile,
+  type NodeConfig,
+} from '#libs/model';
+import { parseLimitMs } from '#libs/orchestrator';
+import { findLivingManager, findNodeAt } from '#libs/pki';
+import {
+  backupTargets,
+  stateBackupOf,
+  stateBackups,
+  targetId,
+  type StateSnapshot,
+  type Target,
+} from '#libs/restic';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { apiClient } from '../api.js';
+import { UserError } from '../user-error.js';
+import { ageOf } from './backup-target.js';
+import { drill } from './drill.js';
+import { planLoss } from './lost-machines.js';
+import { readJson } from './node-of-state.js';
+import { restoreImage, restoreVolume, waitForServices } from './restore-data.js';
+import { summaryOf, type Recovery } from './restore-summary.js';
+import {
+  adjustToPresent,
+  changed,
+  isInCluster,
+  openBackup,
+  requireRoom,
+  writeState,
+  type OpenBackup,
+  type RestoreOptions,
+} from './restore.js';
+import { findRestoredNode, startNode } from './restored-node.js';
+import { chooseState, openTarget, readState, type TargetBackups } from './target-backups.js';
+
+export interface RestoreFromOptions extends RestoreOptions {
+  credentials?: string;
+  keyFile?: string;
+  at?: string;
+  cluster?: string;
+  drill?: boolean;
+}
+
+/** A node is silent while it unpacks a large image. */
+const answerWaitMs = 1_800_000;
+const probesAtOnce = 64;
+
+export async function restoreFrom(address: string, options: RestoreFromOptions): Promise<void> {
+  const limitMs = options.at === undefined ? undefined : parseLimitMs(options.at, Date.now());
+  const source = await openTarget(address, options);
+  const choose = (): StateSnapshot => chooseState(source.states, { cluster: options.cluster, limitMs });
+  if (options.drill) return console.log(await drill(address, await readState(source.repository, choose())));
+
+  const node = findRestoredNode(options);
+  const { stateDir, apiSocket } = node.config;
+  const file = join(stateDir, recoveryFile);
+  const hasBegun =
+    existsSync(file) && isInCluster(stateDir) && !existsSync(join(stateDir, unfinishedRestoreFile));
+  const begun = hasBegun ? readJson<Recovery>(file) : undefined;
+  if (begun === undefined) requireRoom(stateDir);
+  else if (begun.choice !== choiceOf(options))
+    throw new UserError(
+      'a restore with other options has begun on this node. Repeat its command, or start over after: docker swarm leave --force',
+    );
+  const snapshot = begun?.snapshot ?? choose();
+  const backup = openBackup(await readState(source.repository, snapshot), address);
+  console.log(
+    `${begun ? 'Continuing to restore' : 'Restoring'} cluster ${snapshot.clusterId}, backed up ${ageOf(backup.head.atMs)}`,
+  );
+  const recovery =
+    begun ?? (await begin(node.config, backup, { snapshot, target: source.target, limitMs }, options));
+
+  const api = apiClient({ host: `unix://${apiSocket}` }, answerWaitMs);
+  console.log('Starting the node');
+  await startNode(node, backup);
+  const save = (): void => replaceDurablySync(file, JSON.stringify(recovery));
+  const failures = await restoreData(api, source, backup, recovery, save);
+  await api.call('finishClusterRestore', { params: { node: backup.head.nodeId } });
+  // Obstacles are shown once, because the user may have removed them by the next run.
+  const problems = [...failures, ...recovery.obstacles.splice(0)];
+  if (failures.length === 0) rmSync(file);
+  else save();
+  if (problems.length === 0) {
+    console.log('Waiting for the services');
+    for (const id of await waitForServices(api)) {
+      const name = backup.state.services.get(id)?.spec.Name ?? id;
+      problems.push(`Service ${name} is not running yet. See: enxame why ${name}`);
+    }
+  }
+  console.log(summaryOf(backup, recovery, problems));
+  if (problems.length > 0)
+    throw new UserError(
+      `the restore is incomplete${failures.length > 0 ? '. To retry what failed, run the same command again' : ''}`,
+    );
+}
+
+const choiceOf = ({ at, cluster, revokeTokens }: RestoreFromOptions): string =>
+  JSON.stringify([at, cluster, revokeTokens]);
+
+/** Writes the node's state. Nothing is changed before this. */
+async function begin(
+  config: NodeConfig,
+  backup: OpenBackup,
+  { snapshot, target, limitMs }: { snapshot: StateSnapshot; target: Target; limitMs: number | undefined },
+  options: RestoreFromOptions,
+): Promise<Recovery> {
+  const { takeOver = false } = options;
+  const [answered, survivors] = await Promise.all([
+    takeOver ? undefined : findLivingManager(backup.managers, backup.cluster.id),
+    findSurvivors(backup),
+  ]);
+  if (answered !== undefined)
+    throw new UserError(
+      `the original cluster is still running: its manager at ${answered} responded. Nothing was changed. If that cluster has lost its quorum, ` +
+        'run "docker swarm init --force-new-cluster" there, which loses nothing. To replace it with the backup, add --take-over',
+    );
+  const older = await adjustToPresent(backup, options);
+  const adjusted = changed(backup, older.changes);
+  const { state } = adjusted;
+  const own = { id: backup.head.nodeId, hostname: config.nodeName, address: config.address };
+  const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors });
+  // The address and the credentials that work now may not be those in the backup.
+  changes.push(backupTargets.patch(backupTargets.rows(state).get(targetId)!, { ssh: undefined, ...target }));
+  changes.push(
+    stateBackups.patch(stateBackupOf(state)!, { isRestoring: true, last: undefined, failure: undefined }),
+  );
+  const recovery: Recovery = {
+    snapshot,
+    choice: choiceOf(options),
+    at: limitMs === undefined ? undefined : new Date(limitMs).toISOString(),
+    images: [],
+    volumes: volumes.map((name) => ({ name })),
+    notes: [...notes, ...older.notes],
+    obstacles,
+  };
+  mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
+  replaceDurablySync(join(config.stateDir, recoveryFile), JSON.stringify(recovery));
+  // The managers were asked a moment ago, so the node need not ask them again.
+  await writeState(config, { ...changed(adjusted, changes), managers: [] }, { takeOver });
+  return recovery;
+}
+
+async function findSurvivors({ state }: OpenBackup): Promise<Set<string>> {
+  const survivors = new Set<string>();
+  await forEachLimited(
+    [...state.nodes.all()],
+    probesAtOnce,
+    async ({ id, manager, status: { address, enginePort } }) => {
+      if (manager !== undefined || enginePort === undefined) return;
+      if ((await findNodeAt(joinHostPort(address, enginePort)))?.nodeId === id) survivors.add(id);
+    },
+  );
+  return survivors;
+}
+
+/** Notes each success in `recovery`, and returns the failures. One failure does not keep the other services down. */
+async function restoreData(
+  api: ApiClient,
+  source: TargetBackups,
+  { head }: OpenBackup,
+  recovery: Recovery,
+  save: () => void,
+): Promise<string[]> {
+  const failures: string[] = [];
+  const images = source.images.filter(({ id }) => recovery.snapshot.images.includes(id));
+  if (images.length < recovery.snapshot.images.length)
+    failures.push("Some of the backup's images have been deleted from the target.");
+  // An older image may bring a tag along, so the images that services name by tag come last.
+  for (const image of images.sort(
+    (a, b) => Number(b.reference.includes('@')) - Number(a.reference.includes('@')),
+  )) {
+    if (recovery.images.includes(image.reference)) continue;
+    console.log(`Restoring image ${image.reference}`);
+    await restoreImage(api, source.repository, image).then(
+      () => recovery.images.push(image.reference),
+      (error: unknown) => failures.push(`Image ${image.reference} was not restored: ${describeError(error)}`),
+    );
+    save();
+  }
+  for (const volume of recovery.volumes.filter(({ restored }) => restored === undefined)) {
+    const { name } = volume;
+    console.log(`Restoring volume ${name}`);
+    try {
+      volume.restored = await restoreVolume(api, name, { node: head.nodeId, at: recovery.at });
+    } catch (error) {
+      failures.push(
+        `Volume ${name} was not restored: ${describeError(error)}. Its services wait. To start them on an empty volume, run: enxame volume forget ${name}`,
+      );
+    }
+    save();
+  }
+  return failures;
+}

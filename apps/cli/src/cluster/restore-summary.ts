@@ -1,0 +1,76 @@
+/** What `enxame restore --from` has done so far, and the summary that it ends with. */
+import { isJob, stackLabel, type ClusterView } from '#libs/model';
+import { servicesMounting } from '#libs/orchestrator';
+import type { StateSnapshot } from '#libs/restic';
+import { columns, printable } from '../output.js';
+import { ageOf } from './backup-target.js';
+import type { RestoredVolume } from './restore-data.js';
+import type { OpenBackup } from './restore.js';
+
+/** Kept in the node's state directory until the restore is complete. */
+export interface Recovery {
+  snapshot: StateSnapshot;
+  /** The options that cannot change once the state is written. */
+  choice: string;
+  /** No volume backup after this time is used. */
+  at?: string | undefined;
+  /** The images that have been loaded. */
+  images: string[];
+  volumes: { name: string; restored?: RestoredVolume | undefined }[];
+  notes: string[];
+  obstacles: string[];
+}
+
+export function summaryOf(
+  { head, state, cluster }: OpenBackup,
+  recovery: Recovery,
+  problems: readonly string[],
+): string {
+  const counts = {
+    service: state.services.size,
+    secret: state.secrets.size,
+    config: state.configs.size,
+    certificate: state.table('certificates/certificate').size,
+    image: recovery.images.length,
+  };
+  const contents = Object.entries(counts).map(([noun, count]) => `${count} ${noun}${count === 1 ? '' : 's'}`);
+  const volumes = recovery.volumes.flatMap(({ name, restored }) => (restored ? { name, ...restored } : []));
+  const notes = [
+    ...volumes.flatMap(({ name, at }) => laterJobs(state, name, Date.parse(at))),
+    ...recovery.notes,
+    ...(counts.certificate > 0
+      ? ["If this machine has a new address, point your sites' DNS names to it."]
+      : []),
+    ...(cluster.unlockKey
+      ? ['The unlock key is that of the backup. Save it before the next restart: docker swarm unlock-key']
+      : []),
+  ];
+  const section = (title: string, lines: readonly string[]): string[] =>
+    lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${printable(line)}`)];
+  return [
+    '',
+    `Restored cluster ${cluster.id}:`,
+    ...columns([
+      [contents.join(', '), `from ${ageOf(head.atMs)}`],
+      ...volumes.map(({ name, size, at }) => [`volume ${name} (${size})`, `from ${ageOf(at)}`]),
+    ]),
+    ...section('Notes:', notes),
+    ...section('Problems:', problems),
+  ].join('\n');
+}
+
+/** The state may be newer than a volume, and then shows a migration as done that the restored database has never seen. */
+function laterJobs(view: ClusterView, volume: string, atMs: number): string[] {
+  const stacks = servicesMounting(view, volume).map(({ spec }) => spec.Labels?.[stackLabel]);
+  return [...view.services.all()]
+    .filter(({ spec }) => isJob(spec) && stacks.includes(spec.Labels?.[stackLabel]))
+    .filter(({ id }) =>
+      view
+        .tasksOfService(id)
+        .some(({ run, status }) => run === undefined && status.state === 'complete' && status.atMs > atMs),
+    )
+    .map(
+      ({ spec: { Name: name } }) =>
+        `Job ${name} ran after the backup of volume ${volume}. If it is a migration, repeat it: docker service update --force ${name}`,
+    );
+}

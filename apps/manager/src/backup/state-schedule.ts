@@ -1,0 +1,64 @@
+/** When the cluster's state is backed up to the target: daily, on request, and soon after a change that a restore must know of. Pure. */
+import type { AppliedChange, ClusterView, ObjectMeta, Task } from '#libs/model';
+import { cronPauses, volumeHomes, volumeLocations } from '#libs/orchestrator';
+import type { StateBackup } from '#libs/restic';
+import { createHash } from 'node:crypto';
+import { tokenTable } from '../tokens/token-table.js';
+import { dayMs } from './daily-backup.js';
+
+/** A deployment is many changes. */
+const settleMs = 10_000;
+const pauseMs = 60_000;
+const retryMs = 300_000;
+
+/** Only changes of the spec count in these tables, not what the leader's loops write. */
+const specTables = ['services', 'networks', 'secrets', 'configs', 'nodes'] as const;
+const rowTables = [
+  volumeHomes.name,
+  volumeLocations.name,
+  cronPauses.name,
+  tokenTable.name,
+  'alerts/destination',
+  'certificates/ca',
+  'certificates/certificate',
+  'gateway/settings',
+] as const;
+
+const specVersionOf = ({ specVersion, version }: Readonly<ObjectMeta>): number => specVersion ?? version;
+
+/** A restore would repeat a migration that its backup shows as running. */
+const isFinishedJob = ({ desiredState, status, run }: Readonly<Task>): boolean =>
+  desiredState === 'complete' && status.state === 'complete' && run === undefined;
+
+export function mayChangeFingerprint(change: AppliedChange): boolean {
+  const { table, before, after } = change;
+  if (change.table === 'tasks') return change.after !== undefined && isFinishedJob(change.after);
+  if (specTables.some((name) => name === table))
+    return !before || !after || specVersionOf(before) !== specVersionOf(after);
+  return table === 'clusters' || rowTables.some((name) => name === table);
+}
+
+/** Stored with each backup, so that a new leader can tell whether it is outdated. */
+export function fingerprintOf(view: ClusterView): string {
+  const { spec, joinTokens, unlockKey } = view.cluster ?? {};
+  const parts = [JSON.stringify([spec, joinTokens, unlockKey])];
+  for (const table of specTables)
+    for (const object of view[table].all()) parts.push(`${object.id} ${specVersionOf(object)}`);
+  for (const table of rowTables)
+    for (const { id, version } of view.table(table).all()) parts.push(`${id} ${version}`);
+  for (const task of view.tasks.all()) if (isFinishedJob(task)) parts.push(task.id);
+  return createHash('sha256').update(parts.sort().join()).digest('hex');
+}
+
+/** `changedAtMs` is the time of the first change that the last backup may lack. */
+export function dueAtMs(
+  state: Omit<StateBackup, 'version' | 'createdAtMs' | 'updatedAtMs'>,
+  changedAtMs = Infinity,
+): number {
+  const { requested, answered, last, failure, isRestoring } = state;
+  if (isRestoring) return Infinity;
+  if (answered < requested) return 0;
+  if (failure !== undefined) return failure.atMs + retryMs;
+  if (last === undefined) return 0;
+  return Math.min(last.atMs + dayMs, Math.max(changedAtMs + settleMs, last.atMs + pauseMs));
+}
