@@ -282,7 +282,7 @@ export class NetworkReconciler {
     const { rules = new Set<string>() } = this.#kernel ?? {};
     const whole =
       devices.every(hasDevice) &&
-      (await this.#relayGuard.isWhole()) &&
+      (await this.#relayGuard.isWhole(this.#options.listings)) &&
       (await hasRules(rules, node.markBase));
     if (whole && readGeneration(stdout) === generation) {
       if (this.#ipv6Ports?.isWhole === false) await this.reconcile();

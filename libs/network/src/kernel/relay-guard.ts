@@ -4,6 +4,7 @@ import type { ServicePort } from '../contract.js';
 import { runCommand } from './command.js';
 import { isRelayed } from './ipv6-ports.js';
 import type { NftScripts } from './nft-scripts.js';
+import type { RuleListings } from './rule-listings.js';
 
 export class RelayGuard {
   readonly #tag: string;
@@ -38,9 +39,9 @@ export class RelayGuard {
   }
 
   /** False if another program has removed or flushed the table. */
-  async isWhole(): Promise<boolean> {
+  async isWhole(listings: RuleListings): Promise<boolean> {
     if (this.#ruleset === undefined) return true;
-    const { stdout } = await runCommand('nft', ['list', 'chain', 'ip6', relayTable(this.#tag), 'incoming']);
+    const { stdout } = await listings.list('nft', ['list', 'chain', 'ip6', relayTable(this.#tag), 'incoming']);
     return stdout.includes('vmap');
   }
 
