@@ -143,8 +143,11 @@ describe('exec, run, forward and private ports', function () {
       await fails(root, `enxame ${verb} db -- absent`, 127, 'absent');
       await fails(root, `enxame ${verb} db -- echo lost > /dev/full`, 1, 'cannot write the output');
       expect(
-        await shell(shop, `script -qec 'stty rows 31 cols 97; enxame ${verb} db -- stty size' /dev/null`),
-      ).to.include('31 97');
+        await shell(
+          shop,
+          `script -qec 'stty rows 31 cols 97; enxame ${verb} db -- stty size; echo after; echo end' /dev/null`,
+        ),
+      ).to.include('31 97\r\nafter\r\nend');
     });
 
   it("mounts the service's data read-only unless asked", async () => {

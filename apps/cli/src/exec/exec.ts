@@ -1,6 +1,7 @@
 /** `enxame exec` and `enxame run`. */
 import { pathOf, type Operations } from '#libs/api-client';
 import type { TerminalSize } from '#libs/model';
+import { spawnSync } from 'node:child_process';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { printable } from '../output.js';
 import { useChannel } from './open-channel.js';
@@ -39,6 +40,8 @@ async function attach(
       onStart(channel) {
         if (terminal === undefined) return;
         stdin.setRawMode(true);
+        // Node's raw mode still turns LF into CR LF, which misplaces an editor's cursor. Leaving raw mode undoes this too.
+        spawnSync('stty', ['-onlcr'], { stdio: ['inherit', 'ignore', 'ignore'] });
         stdout.on('resize', () => channel.send({ type: 'resize', ...terminalSize() }));
       },
     },

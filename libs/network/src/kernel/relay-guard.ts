@@ -41,7 +41,13 @@ export class RelayGuard {
   /** False if another program has removed or flushed the table. */
   async isWhole(listings: RuleListings): Promise<boolean> {
     if (this.#ruleset === undefined) return true;
-    const { stdout } = await listings.list('nft', ['list', 'chain', 'ip6', relayTable(this.#tag), 'incoming']);
+    const { stdout } = await listings.list('nft', [
+      'list',
+      'chain',
+      'ip6',
+      relayTable(this.#tag),
+      'incoming',
+    ]);
     return stdout.includes('vmap');
   }
 
