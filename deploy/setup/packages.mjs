@@ -307,6 +307,7 @@ export const benchTools = [
 ];
 
 export const benchPackages = [
+  { name: 'sqlite3', commands: [], files: ['/usr/bin/sqlite3'], why: 'a database to take snapshots of' },
   { name: 'wrk', commands: ['wrk'], why: 'generates HTTP load' },
   { name: 'nghttp2-client', commands: ['h2load'], why: 'generates HTTP/2 load' },
 ];

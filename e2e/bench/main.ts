@@ -2,6 +2,7 @@
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { benchAutoscale } from './autoscale.js';
+import { backupBenches } from './backup/sections.js';
 import { benchBalance } from './balance.js';
 import { benchBuild } from './build.js';
 import { benchCanary } from './canary.js';
@@ -26,13 +27,13 @@ import { benchRollout } from './rollout.js';
 import { benchScale } from './scale/scale.js';
 import { benchSoak } from './soak.js';
 import { benchStart } from './start.js';
-import { benchVolumeMove } from './volume-move.js';
 
 const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
   start: benchStart,
   idle: () => benchIdle(isQuick),
   autoscale: () => benchAutoscale(isQuick),
+  ...backupBenches(isQuick),
   containers: benchContainers,
   dashboard: () => benchDashboard(isQuick),
   failover: benchFailover,
@@ -46,7 +47,6 @@ const benches: Record<string, () => Promise<void>> = {
   canary: () => benchCanary(isQuick),
   plan: async () => benchPlan(),
   place: benchPlace,
-  'volume-move': () => benchVolumeMove(isQuick),
   cron: () => benchCron(isQuick),
   rebalance: () => benchRebalance(isQuick),
   scale: benchScale,

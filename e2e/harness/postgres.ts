@@ -25,15 +25,15 @@ exec ${bin}/postgres -D /data/db -h '*' -k /tmp -c shared_buffers=8MB
 /** The options of `docker import` for `postgresRoot()`. */
 export const postgresChanges = `-c 'CMD ["/start"]' -c 'USER postgres' -c 'ENV PATH=/bin' -c 'STOPSIGNAL SIGINT'`;
 
-/** The server and `pg_isready`, with the directory of their programs. */
-export function postgresFiles(): { root: ImageRoot; bin: string } {
+/** The server, `pg_isready` and `more`, with the directory of their programs. */
+export function postgresFiles(more: readonly string[] = []): { root: ImageRoot; bin: string } {
   const [version = ''] = readdirSync(join(unpacked, 'usr/lib/postgresql'));
   const [home, share] = [`/usr/lib/postgresql/${version}`, `/usr/share/postgresql/${version}`];
   const programs = ['bin/postgres', 'bin/initdb', 'bin/pg_isready', 'lib/plpgsql.so', 'lib/dict_snowball.so'];
   const root = new ImageRoot('postgres', 999).copy(unpacked + share, share);
   return {
     root: root.programs(
-      programs.map((file) => join(home, file)),
+      [...programs, ...more.map((name) => `bin/${name}`)].map((file) => join(home, file)),
       unpacked,
     ),
     bin: `${home}/bin`,

@@ -1,5 +1,5 @@
 /** One service's routes, with its references to other services looked up and its conflicts with them settled. */
-import { invalidArgument } from '#libs/model';
+import { invalidArgument, settingsOf } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Middleware, Route, Rule, Scheme, Target } from '../contract.js';
 import type { DeclaredRoute } from '../labels/declaration.js';
@@ -145,5 +145,15 @@ function pipelineOf(
     ...(owner.holds && { holds: true }),
     ...(owner.splits && { splits: true }),
   };
-  return { middlewares, target };
+  return { middlewares, target: owner.pauseMs > 0 ? outlasting(owner.pauseMs, target) : target };
+}
+
+/** A frozen task answers late. That must fail neither a request nor the check that keeps the task in the gateway. */
+function outlasting(pauseMs: number, target: Target): Target {
+  const { healthCheck, timeoutMs = settingsOf({}).http.timeoutMs } = target;
+  return {
+    ...target,
+    timeoutMs: timeoutMs + pauseMs,
+    ...(healthCheck && { healthCheck: { ...healthCheck, timeoutMs: healthCheck.timeoutMs + pauseMs } }),
+  };
 }

@@ -71,6 +71,19 @@ describe('the route table', () => {
       expect(tableOf({ web }).get('web')?.statuses[0]?.error).to.include(reason);
   });
 
+  it("adds a backup's pause to the timeout", () => {
+    const cases: [Labels, number | undefined][] = [
+      [{}, undefined],
+      [{ 'enxame.backup': '@daily' }, 70_000],
+      [{ 'enxame.backup': '@daily', 'enxame.backup.command': 'pg_dumpall' }, undefined],
+      [{ 'enxame.backup.max-pause': '3s', 'enxame.http.timeout': '2s' }, 5_000],
+    ];
+    for (const [labels, timeoutMs] of cases) {
+      const [route] = tableOf({ web: { 'enxame.http': 'a.test', ...labels } }).get('web')!.routes;
+      expect(route!.target?.timeoutMs).to.equal(timeoutMs);
+    }
+  });
+
   it('warns of Traefik labels that have no effect', () => {
     const web = {
       ...labelsOf('web', a, { 'm.retry.attempts': '2' }, { 'tls.certresolver': 'le', prioriti: '1' }),

@@ -30,6 +30,8 @@ export interface ServiceFacts extends Declaration, Origin, Pick<Service, 'create
   limitedMiddlewares: readonly string[] | undefined;
   holds: boolean;
   splits: boolean;
+  /** The longest that a backup may freeze its tasks. */
+  pauseMs: number;
 }
 
 export function declarationOf(
@@ -66,7 +68,14 @@ export function factsOf(service: RoutedService, reading: Reading): ServiceFacts 
     holds: canScaleToZero(spec),
     // By the label too, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || serviceLabels.rollout.strategy.isSetOn(spec),
+    pauseMs: pauseMsOf(spec),
   });
+}
+
+function pauseMsOf(spec: ServiceSpec): number {
+  const { schedule, command, maxPauseMs } = settingsOf(spec).backup;
+  const hasSnapshots = schedule !== undefined && command === undefined;
+  return hasSnapshots || serviceLabels.backup.maxPauseMs.isSetOn(spec) ? maxPauseMs : 0;
 }
 
 /** What only one service can have. Rules that differ in priority do not conflict, because one of them wins. */

@@ -1,0 +1,25 @@
+/** `npm run bench -- backup` runs all of these sections. The full size needs 25 GB of disk. */
+import { benchVolumeMove } from '../volume-move.js';
+import { benchSnapshots } from './snapshots.js';
+import { benchTargets } from './targets.js';
+import { postgres, sqlite, uploads } from './workloads.js';
+
+export function backupBenches(isQuick: boolean): Record<string, () => Promise<void>> {
+  const database = postgres(isQuick ? 2 : 50);
+  const busy = { count: isQuick ? 5 : 50, medianPauseMsMax: 500 };
+  const unchanged = { count: 3, medianPauseMsMax: 200 };
+  const sections = {
+    'backup-postgres': () => benchSnapshots(database, busy),
+    'backup-sqlite': () => benchSnapshots(sqlite, busy),
+    'backup-files': () =>
+      benchSnapshots(uploads({ folders: isQuick ? 10 : 250, filesEach: 400, fileKb: 1 }), unchanged),
+    'backup-large': () =>
+      benchSnapshots(uploads({ folders: isQuick ? 2 : 100, filesEach: 10, fileKb: 10_000 }), unchanged),
+    'backup-targets': () => benchTargets({ postgres: database, sqlite }),
+    'volume-move': () => benchVolumeMove(isQuick),
+  };
+  const backup = async (): Promise<void> => {
+    for (const section of Object.values(sections)) await section();
+  };
+  return { backup, ...sections };
+}
