@@ -21,6 +21,7 @@ const spec: Service['spec'] = {
     ContainerSpec: {
       Image: 'db:1',
       Hostname: 'db',
+      Init: false,
       Env: ['A=1', 'B={{.Service.Name}} {{.Node.ID}}'],
       Labels: { 'traefik.enable': 'true', [hostConfigLabel]: '{"Binds":["/a:/a","b:/b:rw,z","/scratch"]}' },
       Mounts: [
@@ -50,6 +51,7 @@ describe('the job of a run', () => {
     ]);
     expect(task.ContainerSpec).to.not.have.property('Hostname');
     expect(task.ContainerSpec).to.deep.include({
+      Init: true,
       Env: ['B=shop_db {{.Node.ID}}', 'A=2'],
       Labels: { ...marks, [hostConfigLabel]: '{"Binds":["/a:/a:ro","b:/b:ro,z","/scratch"]}' },
       Mounts: [

@@ -107,7 +107,7 @@ function containerOf(
     TTY: terminal !== undefined,
     OpenStdin: true,
     // As process 1, most commands would ignore Ctrl-C and the stop signal. The image's own signal is meant for its server.
-    Init: container.Init ?? true,
+    Init: true,
     ...(command.length > 0 && { StopSignal: terminal ? 'SIGHUP' : 'SIGTERM' }),
   };
 }
