@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { startSftp, type TestTarget } from '../harness/backup-targets.js';
 import { busyboxArchive } from '../harness/busybox-image.js';
-import { enxameMain, run, TestCluster } from '../harness/cluster.js';
+import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 
 describe('a cluster that loses its only manager', function () {
   this.timeout(600_000);
@@ -95,5 +95,19 @@ describe('a cluster that loses its only manager', function () {
       'after',
     ]);
     expect((await cluster.ask(1, 'GET', '/enxame/v1/tokens')).body).to.deep.equal({ items: [] });
+  });
+
+  it('backs up its state by itself after a change', async () => {
+    await enxame('backup', 'now');
+    const sinceMs = Date.now();
+    await cluster.docker(['secret', 'create', 'later', '-'], { input: 'text' });
+    await eventually('a newer backup', 180_000, async () => {
+      const { body } = await cluster.ask<{ target: { lastBackupAt: string } }>(
+        1,
+        'GET',
+        '/enxame/v1/backup-target',
+      );
+      return Date.parse(body.target.lastBackupAt) > sinceMs;
+    });
   });
 });

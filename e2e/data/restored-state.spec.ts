@@ -11,6 +11,7 @@ import { planFound, runsOf, volumeMoves } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
 import { planOlderState } from '../../apps/cli/src/cluster/older-state.js';
+import { judgeServices } from '../../apps/cli/src/cluster/restore-data.js';
 import { chooseState } from '../../apps/cli/src/cluster/target-backups.js';
 import { dueAtMs, fingerprintOf } from '../../apps/manager/src/backup/state-schedule.js';
 import { World } from '../../apps/manager/src/leader/testing/world.js';
@@ -171,6 +172,29 @@ describe('a restored state', () => {
       dueAtMs({ ...state, requested: 2 }),
       dueAtMs({ ...state, requested: 2, isRestoring: true }),
     ]).to.deep.equal([24 * hourMs, 60_000, hourMs + 10_000, 300_001, 0, Infinity]);
+  });
+
+  it('is not reported as running while a service waits or has failed for good', () => {
+    const task = (DesiredState: string, State: string) => ({
+      ID: '',
+      ServiceID: 'a',
+      DesiredState,
+      Status: { State },
+    });
+    const [failed, ready] = [task('shutdown', 'failed'), task('ready', 'ready')];
+    expect(
+      [
+        [failed],
+        [failed, ready],
+        [failed, failed, failed, failed, ready],
+        [failed, task('running', 'running')],
+      ].map(judgeServices),
+    ).to.deep.equal([
+      { down: ['a'], isFinal: true },
+      { down: ['a'], isFinal: false },
+      { down: ['a'], isFinal: true },
+      { down: [], isFinal: true },
+    ]);
   });
 
   it('comes from the newest backup of the only cluster with services', () => {

@@ -57,23 +57,33 @@ export async function restoreVolume(
 }
 
 interface ShownTask {
+  ID: string;
   ServiceID: string;
   DesiredState: string;
   Status: { State: string };
 }
 
 /** Returns the IDs of the services that do not run after some minutes, or that keep failing. */
-export async function waitForServices(api: ApiClient): Promise<string[]> {
+export async function waitForServices(api: ApiClient, isOld: (taskId: string) => boolean): Promise<string[]> {
   const untilMs = performance.now() + servicesWaitMs;
   for (;;) {
     await sleep(2 * pollMs);
     const tasks = await throughOutage(() => api.json<ShownTask[]>('GET', '/tasks'));
-    const isWaiting = ({ DesiredState, Status }: ShownTask): boolean =>
-      !['shutdown', 'remove'].includes(DesiredState) && !['running', 'complete'].includes(Status.State);
-    const failed = tasks.filter(({ Status }) => ['failed', 'rejected'].includes(Status.State));
-    const waiting = [...new Set(tasks.filter(isWaiting).map(({ ServiceID }) => ServiceID))];
-    const keepsFailing = (id: string): boolean =>
-      failed.filter(({ ServiceID }) => ServiceID === id).length > failuresMax;
-    if (waiting.every(keepsFailing) || performance.now() > untilMs) return waiting;
+    const { down, isFinal } = judgeServices(tasks.filter(({ ID }) => !isOld(ID)));
+    if (isFinal || performance.now() > untilMs) return down;
   }
+}
+
+export function judgeServices(tasks: readonly ShownTask[]): { down: string[]; isFinal: boolean } {
+  const servicesOf = (test: (task: ShownTask) => boolean): string[] =>
+    tasks.filter(test).map(({ ServiceID }) => ServiceID);
+  const isUp = ({ Status }: ShownTask): boolean => ['running', 'complete'].includes(Status.State);
+  const up = new Set(servicesOf(isUp));
+  const failed = servicesOf(({ Status }) => ['failed', 'rejected'].includes(Status.State));
+  const waiting = servicesOf((task) => !['shutdown', 'remove'].includes(task.DesiredState) && !isUp(task));
+  return {
+    // A task that is not restarted leaves nothing to wait for.
+    down: [...new Set([...waiting, ...failed.filter((id) => !up.has(id))])],
+    isFinal: waiting.every((id) => failed.filter((each) => each === id).length > failuresMax),
+  };
 }

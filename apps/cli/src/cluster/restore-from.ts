@@ -94,7 +94,7 @@ export async function restoreFrom(address: string, options: RestoreFromOptions):
   else save();
   if (problems.length === 0) {
     console.log('Waiting for the services');
-    for (const id of await waitForServices(api)) {
+    for (const id of await waitForServices(api, (task) => backup.state.tasks.get(task) !== undefined)) {
       const name = backup.state.services.get(id)?.spec.Name ?? id;
       problems.push(`Service ${name} is not running yet. See: enxame why ${name}`);
     }
