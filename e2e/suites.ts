@@ -107,7 +107,6 @@ export const longFiles = [
   'gateway',
   'https',
   'volumes',
-  'shutdown',
 ];
 
 /**

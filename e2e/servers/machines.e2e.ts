@@ -11,6 +11,7 @@ import { demoImages, eventually } from '../harness/cluster.js';
 import { MachineCluster } from '../machines/cluster.js';
 import { gatewayAddress } from '../machines/network-segment.js';
 import { dockerd, networkd, resolver } from '../machines/other-programs.js';
+import { testShutdown } from './shutdown.js';
 
 describe('machines as people have them', function () {
   this.timeout(400_000);
@@ -149,7 +150,7 @@ describe('machines as people have them', function () {
     await first.sh('docker rm -f still');
   });
 
-  it('opens the way again after the firewall was loaded anew', async () => {
+  it('repairs its rules after the firewall is reloaded', async () => {
     await Promise.all([
       cluster.machine(1).sh('ufw reload'),
       cluster.machine(2).sh('iptables -F FORWARD && systemctl restart docker'),
@@ -178,7 +179,7 @@ describe('machines as people have them', function () {
     ).to.equal('');
   });
 
-  it('is whole again after one machine after the other was started anew', async () => {
+  it('recovers after its machines reboot one by one', async () => {
     for (const number of [1, 2]) {
       await cluster.machine(number).reboot();
       await allIsThere();
@@ -213,7 +214,7 @@ describe('machines as people have them', function () {
     );
   });
 
-  it('says what is wrong in the cluster, and what mends it', async () => {
+  it('says what is wrong in the cluster, and how to fix it', async () => {
     const first = cluster.machine(1);
     await first.until('enxame status', 90_000);
     await cluster.machine(3).sh('systemctl stop enxame');
@@ -251,4 +252,6 @@ describe('machines as people have them', function () {
     ).to.have.length(1);
     expect(loops.filter((shown) => shown.includes('is not the leader'))).to.have.length(2);
   });
+
+  describe('a machine that shuts down', () => testShutdown(cluster));
 });

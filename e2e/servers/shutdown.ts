@@ -1,17 +1,14 @@
 /** Machines that reboot or power off under systemd, while a client outside sends requests through the other ones. */
 import { expect } from 'chai';
-import { busyboxArchive, busyboxImage } from '../harness/busybox-image.js';
-import { demoImages, eventually } from '../harness/cluster.js';
-import { MachineCluster } from '../machines/cluster.js';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { busyboxImage } from '../harness/busybox-image.js';
+import { eventually } from '../harness/cluster.js';
+import type { MachineCluster } from '../machines/cluster.js';
 
 /** A first process that notes the signals it gets, and needs longer than Docker's default of 10 s to exit. */
 const slowToStop = `trap "echo TERM >> /log/signals" TERM; trap "echo INT >> /log/signals; sleep 11; echo done >> /log/signals; exit 0" INT; while :; do sleep 0.2; done`;
 
-describe('a machine that shuts down', function () {
-  this.timeout(400_000);
-  const cluster = MachineCluster.ofThisRun('shutdown');
+/** Needs three managers with the demo and busybox images. Only two are managers afterwards. */
+export function testShutdown(cluster: MachineCluster): void {
   const numbers = [1, 2, 3];
   const sh = (script: string): Promise<string> => cluster.machine(1).sh(script);
 
@@ -43,15 +40,11 @@ describe('a machine that shuts down', function () {
   }
 
   before(async () => {
-    await cluster.boot(3);
-    await cluster.form();
-    await cluster.load(readFileSync(join(demoImages, 'enxame-demo-1.tar')));
-    await cluster.load(await busyboxArchive());
+    await sh('docker service ls -q | xargs -r docker service rm');
     const create = 'docker service create -d -q --no-resolve-image';
     await sh(`${create} --name everywhere --mode global --restart-condition none -p 8080:8080 enxame/demo:1`);
     await replicas('everywhere', '3/3');
   });
-  after(() => cluster.end());
 
   it('is drained, even as the leader, stops containers with their own signal and timeout, and runs them again', async () => {
     const leader = await sh('docker node ls --format "{{.ManagerStatus}} {{.Hostname}}" | grep ^Leader');
@@ -97,4 +90,4 @@ describe('a machine that shuts down', function () {
     await cluster.machine(3).boot();
     await second.until('docker ps -q -f name=everywhere | grep .', 120_000);
   });
-});
+}
