@@ -119,10 +119,22 @@ describe('tidiness', () => {
     ]);
   });
 
-  it('lists every page in the index of the manual', () => {
-    const pages = files.filter((file) => /^docs\/[^/]+\.md$/.test(file)).map((file) => basename(file));
-    const index = read('docs/README.md');
-    expect(pages.filter((page) => page !== 'README.md' && !index.includes(`](${page})`))).to.deep.equal([]);
+  it('lists every page in the index of the manual, or in CONTRIBUTING.md', () => {
+    const isListed = (page: string): boolean =>
+      page.startsWith('docs/contributing/')
+        ? read('CONTRIBUTING.md').includes(`](${page})`)
+        : read('docs/README.md').includes(`](${page.slice('docs/'.length)})`);
+    expect(files.filter((file) => /^docs\/(?!README).+\.md$/.test(file) && !isListed(file))).to.deep.equal(
+      [],
+    );
+  });
+
+  it('keeps the manual short enough to read in an hour and a half', () => {
+    const words = files
+      .filter((file) => /^(README|docs\/(?!contributing\/).+)\.md$/.test(file))
+      .map((page) => read(page).replace(/<!-- Generated[^]*|<!-- fields -->[^]*<!-- end of fields -->/, ''))
+      .flatMap((text) => text.match(/\S*\w\S*/g) ?? []);
+    expect(words.length).to.be.at.most(25_000);
   });
 
   it('keeps each row of a table on its own line', () => {

@@ -1,5 +1,5 @@
 # Prometheus and Grafana for this cluster: docker stack deploy -c stack.yml monitoring
-# Every node needs "metrics-addr" in /etc/enxame/config.json; see docs/metrics.md.
+# Every node needs "metrics-addr" in /etc/enxame/config.json; see docs/operate/metrics.md.
 services:
   prometheus:
     image: prom/prometheus:v2.53.0

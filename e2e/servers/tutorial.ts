@@ -1,4 +1,4 @@
-/** Runs the steps of `docs/tutorial.md` as they are written, and looks for the output that it shows. */
+/** Runs the steps of `docs/start/tutorial.md` as they are written, and looks for the output that it shows. */
 import { expect } from 'chai';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import type { MachineCluster } from '../machines/cluster.js';
 import type { Laptop } from '../machines/laptop.js';
 import { clientAddress } from '../machines/network-segment.js';
 
-const page = readFileSync(new URL('../../../docs/tutorial.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../docs/start/tutorial.md', import.meta.url), 'utf8');
 const steps = page.split(/^## (?=\d)/m).slice(1);
 const localSteps = 2;
 const publicName = 'shop.example.com';

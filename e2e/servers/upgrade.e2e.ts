@@ -88,9 +88,9 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await cluster.docker(['rm', '-f', name], { node });
   }
 
-  /** As docs/upgrading.md has it: the first version looks for containers' routes in the main table. */
+  /** As docs/contributing/networking.md has it: the first version looks for containers' routes in the main table. */
   async function copyRoutes(node: number): Promise<void> {
-    const guide = readFileSync(join(ownTree, 'docs/upgrading.md'), 'utf8');
+    const guide = readFileSync(join(ownTree, 'docs/contributing/networking.md'), 'utf8');
     const script = /```\n(table=[\s\S]*?)```/.exec(guide)?.[1] ?? '';
     const place = node === 1 ? [] : ['ip', 'netns', 'exec', `enxame-${cluster.name}-node-${node}`];
     const [command = '', ...args] = [...place, 'sh', '-ec', script];

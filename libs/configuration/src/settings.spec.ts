@@ -30,8 +30,8 @@ function tableOf(state: Setting['state']): string {
 
 describe('settings of a node', () => {
   // ENXAME_REWRITE=1 regenerates the tables.
-  it('are in docs/configuration.md as they are here', () => {
-    const file = join(repositoryRoot(), 'docs/configuration.md');
+  it('are in docs/reference/configuration.md as they are here', () => {
+    const file = join(repositoryRoot(), 'docs/reference/configuration.md');
     const [begin, end] = ['<!-- fields -->\n', '<!-- end of fields -->'];
     const text = readFileSync(file, 'utf8');
     const tables = (['works', 'own', 'always'] as const).map(tableOf).join('\n');

@@ -1,6 +1,6 @@
 /**
  * The fields of `/etc/enxame/config.json`, which are those of Docker's daemon.json: what each does here, and what a right
- * value is. `docs/configuration.md` has the same table.
+ * value is. `docs/reference/configuration.md` has the same table.
  */
 import { drivers, parseGenericResources, trafficEncryptions } from '#libs/model';
 import { isIP, isIPv4 } from 'node:net';
@@ -284,7 +284,7 @@ export const settings = {
       (value) => typeof value === 'number' && value >= 0 && value <= 100,
     ),
     meaning:
-      '[Unused images are removed](images.md#cleaning-up) when disk usage exceeds this percentage. 100 turns the cleanup off. Default: 85',
+      '[Unused images are removed](../contributing/images.md#cleaning-up) when disk usage exceeds this percentage. 100 turns the cleanup off. Default: 85',
   },
   redis: {
     state: 'own',
@@ -293,18 +293,19 @@ export const settings = {
       (value) => isText(value) && /^(rediss?:\/\/|\/)\S+$/.test(value),
     ),
     meaning:
-      'Redis server in which managers store [events and stats](metrics.md#redis), so that this data survives a leader change. By default, the data is kept in memory',
+      'Redis server in which managers store [events and stats](../operate/metrics.md#redis), so that this data survives a leader change. By default, the data is kept in memory',
   },
   encryption: {
     rule: oneOf(...trafficEncryptions),
     state: 'own',
     meaning:
-      'Which [traffic between nodes](networking.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` is like `off`, but also encrypts all traffic between two nodes if either has a public address or they are behind different NAT routers. Default: `auto`',
+      'Which [traffic between nodes](../operate/firewall.md#encryption) is encrypted. Used only when this node creates a cluster. `on` encrypts all traffic. `off` encrypts only networks created with `--opt encrypted`. `auto` is like `off`, but also encrypts all traffic between two nodes if either has a public address or they are behind different NAT routers. Default: `auto`',
   },
   'api-addr': {
     rule: rule('ADDRESS:PORT or :PORT', (value) => isText(value) && parseApiAddress(value) !== undefined),
     state: 'own',
-    meaning: 'Address on which a manager serves HTTPS to clients with [API tokens](api.md). Default: `:7443`',
+    meaning:
+      'Address on which a manager serves HTTPS to clients with [API tokens](../operate/api.md). Default: `:7443`',
   },
   'api-names': {
     rule: listOf(

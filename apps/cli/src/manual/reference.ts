@@ -1,4 +1,4 @@
-/** Renders `docs/cli.md`. */
+/** Renders `docs/reference/cli.md`. */
 import type { Command } from 'commander';
 import { wordsOf, type CommandHelp } from './words.js';
 

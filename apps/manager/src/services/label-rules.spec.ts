@@ -56,10 +56,10 @@ describe('service labels', () => {
 
   it('are all in the manual', () => {
     // This file runs from dist/apps/manager/src/services.
-    const page = new URL('../../../../../docs/labels.md', import.meta.url);
+    const page = new URL('../../../../../docs/reference/labels.md', import.meta.url);
     const generated = labelReference(labelGroups);
     if (process.env['ENXAME_REWRITE'] === '1') writeFileSync(page, generated);
-    expect(readFileSync(page, 'utf8'), 'docs/labels.md is out of date: run "npm run fix"').to.equal(
+    expect(readFileSync(page, 'utf8'), 'docs/reference/labels.md is out of date: run "npm run fix"').to.equal(
       generated,
     );
   });

@@ -6,7 +6,7 @@ import { AppModule } from '../app.module.js';
 import { nodeRoutes } from './https/node-routes.js';
 import { TokenApi } from './testing/token-api.js';
 
-/** The promise of docs/api.md, written independently of the decorators. */
+/** The promise of docs/operate/api.md, written independently of the decorators. */
 const promised = {
   viewer:
     'GET /services,GET /services/:id,GET /tasks,GET /tasks/:id,GET /nodes,GET /nodes/:id,GET /networks,GET /networks/:id,' +

@@ -22,7 +22,7 @@ function retention(text: string): Retention {
 /** The schedules stay text here, as for cron. The manager resolves them. */
 export const backup = {
   title: 'Volume backups',
-  page: 'volume-backups.md',
+  page: '../operate/volume-backups.md',
   feature: 'volume-backups',
   labels: {
     schedule: label({

@@ -4,7 +4,7 @@ import { names } from './values.js';
 
 export const certificate = {
   title: 'Certificates',
-  page: 'https.md',
+  page: '../deploy/https.md',
   feature: 'certificates',
   labels: {
     secrets: label({

@@ -4,7 +4,7 @@ import { names } from './values.js';
 /** `enxame deploy` writes these. They are labels so that changing them replaces no task. */
 export const compose = {
   title: 'Compose projects',
-  page: 'deploy.md',
+  page: '../deploy/deploy.md',
   labels: {
     aliases: label({
       name: 'enxame.aliases',

@@ -6,7 +6,7 @@ export const overlapPolicies = ['skip', 'allow', 'replace'] as const;
 /** The schedule and its zone stay text here, because their meaning depends on a time zone database. `readCron` resolves them. */
 export const cron = {
   title: 'Cron',
-  page: 'cron.md',
+  page: '../deploy/cron.md',
   feature: 'cron',
   labels: {
     schedule: label({

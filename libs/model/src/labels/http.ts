@@ -24,7 +24,7 @@ export interface HttpSite {
 
 export const http = {
   title: 'HTTPS gateway',
-  page: 'gateway.md',
+  page: '../deploy/gateway.md',
   feature: 'gateway',
   labels: {
     sites: label({

@@ -6,7 +6,7 @@ const serviceNames = names('service names', serviceNamePattern, 20);
 
 export const placement = {
   title: 'Placement',
-  page: 'placement.md',
+  page: '../deploy/placement.md',
   feature: 'placement',
   labels: {
     strategy: label({

@@ -7,7 +7,7 @@ export type PortBindings = ReadonlyMap<string, readonly string[]>;
 
 export const ports = {
   title: 'Private ports',
-  page: 'networking.md',
+  page: '../deploy/networks.md',
   labels: {
     allow: label({
       name: 'enxame.ports.allow',

@@ -5,7 +5,7 @@ const stepsMax = 20;
 
 export const rollout = {
   title: 'Rollouts',
-  page: 'rollouts.md',
+  page: '../deploy/rollouts.md',
   feature: 'rollouts',
   labels: {
     strategy: label({

@@ -11,7 +11,7 @@ const pathLengthMax = 1_000;
 
 export const scale = {
   title: 'Autoscaling',
-  page: 'scaling.md',
+  page: '../deploy/scaling.md',
   feature: 'autoscaling',
   labels: {
     range: label({

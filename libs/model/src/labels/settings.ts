@@ -15,7 +15,7 @@ import { scale } from './scale.js';
 import { startOrder } from './start-order.js';
 import { volumes } from './volumes.js';
 
-/** In the order of `docs/labels.md`. */
+/** In the order of `docs/reference/labels.md`. */
 const groups = {
   http,
   certificate,

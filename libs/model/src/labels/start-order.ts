@@ -13,7 +13,7 @@ const dependenciesMax = 100;
 
 export const startOrder = {
   title: 'Start order',
-  page: 'start-order.md',
+  page: '../deploy/start-order.md',
   feature: 'depends-on',
   labels: {
     dependencies: label({

@@ -3,7 +3,7 @@ import { flag, names, oneOf } from './values.js';
 
 export const volumes = {
   title: 'Volumes',
-  page: 'volumes.md',
+  page: '../deploy/volumes.md',
   labels: {
     policy: label({
       name: 'enxame.volumes',
