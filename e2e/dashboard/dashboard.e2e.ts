@@ -2,11 +2,13 @@
 import axe from 'axe-core';
 import { expect } from 'chai';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { eventually, TestCluster } from '../harness/cluster.js';
+import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 import { launchBrowser, loginLink, newPage, visit } from './browser.js';
 import {
+  backUpShop,
   createService,
   deployFailures,
+  deployQuietFailures,
   deployShop,
   failures,
   hosts,
@@ -76,6 +78,8 @@ describe('the dashboard', function () {
   const shows = (text: string | RegExp, within: Page | Locator = page): Promise<void> =>
     within.getByText(text).first().waitFor();
   const row = (text: string): Locator => page.getByRole('row').filter({ hasText: text });
+  const section = (name: string): Locator =>
+    page.locator('section').filter({ has: page.getByRole('heading', { name }) });
   const inspect = async <T>(path: string): Promise<T> => (await cluster.ask<T>(1, 'GET', path)).body;
 
   async function answer(confirm: string, value?: string): Promise<void> {
@@ -131,11 +135,13 @@ describe('the dashboard', function () {
 
   it('leads to the cause of each common failure in at most two clicks', async () => {
     stops.push(await deployFailures(cluster, ` ${hostile}`));
+    // These take a while to become problems, so a later test looks at them.
+    stops.push(await deployQuietFailures(cluster));
     for (const [name, cause] of Object.entries(failures)) {
       await page.getByRole('link', { name: /^Overview/ }).click();
       await shows(cause, page.locator('.problem').filter({ hasText: `Open ${name}` }));
       await follow(`Open ${name}`);
-      await shows(cause, page.locator('section').filter({ has: page.getByRole('heading', { name: 'Why' }) }));
+      await shows(cause, section('Why'));
     }
     await visit(page, '');
     await shows(`cannot open database ${hostile}`);
@@ -169,6 +175,7 @@ describe('the dashboard', function () {
     await shows('is not a valid repository/tag', page.getByRole('alert'));
     await answer('Deploy', 'enxame/demo:2');
     await shows('25%', page.locator('.versions'));
+    await shows(/^4 of 4 replicas, and \d extra task/);
     await checkAccessibility();
     await button('Abort').click();
     await answer('Abort rollout');
@@ -252,6 +259,7 @@ describe('the dashboard', function () {
     expect((await spec()).Labels).to.deep.equal({ zone: 'eu', note: hostile });
     await follow('node-3');
     await shows(`note=${hostile}`);
+    await shows(/\d%$/, page.getByRole('figure').filter({ hasText: 'Disk used' }));
     await button('Drain').click();
     await answer('Drain');
     await shows('Node node-3 is drained.');
@@ -274,20 +282,103 @@ describe('the dashboard', function () {
     await button('Run now: shop_report').click();
     await answer('Run now');
     await shows('Succeeded', row('shop_report'));
+    await shows(/now|ago/, row('shop_report').getByRole('cell').nth(4));
     await follow('Logs: shop_report');
     await shows('report sent');
+  });
+
+  it('searches the logs of a removed service, and says when a service has printed nothing', async () => {
+    await createService(cluster, 'gone', { script: 'echo Needle; seq 6000; exec sleep 999' });
+    await visit(page, 'services/gone/logs');
+    const log = page.getByRole('log');
+    await shows(/6000$/, log);
+    await page.getByLabel('Search logs').fill('needle');
+    await button('Search the last 7 days').click();
+    await shows('Needle', log.locator('mark'));
+    await cluster.ask(1, 'DELETE', '/services/gone');
+    await visit(page, 'services/gone');
+    await follow('its logs');
+    await shows('5,000 lines (older lines are not shown)');
+    await page.getByLabel('Search logs').fill('needle');
+    await shows('1 matching line');
+    await visit(page, 'services/shop_db/logs');
+    await shows('No output yet');
+  });
+
+  it("shows a volume's home, last backup and drill", async () => {
+    await follow('Volumes');
+    await shows(/^Home: node-\d$/, row('shop_data'));
+    await shows('no backup target');
+    await backUpShop(cluster);
+    await shows(/^(Healthy|Files intact)/, row('shop_data'));
+    expect(await row('shop_data').locator('time').count()).to.equal(2);
+  });
+
+  it('shows the problems of enxame status and their alerts, and errors and restarts on a phone', async () => {
+    await visit(page, '');
+    await shows('Requests to service checkout are failing', section('Problems'));
+    await shows('Open hung', section('Problems'));
+    await shows('sent to ops', section('Open alerts').getByRole('listitem').filter({ hasText: 'checkout' }));
+    // Counts and ages move on between the two readings.
+    const steady = (messages: string[]): string[] => messages.map((text) => text.replace(/\d+/g, 'N'));
+    await eventually('the same problems', waitMs, async () => {
+      const { stdout } = await run(process.execPath, [enxameMain, 'status', '--json'], {
+        env: cluster.dockerEnvironment(),
+      });
+      const { problems } = JSON.parse(stdout) as { problems: { message: string }[] };
+      const shown = await section('Problems').locator('.problem-head p').allTextContents();
+      expect(steady(shown)).to.deep.equal(steady(problems.slice(0, 10).map(({ message }) => message)));
+      return true;
+    });
+    await page.setViewportSize({ width: 390, height: 844 });
+    for (const path of ['routes', 'services']) {
+      await visit(page, path);
+      await shows('100%', row('checkout'));
+      await shows('Failing', row('checkout'));
+    }
+    await shows(/^\d+ restarts?/, row('crashing'));
+    await visit(page, 'services/crashing/logs');
+    await shows(/^\d\d:\d\d:\d\d$/, page.getByRole('log'));
+    await page.setViewportSize({ width: 1440, height: 900 });
+  });
+
+  it('pauses a job that hangs, cancels its run and resumes it', async () => {
+    await follow('Jobs');
+    await shows('Overdue', row('hung'));
+    await shows(/\d+ runs skipped/, row('hung'));
+    await button('Pause: hung').click();
+    await answer('Pause');
+    await shows(/^Paused$/, row('hung'));
+    await button('Cancel run: hung').click();
+    await answer('Stop the run');
+    await shows('cancelled by token dashboard-', row('hung'));
+    await button('Resume: hung').click();
+    await shows(/^(Running|Overdue)$/, row('hung'));
+  });
+
+  it('folds repeated events, and shows only problems on request', async () => {
+    await follow('Activity');
+    await page.getByLabel('Filter activity').fill('hung was skipped');
+    await shows(/^\d+ times$/);
+    await page.getByLabel('Filter activity').fill('crashing');
+    await shows('Service crashing was created');
+    await button('Problems only').click();
+    await button('Week').click();
+    await shows('The last 7 days');
+    await shows('exited with code 3');
+    expect(await page.getByText('was created').count()).to.equal(0);
   });
 
   it('puts events and the audit log on one timeline', async () => {
     await follow('Activity');
     await page.getByLabel('Filter activity').fill('shop_worker');
-    await shows('Replicas 3 → 4');
+    await shows('scaled from 3 to 4');
     await shows(/^dashboard-\w+ from 127\.0\.0\.1$/);
     await button('Audit log').click();
-    await page.getByText('Replicas 3 → 4').waitFor({ state: 'detached' });
+    await page.getByText('scaled from 3 to 4').waitFor({ state: 'detached' });
     await button('Events').click();
     await page.reload();
-    await shows('Replicas 3 → 4');
+    await shows('scaled from 3 to 4');
     expect(await page.getByText('POST /services').count()).to.equal(0);
   });
 
@@ -309,7 +400,7 @@ describe('the dashboard', function () {
     await checkAccessibility();
     await page.keyboard.press('Escape');
     const escaped = encodeURIComponent(hostile);
-    for (const path of ['services', 'nodes', 'routes', 'jobs', 'activity', 'services/odd']) {
+    for (const path of ['services', 'nodes', 'volumes', 'routes', 'jobs', 'activity', 'services/odd']) {
       await visit(page, `${path}?q=${escaped}!`);
       await shows(`Nothing matches “${hostile}!”`);
     }
@@ -324,6 +415,7 @@ describe('the dashboard', function () {
       'services/crashing',
       'services/shop_api',
       'nodes',
+      'volumes',
       'routes',
       'jobs',
       'activity',

@@ -8,8 +8,10 @@ import { fileURLToPath } from 'node:url';
 import { TestCluster } from '../harness/cluster.js';
 import { launchBrowser, loginLink, newPage, visit } from './browser.js';
 import {
+  backUpShop,
   createService,
   deployFailures,
+  deployQuietFailures,
   deployShop,
   loadImages,
   patientHeartbeat,
@@ -110,7 +112,8 @@ try {
   });
 
   if (folder !== undefined) {
-    stops.push(await deployFailures(cluster));
+    stops.push(await deployFailures(cluster), await deployQuietFailures(cluster));
+    await backUpShop(cluster);
     await page.getByRole('button', { name: 'Scale' }).click();
     await save('dialog');
     await page.keyboard.press('Escape');
@@ -122,6 +125,9 @@ try {
       services: 'services',
       nodes: 'nodes',
       overview: '',
+      volumes: 'volumes',
+      jobs: 'jobs',
+      activity: 'activity',
       'service-crashing': 'services/crashing',
       'service-too-large': 'services/too-large',
     });

@@ -1,9 +1,12 @@
 /** Services for the dashboard to show: a healthy shop, and one service for each common failure. */
 import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
 import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { HttpReceiver } from '../harness/alert-receivers.js';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
-import type { TestCluster } from '../harness/cluster.js';
+import { enxameMain, run, type TestCluster } from '../harness/cluster.js';
 
 const second = 1e9;
 
@@ -76,6 +79,8 @@ export async function deployShop(cluster: TestCluster): Promise<void> {
     },
     shop_worker: { replicas: 3, script: orders },
     shop_db: {
+      labels: { 'enxame.volumes': 'pinned' },
+      template: { Placement: { Constraints: ['node.hostname==node-1'] } },
       script: 'echo data > /data/file; exec sleep 99999',
       container: { Mounts: [{ Type: 'volume', Source: 'shop_data', Target: '/data' }] },
     },
@@ -138,6 +143,50 @@ export async function deployFailures(cluster: TestCluster, note = ''): Promise<(
   };
   for (const [name, service] of Object.entries(services)) await createService(cluster, name, service);
   return () => registry.close().closeAllConnections();
+}
+
+/** Runs `enxame` against the cluster, and throws if it fails. */
+async function enxame(cluster: TestCluster, ...args: string[]): Promise<void> {
+  const { code, stderr } = await run(process.execPath, [enxameMain, ...args], {
+    env: cluster.dockerEnvironment(),
+  });
+  if (code !== 0) throw new Error(`enxame ${args.join(' ')}: ${stderr}`);
+}
+
+/** Two faults that leave every task running, and an alert destination. Returns the function that stops the visitors and the webhook. */
+export async function deployQuietFailures(cluster: TestCluster): Promise<() => void> {
+  const address = cluster.addressOf(1);
+  const webhook = await HttpReceiver.start(address);
+  // Tests drain another node, which must not end the faults.
+  const template = { Placement: { Constraints: ['node.hostname==node-1'] } };
+  await enxame(cluster, 'alert', 'add', 'ops', '--webhook', webhook.url, '--after', '1s');
+  const host = 'checkout.localhost';
+  await createService(cluster, 'checkout', {
+    template,
+    labels: { ...routed(host), 'enxame.http.port': '81' },
+  });
+  await createService(cluster, 'hung', {
+    template,
+    script: 'exec sleep 99999',
+    labels: { 'enxame.cron': '@every 5s' },
+    spec: { Mode: { ReplicatedJob: {} }, UpdateConfig: undefined },
+  });
+  const visitors = setInterval(
+    () =>
+      get({ host: address, headers: { host } }, (response) => response.resume()).on('error', () => undefined),
+    500,
+  );
+  return () => {
+    clearInterval(visitors);
+    void webhook.close();
+  };
+}
+
+export async function backUpShop(cluster: TestCluster): Promise<void> {
+  const target = join(cluster.stateDir, 'backup-target');
+  mkdirSync(target);
+  await enxame(cluster, 'backup', 'target', 'set', target);
+  for (const verb of ['backup', 'drill']) await enxame(cluster, 'volume', verb, 'shop_data');
 }
 
 /** Sends requests to the shop in slow waves, with a few errors. Returns the function that stops it. */

@@ -1,31 +1,24 @@
+import type { AuditEntry } from '#libs/api-client';
 import { expect } from 'chai';
-import { EventReader } from './entries.js';
+import { timeline, type Entry } from './entries.js';
 
-describe('EventReader', () => {
-  it('describes events, also when a chunk ends within one', () => {
-    const events = [
-      ['service', 'create', { name: 'web' }],
-      ['service', 'update', { name: 'web', 'image.old': 'web:1@sha256:ab', 'image.new': 'web:2' }],
-      [
-        'service',
-        'update',
-        { name: 'web', 'updatestate.old': 'updating', 'updatestate.new': 'rollback_started' },
-      ],
-      ['container', 'exec_start: true', { name: 'one' }],
-      ['container', 'die', { name: 'one', exitCode: '3' }],
-      ['node', 'update', { name: 'nó', 'state.old': 'ready', 'state.new': 'down' }],
-    ].map(
-      ([Type, Action, Attributes]) =>
-        `${JSON.stringify({ Type, Action, Actor: { ID: 'x', Attributes }, scope: Type === 'container' ? 'local' : 'swarm', timeNano: 1e6 })}\n`,
+describe('the timeline', () => {
+  it('folds equal audit entries of one caller, and sorts them among the events', () => {
+    const at = (minute: number): string => `2026-01-01T03:0${minute}:00Z`;
+    const call = (minute: number, token: string, status: number) =>
+      ({ time: at(minute), token, status, method: 'POST', path: '/build' }) as AuditEntry;
+    const event = { time: at(3), firstTime: at(0), count: 9, level: 'info', message: 'It ran.' } as Entry;
+    const entries = timeline(
+      [event],
+      [call(5, 'ci', 200), call(4, 'ci', 200), call(2, 'ana', 200), call(1, 'ana', 500)],
     );
-    const reader = new EventReader();
-    for (const byte of Buffer.from(events.join(''))) reader.push(Uint8Array.of(byte));
-    expect(reader.entries.map(({ name, text, isBad }) => [name, text, isBad])).to.deep.equal([
-      ['web', 'created', false],
-      ['web', 'image web:1 → web:2', false],
-      ['web', 'rollout rollback_started', true],
-      ['one', 'exited with code 3', true],
-      ['nó', 'state ready → down', true],
+    expect(
+      entries.map(({ message, count, firstTime, level }) => [message, count, firstTime, level]),
+    ).to.deep.equal([
+      ['POST /build', 2, at(4), 'info'],
+      ['It ran.', 9, at(0), 'info'],
+      ['POST /build', 1, at(2), 'info'],
+      ['POST /build, failed with status 500', 1, at(1), 'problem'],
     ]);
   });
 });

@@ -1,5 +1,5 @@
 /** The lists that many screens share. */
-import type { NodeSummary, Operations, ServiceSummary, Stats, Status } from '#libs/api-client';
+import type { NodeSummary, Operations, Restarts, ServiceSummary, Stats, Status } from '#libs/api-client';
 import { useMemo } from 'preact/hooks';
 import { byName } from '../format.js';
 import { measured, useLive, useLiveList, type Live } from './live.js';
@@ -32,9 +32,21 @@ export function useCronJobs(): Map<string, CronJob> {
   return useMemo(() => new Map(data?.items.map((job) => [job.serviceId, job])), [data]);
 }
 
-/** Status, total traffic, events and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
+/** Status, total traffic and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
 export const seesWholeCluster = (): boolean =>
   identity.value !== undefined && identity.value.stacks === undefined;
 
 export const useStatus = (): Live<Status> =>
   useLive('getStatus', seesWholeCluster() && {}, { everySeconds: 5 });
+
+/** The crashes of the last 24 hours, by service name. */
+export function useRestarts(): Map<string, Restarts> {
+  const { data } = useStatus();
+  return useMemo(() => new Map(data?.restarts.map((each) => [each.service, each])), [data]);
+}
+
+/** A service's problems. */
+export function useProblems(): (service: string) => Status['problems'] {
+  const problems = useStatus().data?.problems ?? [];
+  return (name) => problems.filter(({ service }) => service === name);
+}

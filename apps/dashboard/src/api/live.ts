@@ -67,6 +67,8 @@ export function useLiveList<Name extends 'listServices' | 'listNodes' | 'getStat
 
 export interface StreamReader {
   push(chunk: Uint8Array): void;
+  /** For a stream that is meant to end. It is not opened again then. */
+  end?(): void;
 }
 
 /**
@@ -104,7 +106,11 @@ export function useStream<Reader extends StreamReader>(
           show();
         },
         end() {
-          if (status < 400 || status >= 500) retry = setTimeout(() => setAttempt(attempt + 1), reopenMs);
+          if (status === 200 && data.end) {
+            data.end();
+            show();
+          } else if (status < 400 || status >= 500)
+            retry = setTimeout(() => setAttempt(attempt + 1), reopenMs);
         },
       },
     );

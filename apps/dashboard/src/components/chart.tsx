@@ -24,6 +24,10 @@ interface ChartProps<Point> {
   /** The axis reaches at least this far, so that noise near zero looks flat. */
   floor: number;
   isBinary?: boolean;
+  /** A fixed end for the axis. */
+  top?: number;
+  /** How far apart the points are in the last hour, if that is over 10 s. */
+  stepSeconds?: number;
   marks?: readonly Mark[];
 }
 
@@ -59,7 +63,7 @@ export function Chart<Point extends { time: string }>(props: ChartProps<Point>) 
     };
   }, [theme.value]);
   useLayoutEffect(
-    () => plot.current?.setData(seriesOf(points, value)),
+    () => plot.current?.setData(seriesOf(points, value, props.stepSeconds)),
     [props.points, marks.length, theme.value],
   );
 
@@ -84,8 +88,9 @@ export function Chart<Point extends { time: string }>(props: ChartProps<Point>) 
 function seriesOf<Point extends { time: string }>(
   points: readonly Point[],
   value: (point: Point) => number,
+  stepSeconds = 10,
 ): uPlot.AlignedData {
-  const gapSeconds = historyRange() === 'day' ? 300 : 60;
+  const gapSeconds = historyRange() === 'day' ? 300 : 6 * stepSeconds;
   const times: number[] = [];
   const values: (number | null)[] = [];
   for (const point of points) {
@@ -133,7 +138,7 @@ function optionsFor<Point>(
           return [Math.min(times[0] ?? now, now - spanSecondsMin), now];
         },
       },
-      y: { range: (_plot, _min, max) => [0, topOf(max ?? 0)] },
+      y: { range: (_plot, _min, max) => [0, props().top ?? topOf(max ?? 0)] },
     },
     axes: [
       {

@@ -92,3 +92,18 @@ export function UsageCharts({ stats, marks }: Props) {
     </>
   );
 }
+
+export function DiskChart({ stats }: Props) {
+  return (
+    <Chart
+      title="Disk used"
+      points={stats?.diskHistory}
+      value={(point) => 1 - point.freeBytes / point.bytes}
+      format={percent}
+      color="--accent"
+      floor={1}
+      top={1}
+      stepSeconds={60}
+    />
+  );
+}

@@ -50,9 +50,11 @@ export function Findings({
   const [limit, setLimit] = useState(shownAtFirst);
   const { data: nodes } = useNodes();
   const linkOf = ({
+    object,
     service,
     nodes: [name] = [],
-  }: Pick<Finding, 'service' | 'nodes'>): ProblemProps['link'] => {
+  }: Pick<Finding, 'object' | 'service' | 'nodes'>): ProblemProps['link'] => {
+    if (object.type === 'volume') return { title: 'Open volumes', to: href('volumes') };
     if (service !== undefined) return { title: `Open ${service}`, to: href('services', service) };
     const node = nodes?.find((each) => each.name === name);
     return node && { title: `Open ${node.name}`, to: href('nodes', node.id) };

@@ -12,7 +12,7 @@ export interface Column<Row> {
   cell(row: Row): ComponentChildren;
   /** In pixels. Absent: a share of what is left. */
   width?: number;
-  /** `wide` columns go first when the window narrows, then `minor` ones. */
+  /** `wide` columns go first when the window narrows, then `minor` ones, and on a phone `roomy` ones. */
   class?: string;
 }
 
@@ -99,10 +99,13 @@ export function Table<Row>({ label, columns, rows, keyOf, onRange }: TableProps<
 /** A cell's main text with a smaller line below it. Long lines are cut, and shown in full on hover. */
 export function TwoLines({
   note,
+  warning,
   isBad,
   children,
 }: {
   note?: string;
+  /** Goes in front of the note. */
+  warning?: string | false;
   isBad?: boolean;
   children: ComponentChildren;
 }) {
@@ -111,6 +114,7 @@ export function TwoLines({
       <div class="line">{children}</div>
       {note && (
         <div class={`line note ${isBad ? 'bad' : ''}`} title={note}>
+          {warning && <span class="bad-text">{warning} · </span>}
           {note}
         </div>
       )}

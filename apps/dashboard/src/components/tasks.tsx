@@ -20,6 +20,8 @@ export function taskState({
   if (state === 'failed' || state === 'rejected' || state === 'orphaned') return { tone: 'bad', text };
   if (state === 'complete' || state === 'shutdown' || state === 'remove') return { tone: 'idle', text };
   if (desiredState === 'shutdown' || desiredState === 'remove') return { tone: 'idle', text: 'Stopping' };
+  // Docker's "ready" is a replacement that waits for its restart delay, or for the old task to stop.
+  if (state === 'ready' && desiredState === 'ready') return { tone: 'warn', text: 'Waiting' };
   return { tone: state === 'running' ? 'good' : error ? 'warn' : 'busy', text };
 }
 

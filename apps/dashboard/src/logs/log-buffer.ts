@@ -11,6 +11,8 @@ export interface LogLine {
   number: number;
   time: string;
   taskId: string;
+  /** Set for lines from the history, whose tasks the cluster may have forgotten. */
+  source?: { name: string; color: number };
   text: string;
   isStderr: boolean;
 }
@@ -18,6 +20,9 @@ export interface LogLine {
 // oxlint-disable-next-line no-control-regex -- colors and other terminal codes, which would show as garbage
 const controlCodes = /\u001b\[[0-?]*[ -/]*[@-~]|[\u0000-\u0008\u000b-\u001f\u007f]/g;
 const linePattern = /^(\S+) \S*?task\.id=(\w+)\S* ?(.*)$/s;
+
+export const shownText = (whole: string): string =>
+  (whole.length > lineLengthMax ? `${whole.slice(0, lineLengthMax)}…` : whole).replace(controlCodes, '');
 
 export class LogBuffer {
   #lines: LogLine[] = [];
@@ -77,12 +82,11 @@ export class LogBuffer {
     stream.rest = parts.pop()!.slice(0, prefixLengthMax + lineLengthMax);
     for (const part of parts) {
       const [, time = '', taskId = '', whole = part] = linePattern.exec(part) ?? [];
-      const cut = whole.length > lineLengthMax ? `${whole.slice(0, lineLengthMax)}…` : whole;
       this.#lines.push({
         number: this.#count++,
         time,
         taskId,
-        text: cut.replace(controlCodes, ''),
+        text: shownText(whole),
         isStderr,
       });
       this.#characters += this.#lines.at(-1)!.text.length;

@@ -1,27 +1,40 @@
 /** The logs of a task, or the merged logs of a service. Only the lines in view are in the page. */
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { useNodeNames } from '../api/cluster.js';
-import { useLive, useStream } from '../api/live.js';
+import { useLive } from '../api/live.js';
 import { refusalFor } from '../api/session.js';
 import { Icon } from '../components/icons.js';
 import { Choice, Empty, Filter, Missing } from '../components/parts.js';
 import { counted, shortTaskName } from '../format.js';
-import { parameter } from '../shell/router.js';
-import { LogBuffer, linesMax } from './log-buffer.js';
+import { parameter, setParameter } from '../shell/router.js';
+import { useCurrentLogs, useLogHistory } from './log-sources.js';
 
 /** Also in logs.css. */
 const lineHeight = 20;
 const overscan = 20;
 const taskColors = 6;
+const historyOption: [string, string] = ['history', '7 days'];
 
-export function LogView({ of, id }: { of: 'services' | 'tasks'; id: string }) {
+export function LogView({
+  of,
+  id,
+  isRemoved,
+}: {
+  of: 'services' | 'tasks';
+  id: string;
+  isRemoved?: boolean;
+}) {
   const refusal = refusalFor('operator');
-  const tail = parameter('lines') === 'all' ? linesMax : 500;
-  const path = `/${of}/${id}/logs?stdout=1&stderr=1&follow=1&timestamps=1&details=1&tail=${tail}`;
-  const { data: buffer, error } = useStream(refusal ? undefined : path, () => new LogBuffer());
-  const sources = useSources(of === 'services' && id);
   const search = parameter('q');
-  const lines = buffer?.lines(search) ?? [];
+  const isHistory = isRemoved || (of === 'services' && parameter('lines') === 'history');
+  const current = useCurrentLogs(
+    !refusal && !isHistory && `/${of}/${id}/logs`,
+    search,
+    parameter('lines') === 'all',
+  );
+  const history = useLogHistory(!refusal && isHistory && id, search);
+  const { lines, isLoaded, hasOlder, missing = [], error } = isHistory ? history : current;
+  const sources = useSources(of === 'services' && !isHistory && id);
   const view = useRef<HTMLDivElement>(null);
   const [isFollowing, setFollowing] = useState(true);
   const [top, setTop] = useState(0);
@@ -60,16 +73,15 @@ export function LogView({ of, id }: { of: 'services' | 'tasks'; id: string }) {
         <Filter label="Search logs" />
         <span class="muted">
           {counted(lines.length, search ? 'matching line' : 'line')}
-          {buffer?.dropped ? ' (older lines are not shown)' : ''}
+          {hasOlder ? ' (older lines are not shown)' : ''}
         </span>
-        <Choice
-          name="lines"
-          label="Lines to load"
-          options={[
-            ['', 'Recent'],
-            ['all', 'All'],
-          ]}
-        />
+        {!isRemoved && (
+          <Choice
+            name="lines"
+            label="Lines to load"
+            options={[['', 'Recent'], ['all', 'All'], ...(of === 'services' ? [historyOption] : [])]}
+          />
+        )}
         <button
           type="button"
           class="button"
@@ -80,6 +92,19 @@ export function LogView({ of, id }: { of: 'services' | 'tasks'; id: string }) {
           Follow
         </button>
       </div>
+      {missing.map(({ node, reason }) => (
+        <p key={node} class="toolbar bad-text">
+          Logs from {node} are missing: {reason}
+        </p>
+      ))}
+      {of === 'services' && !isHistory && (search !== '' || (isLoaded && lines.length === 0)) && (
+        <p class="toolbar">
+          <span class="muted">Older lines and deleted tasks are not included.</span>
+          <button type="button" class="button" onClick={() => setParameter('lines', 'history')}>
+            Search the last 7 days
+          </button>
+        </p>
+      )}
       <div
         ref={view}
         class="log-lines"
@@ -89,7 +114,8 @@ export function LogView({ of, id }: { of: 'services' | 'tasks'; id: string }) {
         tabIndex={0}
         onScroll={onScroll}
       >
-        {buffer && lines.length === 0 && (
+        {!isLoaded && lines.length === 0 && <p>Loading…</p>}
+        {isLoaded && lines.length === 0 && (
           <p>
             {search
               ? `No line contains “${search}”.`
@@ -97,17 +123,22 @@ export function LogView({ of, id }: { of: 'services' | 'tasks'; id: string }) {
           </p>
         )}
         <div style={{ height: `${lines.length * lineHeight}px`, paddingTop: `${first * lineHeight}px` }}>
-          {lines.slice(first, first + span).map(({ number, time, taskId, text, isStderr }) => (
-            <div key={number} class={isStderr ? 'stderr' : ''}>
-              <time title={time}>{time && new Date(time).toTimeString().slice(0, 8)}</time>
-              {of === 'services' && (
-                <b class={`source-${sources.get(taskId)?.color ?? 0}`}>
-                  {sources.get(taskId)?.name ?? taskId.slice(0, 8)}
-                </b>
-              )}
-              <Highlighted text={text} search={search} />
-            </div>
-          ))}
+          {lines
+            .slice(first, first + span)
+            .map(({ number, time, taskId, source = sources.get(taskId), text, isStderr }) => (
+              <div key={number} class={isStderr ? 'stderr' : ''}>
+                <time title={time}>
+                  {isHistory && `${new Date(time).toDateString().slice(4, 10)} `}
+                  {time && new Date(time).toTimeString().slice(0, 8)}
+                </time>
+                {of === 'services' && (
+                  <b class={`source-${(source?.color ?? 0) % taskColors}`}>
+                    {source?.name ?? taskId.slice(0, 8)}
+                  </b>
+                )}
+                <Highlighted text={text} search={search} />
+              </div>
+            ))}
         </div>
       </div>
     </div>
@@ -126,10 +157,7 @@ function useSources(service: string | false): Map<string, { name: string; color:
     const names = [...new Set(named.map(({ name }) => name))].sort();
     const width = Math.max(...names.map(({ length }) => length));
     return new Map(
-      named.map(({ id, name }) => [
-        id,
-        { name: name.padEnd(width), color: names.indexOf(name) % taskColors },
-      ]),
+      named.map(({ id, name }) => [id, { name: name.padEnd(width), color: names.indexOf(name) }]),
     );
   }, [data, nodeNames]);
 }

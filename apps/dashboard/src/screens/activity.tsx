@@ -1,101 +1,75 @@
-import { useMemo } from 'preact/hooks';
-import { entryOfAudit, EventReader, type Entry } from '../activity/entries.js';
-import { seesWholeCluster } from '../api/cluster.js';
+/** What happened: the stored events and the audit log. */
+import { useMemo, useState } from 'preact/hooks';
+import { timeline, type Entry } from '../activity/entries.js';
 import { nowMs } from '../api/connection.js';
-import { useLive, useStream } from '../api/live.js';
+import { useLive } from '../api/live.js';
 import { refusalFor } from '../api/session.js';
 import { Icon, type IconName } from '../components/icons.js';
-import { Choice, Empty, Filter, Missing, NoMatch, Page, Time } from '../components/parts.js';
-import { Heading, Table, TwoLines, type Column } from '../components/table.js';
-import { matches, sentence } from '../format.js';
+import { Choice, Empty, Filter, Missing, NoMatch, Page, Section, Time } from '../components/parts.js';
+import { matches, number } from '../format.js';
 import { href, parameter } from '../shell/router.js';
 
+/** By level, or else by kind. */
 const icons = new Map<string, IconName>([
+  ['problem', 'alert'],
+  ['resolved', 'check'],
   ['service', 'service'],
   ['node', 'node'],
   ['audit', 'user'],
-  ['cron', 'clock'],
-  ['container', 'task'],
+  ['job', 'clock'],
+  ['volume', 'volume'],
   ['secret', 'lock'],
   ['network', 'route'],
 ]);
 
-const columns: Column<Entry>[] = [
-  { title: 'Time', width: 92, class: 'muted', cell: ({ atMs }) => <Time at={atMs} clock /> },
-  {
-    title: 'Kind',
-    width: 140,
-    class: 'minor',
-    cell: ({ kind, isBad }) => (
-      <span class={`kind ${isBad ? 'bad' : ''}`}>
-        <Icon name={icons.get(kind) ?? 'activity'} />
-        {sentence(kind.replace(/-.*/, ''))}
-      </span>
-    ),
-  },
-  {
-    title: 'What happened',
-    cell: ({ kind, name, text, isBad }) => (
-      <TwoLines note={name && sentence(text)} isBad={isBad}>
-        {kind === 'service' ? (
-          <a class="name" href={href('services', name)}>
-            {name}
-          </a>
-        ) : (
-          <span class="name">{name || text}</span>
-        )}
-      </TwoLines>
-    ),
-  },
-  { title: 'By', width: 290, class: 'wide muted', cell: ({ actor }) => actor },
+const day = { value: '', title: 'Day', words: '24 hours', hours: 24 };
+const ranges = [
+  { value: 'hour', title: 'Hour', words: 'hour', hours: 1 },
+  day,
+  { value: 'week', title: 'Week', words: '7 days', hours: 7 * 24 },
+  { value: 'month', title: 'Month', words: '30 days', hours: 30 * 24 },
 ];
+const limit = 1_000;
+const pageSize = 100;
+
+const dayOf = (time: string): string => new Date(time).toDateString().slice(0, 10);
 
 export function ActivityScreen() {
-  const since = useMemo(() => Math.floor(nowMs() / 1_000) - 86_400, []);
-  const isAllowed = seesWholeCluster();
-  const events = useStream(isAllowed ? `/events?since=${since}` : undefined, () => new EventReader());
-  const auditRefusal = refusalFor('admin');
-  const audit =
-    useLive('listAudit', auditRefusal === undefined && { query: { limit: 1_000 } }).data?.items ?? [];
   const [show, search] = [parameter('show'), parameter('q')];
-  const entries = [
-    ...(show === 'audit' ? [] : (events.data?.entries.toReversed() ?? [])),
-    ...(show === 'events' ? [] : audit.map(entryOfAudit)),
-  ]
-    .filter(({ kind, name, text, actor }) => matches(search, kind, name, text, actor))
-    .sort((a, b) => b.atMs - a.atMs);
-  const dayOf = (entry: Entry | undefined): string | undefined =>
-    entry && new Date(entry.atMs).toDateString().slice(4, 10);
-  const rows = entries.flatMap((entry, index) =>
-    dayOf(entry) === dayOf(entries[index - 1]) ? entry : [new Heading(dayOf(entry)!, ''), entry],
+  const { hours, words } = ranges.find(({ value }) => value === parameter('range')) ?? day;
+  const sinceMs = useMemo(() => nowMs() - hours * 3_600_000, [hours]);
+  const query = { since: new Date(sinceMs).toISOString(), problems: show === 'problems', limit };
+  // The manager reads the whole range from disk each time.
+  const events = useLive('listEvents', show !== 'audit' && { query }, {
+    everySeconds: hours > 24 ? 30 : 3,
+    onChange: false,
+  });
+  const auditRefusal = refusalFor('admin');
+  const audit = useLive(
+    'listAudit',
+    auditRefusal === undefined && ['', 'audit'].includes(show) && { query: { limit } },
+  );
+  const calls = audit.data?.items.filter(({ time }) => Date.parse(time) >= sinceMs) ?? [];
+  const entries = timeline(events.data?.events ?? [], calls).filter(
+    ({ kind, message, details = [], actor }) => matches(search, kind, message, actor, ...details),
   );
 
   const content = () => {
-    if (!isAllowed)
-      return (
-        <Empty icon="lock" title="Not allowed">
-          Activity covers the whole cluster, and your token is limited to specific stacks.
-        </Empty>
-      );
     if (show === 'audit' && auditRefusal)
       return (
         <Empty icon="lock" title="You may not read the audit log">
           {auditRefusal}
         </Empty>
       );
-    if (rows.length > 0)
-      return <Table label="Activity" columns={columns} rows={rows} keyOf={({ id }) => id} />;
-    if (events.data === undefined) return <Missing {...events} />;
-    return search ? (
-      <NoMatch />
-    ) : (
+    const main = show === 'audit' ? audit : events;
+    if (main.data === undefined) return <Missing error={main.error} />;
+    if (entries.length > 0) return <Days entries={entries} />;
+    if (search) return <NoMatch />;
+    return (
       <Empty
         icon="activity"
-        title="Nothing has happened yet"
-        commands={['docker events   # watch events in a terminal']}
-      >
-        Changes to services and nodes appear here as they happen.
-      </Empty>
+        title={`${show === 'problems' ? 'No problems' : 'Nothing happened'} in the last ${words}`}
+      />
     );
   };
   const actions = (
@@ -106,19 +80,69 @@ export function ActivityScreen() {
         label="Entries to show"
         options={[
           ['', 'All'],
+          ['problems', 'Problems only'],
           ['events', 'Events'],
           ['audit', 'Audit log'],
         ]}
       />
+      <Choice name="range" label="Time range" options={ranges.map(({ value, title }) => [value, title])} />
     </>
   );
+  const isCut = events.data?.truncated || calls.length === limit;
   return (
     <Page
       title="Activity"
-      summary={`Events in the last 24 hours${auditRefusal ? '' : ', and who changed what'}`}
+      summary={`The last ${words}${isCut ? `, cut to the newest ${number(limit)} entries` : ''}`}
       actions={actions}
     >
       {content()}
     </Page>
+  );
+}
+
+function Days({ entries }: { entries: readonly Entry[] }) {
+  const [length, setLength] = useState(pageSize);
+  const shown = entries.slice(0, length);
+  return (
+    <>
+      {[...new Set(shown.map(({ time }) => dayOf(time)))].map((title) => (
+        <Section key={title} title={title}>
+          <ol class="card timeline">
+            {shown
+              .filter(({ time }) => dayOf(time) === title)
+              .map((entry) => (
+                <Line key={entry.id} {...entry} />
+              ))}
+          </ol>
+        </Section>
+      ))}
+      {entries.length > length && (
+        <p>
+          <button type="button" class="button" onClick={() => setLength(length + 3 * pageSize)}>
+            Show more ({number(entries.length - length)})
+          </button>
+        </p>
+      )}
+    </>
+  );
+}
+
+function Line({ time, firstTime, count, kind, level, message, details, service, actor }: Entry) {
+  return (
+    <li class={`level-${level}`}>
+      <Time at={time} clock />
+      <Icon name={icons.get(level) ?? icons.get(kind) ?? 'activity'} />
+      <div>
+        <p>{service ? <a href={href('services', service)}>{message}</a> : message}</p>
+        {count > 1 && (
+          <p class="note">
+            <strong>{number(count)} times</strong> since{' '}
+            {dayOf(firstTime) !== dayOf(time) && `${dayOf(firstTime)}, `}
+            <Time at={firstTime} clock />
+          </p>
+        )}
+        {(actor ?? details?.[0]) && <p class="note">{actor ?? details?.join('\n')}</p>}
+      </div>
+    </li>
   );
 }

@@ -1,9 +1,9 @@
 /** Scheduled jobs, and the runs of one. */
-import type { CronJob } from '../api/cluster.js';
+import { useProblems, type CronJob } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask } from '../components/dialog.js';
+import { ask, notify, notifyFailure } from '../components/dialog.js';
 import {
   Badge,
   Empty,
@@ -18,6 +18,7 @@ import {
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { counted, duration, matches, sentence } from '../format.js';
 import { href, parameter } from '../shell/router.js';
+import { runningJobState } from './service/state.js';
 
 type Run = NonNullable<CronJob['lastRun']>;
 
@@ -30,31 +31,92 @@ const tones: Record<Run['state'], Tone> = {
 };
 const RunBadge = ({ run: { state } }: { run: Run }) => <Badge tone={tones[state]} text={sentence(state)} />;
 
-export function RunNowAction({ job: { service }, rowName }: { job: CronJob; rowName?: string }) {
+function LastRun({ job }: { job: CronJob }) {
+  const { service, lastRun } = job;
+  const problems = useProblems()(service);
+  if (lastRun === undefined) return <span class="muted">Never</span>;
+  return lastRun.state === 'running' ? (
+    <Badge {...runningJobState(problems, job)} />
+  ) : (
+    <RunBadge run={lastRun} />
+  );
+}
+
+function noteOf({ error, skipped, lastRun }: CronJob): string | undefined {
+  if (error !== undefined) return error;
+  if (lastRun?.state === 'failed') return lastRun.reason;
+  return skipped ? `${counted(skipped, 'run')} skipped` : undefined;
+}
+
+export function JobActions({
+  job: { service, pausedAt, running },
+  rowName,
+}: {
+  job: CronJob;
+  rowName?: string;
+}) {
+  const params = { service };
   const run = (): void =>
     ask({
       title: `Run ${service} now?`,
       text: 'This run is in addition to the schedule, which stays as it is.',
       confirm: 'Run now',
-      run: () => api.call('runCronJob', { params: { service } }).then(() => `Started a run of ${service}`),
+      run: () => api.call('runCronJob', { params }).then(() => `Started a run of ${service}`),
     });
-  return <Action label="Run now" icon="play" needs="operator" run={run} rowName={rowName} />;
+  const pause = (): void =>
+    ask({
+      title: `Pause the schedule of ${service}?`,
+      text: 'No scheduled run starts until you resume it. A run in progress continues.',
+      confirm: 'Pause',
+      run: () => api.call('pauseCronJob', { params }).then(() => `Paused ${service}`),
+    });
+  const resume = (): void =>
+    void api.call('resumeCronJob', { params }).then(() => notify(`Resumed ${service}`), notifyFailure);
+  const cancel = (): void =>
+    ask({
+      title: `Cancel ${running === 1 ? 'the run' : `${running} runs`} of ${service}?`,
+      text: 'The tasks are stopped and count as failed. The schedule stays as it is.',
+      confirm: 'Stop the run',
+      isDestructive: true,
+      run: () =>
+        api
+          .call('cancelCronRuns', { params })
+          .then(({ items }) => `Cancelled ${counted(items.length, 'run')} of ${service}`),
+    });
+  const shared = { needs: 'operator', rowName } as const;
+  return (
+    <>
+      <Action {...shared} label="Run now" icon="play" run={run} />
+      {pausedAt ? (
+        <Action {...shared} label="Resume" icon="clock" run={resume} />
+      ) : (
+        <Action {...shared} label="Pause" icon="pause" run={pause} />
+      )}
+      <Action
+        {...shared}
+        label="Cancel run"
+        icon="stop"
+        run={cancel}
+        refusal={running === 0 && 'No run is in progress.'}
+      />
+    </>
+  );
 }
 
 const columns: Column<CronJob>[] = [
   {
     title: 'Job',
-    cell: ({ service, error, lastRun }) => (
-      <TwoLines note={error ?? (lastRun?.state === 'failed' ? lastRun.reason : undefined)} isBad>
-        <a class="name" href={href('services', service)}>
-          {service}
+    cell: (job) => (
+      <TwoLines note={noteOf(job) ?? (job.pausedAt && 'Schedule paused')} isBad={noteOf(job) !== undefined}>
+        <a class="name" href={href('services', job.service)}>
+          {job.service}
         </a>
       </TwoLines>
     ),
   },
   {
     title: 'Schedule',
-    width: 200,
+    width: 150,
     class: 'minor',
     cell: ({ schedule, timezone }) => (
       <TwoLines note={timezone}>
@@ -65,13 +127,19 @@ const columns: Column<CronJob>[] = [
   {
     title: 'Last run',
     width: 126,
-    cell: ({ lastRun }) => (lastRun ? <RunBadge run={lastRun} /> : <span class="muted">Never</span>),
+    cell: (job) => <LastRun job={job} />,
   },
   {
     title: 'Started',
     width: 120,
     class: 'wide muted',
     cell: ({ lastRun }) => (lastRun ? <Time at={lastRun.startedAt ?? lastRun.scheduledAt} /> : '–'),
+  },
+  {
+    title: 'Last success',
+    width: 100,
+    cell: ({ lastSuccessAt }) =>
+      lastSuccessAt ? <Time at={lastSuccessAt} /> : <span class="muted">None</span>,
   },
   {
     title: 'Next run',
@@ -81,11 +149,11 @@ const columns: Column<CronJob>[] = [
   },
   {
     title: 'Actions',
-    width: 84,
-    class: 'row-actions',
+    width: 140,
+    class: 'row-actions roomy',
     cell: (job) => (
       <>
-        <RunNowAction job={job} rowName={job.service} />
+        <JobActions job={job} rowName={job.service} />
         <Action
           label="Logs"
           rowName={job.service}
@@ -155,7 +223,7 @@ const runColumns: Column<Run>[] = [
   },
 ];
 
-export function JobRuns({ job: { service, schedule, timezone, nextAt } }: { job: CronJob }) {
+export function JobRuns({ job: { service, schedule, timezone, nextAt, pausedAt } }: { job: CronJob }) {
   const live = useLive('listCronRuns', { params: { service } });
   const rows = live.data?.items;
   return (
@@ -164,6 +232,7 @@ export function JobRuns({ job: { service, schedule, timezone, nextAt } }: { job:
       note={
         <>
           <code>{schedule}</code> in {timezone}
+          {pausedAt && ', paused'}
           {nextAt && (
             <>
               , next <Time at={nextAt} />

@@ -1,7 +1,7 @@
 import type { NodeSummary, Volume } from '#libs/api-client';
 import { seesWholeCluster, useNodes, useStatus } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
-import { RangeChoice, UsageCharts, useHistory } from '../components/charts.js';
+import { DiskChart, RangeChoice, UsageCharts, useHistory } from '../components/charts.js';
 import { Findings } from '../components/findings.js';
 import { Empty, Filter, Labels, Missing, NoMatch, Page, Section } from '../components/parts.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
@@ -111,8 +111,9 @@ export function NodeScreen({ id }: { id: string }) {
         <NodeMeters node={node} usage={usageOf(node)} />
       </div>
       <Section title="Usage" actions={<RangeChoice />}>
-        <div class="charts">
+        <div class="charts pairs">
           <UsageCharts stats={stats} />
+          <DiskChart stats={stats} />
         </div>
       </Section>
       <TaskList owner={{ node: node.id }} />

@@ -1,6 +1,7 @@
 /** Is everything fine, and if not, why? */
 import type { NodeSummary, ServiceSummary } from '#libs/api-client';
 import { seesWholeCluster, useNodes, useServices, useStatus } from '../api/cluster.js';
+import { OpenAlerts } from '../components/alerts.js';
 import { RangeChoice, TrafficCharts, useHistory } from '../components/charts.js';
 import { Findings } from '../components/findings.js';
 import { Icon, type IconName } from '../components/icons.js';
@@ -32,6 +33,7 @@ export function OverviewScreen() {
           <Findings findings={status.problems} tone="bad" hasLinks />
         </Section>
       )}
+      <OpenAlerts />
       {services?.length === 0 && <NoServices />}
       {hasTraffic && (
         <Section title="Traffic" note="through the gateway" actions={<RangeChoice />}>
@@ -95,7 +97,7 @@ function useVerdict(): { tone: Tone; icon: IconName; title: string; text: string
       tone: 'good',
       icon: 'check',
       title: 'Everything is fine',
-      text: 'No problems found in nodes, services or the network.',
+      text: 'No problems found in nodes, services, jobs, backups or the network.',
     };
   return {
     tone: 'bad',

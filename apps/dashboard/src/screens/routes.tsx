@@ -1,4 +1,4 @@
-import { useStats, type Route } from '../api/cluster.js';
+import { useProblems, useStats, type Route } from '../api/cluster.js';
 import { nowMs } from '../api/connection.js';
 import { useLive } from '../api/live.js';
 import { Problem } from '../components/findings.js';
@@ -74,11 +74,18 @@ function Certificate({ route }: { route: Route }) {
 export function RoutesScreen() {
   const live = useLive('listRoutes', {});
   const stats = useStats('services');
+  const problemsOf = useProblems();
   const { items, problems = [] } = live.data ?? {};
   const rows =
     items?.filter(({ rule, hosts, service }) => matches(parameter('q'), rule, service, ...hosts)) ?? [];
   const ratesOf = ({ serviceId, name }: Route) =>
     stats.get(serviceId)?.traffic?.routes.find((each) => each.name === name);
+  const stateOf = (route: Route): State =>
+    route.state === 'active' &&
+    ratesOf(route)?.errorsPerSecond &&
+    problemsOf(route.service).some(({ check }) => check === 'requests')
+      ? { tone: 'bad', text: 'Failing' }
+      : states[route.state];
   const columns: Column<Route>[] = [
     {
       title: 'Route',
@@ -91,7 +98,7 @@ export function RoutesScreen() {
         </TwoLines>
       ),
     },
-    { title: 'State', width: 116, cell: ({ state }) => <Badge {...states[state]} /> },
+    { title: 'State', width: 116, cell: (route) => <Badge {...stateOf(route)} /> },
     {
       title: 'Service',
       width: 190,
@@ -111,8 +118,8 @@ export function RoutesScreen() {
     },
     {
       title: 'Errors',
-      width: 90,
-      class: 'wide figure',
+      width: 72,
+      class: 'figure',
       cell(route) {
         const { requestsPerSecond = 0, errorsPerSecond = 0 } = ratesOf(route) ?? {};
         return requestsPerSecond === 0 ? (

@@ -1,6 +1,6 @@
 import type { ServiceSummary } from '#libs/api-client';
 import { useMemo } from 'preact/hooks';
-import { useCronJobs, useServices, useStats, useStatus } from '../api/cluster.js';
+import { useCronJobs, useProblems, useRestarts, useServices, useStats } from '../api/cluster.js';
 import { Action } from '../components/action.js';
 import { Badge, Empty, Filter, Missing, NoMatch, Page } from '../components/parts.js';
 import { Heading, Table, TwoLines, type Column } from '../components/table.js';
@@ -41,7 +41,8 @@ export function ServicesScreen() {
   const services = useServices();
   const stats = useStats('services');
   const jobs = useCronJobs();
-  const troubled = new Set(useStatus().data?.problems.map(({ service }) => service));
+  const problemsOf = useProblems();
+  const restarts = useRestarts();
   const search = parameter('q');
   const rows = useMemo(
     () =>
@@ -74,7 +75,10 @@ export function ServicesScreen() {
     {
       title: 'Service',
       cell: ({ name, image }) => (
-        <TwoLines note={shortImage(image)}>
+        <TwoLines
+          note={shortImage(image)}
+          warning={restarts.has(name) && counted(restarts.get(name)!.count, 'restart')}
+        >
           <a class="name" href={href('services', name)}>
             {name}
           </a>
@@ -84,9 +88,7 @@ export function ServicesScreen() {
     {
       title: 'State',
       width: 126,
-      cell: (service) => (
-        <Badge {...serviceState(service, troubled.has(service.name), jobs.has(service.id))} />
-      ),
+      cell: (service) => <Badge {...serviceState(service, problemsOf(service.name), jobs.get(service.id))} />,
     },
     {
       title: 'Replicas',
@@ -94,7 +96,7 @@ export function ServicesScreen() {
       class: 'minor figure',
       cell: ({ id, mode, runningTasks, desiredTasks }) => (
         <>
-          {number(runningTasks)}
+          {number(mode.endsWith('job') || jobs.has(id) ? runningTasks : Math.min(runningTasks, desiredTasks))}
           {!mode.endsWith('job') && !jobs.has(id) && <span class="muted"> / {number(desiredTasks)}</span>}
         </>
       ),
@@ -102,10 +104,10 @@ export function ServicesScreen() {
     figure('Req/s', 80, (id) => stats.get(id)?.traffic?.requestsPerSecond, number, 'minor'),
     figure(
       'Errors',
-      80,
+      66,
       (id) => trafficOf(id) && trafficOf(id)!.errorsPerSecond / trafficOf(id)!.requestsPerSecond,
       percent,
-      'minor',
+      '',
     ),
     figure('p95', 88, (id) => trafficOf(id)?.p95Ms, latency),
     figure('CPU', 80, (id) => stats.get(id)?.current?.cpus, percent),
@@ -113,7 +115,7 @@ export function ServicesScreen() {
     {
       title: 'Actions',
       width: 112,
-      class: 'row-actions',
+      class: 'row-actions roomy',
       cell: (service) => {
         const shared = { service, isScheduled: jobs.has(service.id), rowName: service.name };
         return (

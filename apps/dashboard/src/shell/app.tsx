@@ -15,6 +15,7 @@ import { RoutesScreen } from '../screens/routes.js';
 import { ServiceScreen } from '../screens/service/service.js';
 import { ServicesScreen } from '../screens/services.js';
 import { TaskScreen } from '../screens/task.js';
+import { VolumesScreen } from '../screens/volumes.js';
 import { href, pathParts } from './router.js';
 import { isSearching, Search, sections } from './search.js';
 import { theme, toggleTheme } from './theme.js';
@@ -58,6 +59,7 @@ function Screen({ section, name, tab }: { section: string; name: string; tab: st
   if (section === 'services') return name ? <ServiceScreen name={name} tab={tab} /> : <ServicesScreen />;
   if (section === 'nodes') return name ? <NodeScreen id={name} /> : <NodesScreen />;
   if (section === 'tasks' && name) return <TaskScreen id={name} tab={tab} />;
+  if (section === 'volumes') return <VolumesScreen />;
   if (section === 'routes') return <RoutesScreen />;
   if (section === 'jobs') return <JobsScreen />;
   if (section === 'activity') return <ActivityScreen />;

@@ -13,6 +13,7 @@ export const sections: readonly { path: string; title: string; icon: IconName }[
   { path: '', title: 'Overview', icon: 'overview' },
   { path: 'services', title: 'Services', icon: 'service' },
   { path: 'nodes', title: 'Nodes', icon: 'node' },
+  { path: 'volumes', title: 'Volumes', icon: 'volume' },
   { path: 'routes', title: 'Routes', icon: 'route' },
   { path: 'jobs', title: 'Jobs', icon: 'clock' },
   { path: 'activity', title: 'Activity', icon: 'activity' },

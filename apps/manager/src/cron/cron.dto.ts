@@ -35,6 +35,13 @@ export class CronJobDto {
   @Field('integer', { description: 'The number of runs in progress' }) running!: number;
   @Field(CronRunDto, { optional: true, description: 'The latest run that was not skipped' })
   lastRun?: CronRunDto;
+  @Field('string', { optional: true, description: 'When the latest successful run in the history ended' })
+  lastSuccessAt?: string;
+  @Field('integer', {
+    optional: true,
+    description: 'The number of runs skipped since `lastRun` started, if any',
+  })
+  skipped?: number;
   @Field('string', {
     optional: true,
     description: "Why the service's labels are invalid. If this is set, the service has no schedule",

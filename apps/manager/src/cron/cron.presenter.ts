@@ -20,6 +20,8 @@ export function presentJob(view: ClusterView, service: Readonly<Service>): CronJ
   if (job === undefined) return error === undefined ? undefined : { ...names, running: 0, error };
   const pause = cronPauses.rows(view).get(id);
   const last = lastRunOf(view, id);
+  const runs = runsOf(view, id);
+  const success = runs.findLast(({ state }) => state === 'succeeded');
   return {
     ...names,
     schedule: job.expression,
@@ -27,8 +29,10 @@ export function presentJob(view: ClusterView, service: Readonly<Service>): CronJ
     overlap: job.overlap,
     pausedAt: pause && formatInstant(pause.createdAtMs),
     nextAt: pause ? undefined : formatInstant(nextRunAtMs(view, service, job)),
-    running: runsOf(view, id).filter(({ state }) => state === 'running').length,
+    running: runs.filter(({ state }) => state === 'running').length,
     lastRun: last && presentRun(last),
+    lastSuccessAt: success && formatInstant(success.updatedAtMs),
+    skipped: (last ? runs.at(-1)!.number - last.number : runs.length) || undefined,
   };
 }
 

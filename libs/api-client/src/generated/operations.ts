@@ -267,6 +267,10 @@ export interface CronJob {
   running: number;
   /** The latest run that was not skipped */
   lastRun?: CronRun;
+  /** When the latest successful run in the history ended */
+  lastSuccessAt?: string;
+  /** The number of runs skipped since `lastRun` started, if any */
+  skipped?: number;
   /** Why the service's labels are invalid. If this is set, the service has no schedule */
   error?: string;
 }

@@ -47,6 +47,8 @@ export function RolloutCard({
   // The first deployment has no old version to compare with.
   if (rollout === undefined || rollout.state === 'completed' || rollout.number === 1) return null;
   const { state, message, strategy, steps, startedAt, stepEndsAt } = rollout;
+  // The last step's result is listed below. Up here, its counts would seem to contradict the live ones.
+  const headline = message.replace(/ \(the step at .*\)$/s, '');
   const isOver = state === 'rolled-back';
   if (isOver && nowMs() - Date.parse(startedAt ?? '') > rollbackShownMs) return null;
   return (
@@ -66,7 +68,7 @@ export function RolloutCard({
     >
       <div class="card padded rollout">
         <p>
-          <Badge {...(rollout.undecided ? undecided : states[state])} /> {sentence(message)}
+          <Badge {...(rollout.undecided ? undecided : states[state])} /> {sentence(headline)}
           {stepEndsAt && (
             <span class="muted">
               {' '}

@@ -1,16 +1,16 @@
 /** One service: why it is not running, its rollout, charts and tasks; logs, history and spec on further tabs. */
 import type { Cause, ServiceSummary } from '#libs/api-client';
-import { useCronJobs, useServices, useStatus, type CronJob } from '../../api/cluster.js';
+import { useCronJobs, useProblems, useRestarts, useServices, type CronJob } from '../../api/cluster.js';
 import { measured, useLive, useLivePath } from '../../api/live.js';
 import type { Mark } from '../../components/chart.js';
 import { RangeChoice, TrafficCharts, UsageCharts, useHistory } from '../../components/charts.js';
 import { Findings, Problem } from '../../components/findings.js';
-import { Command, Empty, Inspect, Missing, Page, Section, Tabs } from '../../components/parts.js';
+import { Command, Empty, Inspect, Missing, Page, Section, Tabs, Time } from '../../components/parts.js';
 import { TaskList } from '../../components/tasks.js';
 import { counted, number, sentence, shortImage } from '../../format.js';
 import { LogView } from '../../logs/log-view.js';
 import { href } from '../../shell/router.js';
-import { JobRuns, RunNowAction } from '../jobs.js';
+import { JobActions, JobRuns } from '../jobs.js';
 import { RouteLink } from '../routes.js';
 import { ChangeImageAction, RestartAction, ScaleAction } from './actions.js';
 import { Autoscaling } from './autoscaling.js';
@@ -30,9 +30,12 @@ export function ServiceScreen({ name, tab }: { name: string; tab: string }) {
   if (service !== undefined) return <Service service={service} tab={tab} />;
   return (
     <Page title={name} parents={parents}>
-      {services.data ? (
+      {services.data && tab === 'logs' ? (
+        <LogView of="services" id={name} isRemoved />
+      ) : services.data ? (
         <Empty icon="service" title="There is no such service" commands={['docker service ls']}>
-          It may have been removed.
+          If it was removed in the last 7 days, <a href={href('services', name, 'logs')}>its logs</a> are
+          still there.
         </Empty>
       ) : (
         <Missing {...services} />
@@ -44,7 +47,9 @@ export function ServiceScreen({ name, tab }: { name: string; tab: string }) {
 function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
   const { id, name, image, mode, stack, runningTasks, desiredTasks } = service;
   const job = useCronJobs().get(id);
-  const hasProblem = useStatus().data?.problems.some((finding) => finding.service === name) === true;
+  const problems = useProblems()(name);
+  const restarts = useRestarts().get(name);
+  const extraTasks = Math.max(0, runningTasks - desiredTasks);
   const inspected = useLivePath<DockerService>(`/services/${id}`);
   const routes = useLive('listRoutes', { query: { service: id } }).data?.items ?? [];
   const summary = (
@@ -53,8 +58,15 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
       <span>
         {job || mode.endsWith('job')
           ? `${counted(runningTasks, 'task')} running`
-          : `${number(runningTasks)} of ${counted(desiredTasks, mode === 'global' ? 'node' : 'replica')}`}
+          : `${number(runningTasks - extraTasks)} of ${counted(desiredTasks, mode === 'global' ? 'node' : 'replica')}${extraTasks > 0 ? `, and ${counted(extraTasks, 'extra task')}` : ''}`}
       </span>
+      {restarts && (
+        <span class="bad-text">
+          {counted(restarts.count, 'restart')} in 24 hours
+          {restarts.outOfMemory > 0 && ` (${number(restarts.outOfMemory)} out of memory)`}, latest:{' '}
+          <Time at={restarts.lastAt} />
+        </span>
+      )}
       {stack && <span>stack {stack}</span>}
       {inspected.data?.Endpoint?.Ports?.slice(0, 5).map(({ PublishedPort, TargetPort, Protocol }, index) => (
         <span key={index}>
@@ -69,7 +81,7 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
   const actions = (
     <>
       {job ? (
-        <RunNowAction job={job} />
+        <JobActions job={job} />
       ) : (
         <>
           <ScaleAction service={service} />
@@ -84,7 +96,7 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
     <Page
       title={name}
       parents={parents}
-      state={serviceState(service, hasProblem, job !== undefined)}
+      state={serviceState(service, problems, job)}
       summary={summary}
       actions={actions}
     >
@@ -163,7 +175,7 @@ const harmless: readonly Cause['kind'][] = ['starting', 'dependency', 'placement
 
 function Causes({ service: { id, name } }: { service: ServiceSummary }) {
   const why = useLive('explainService', { params: { id } }, { everySeconds: 5 }).data;
-  const findings = useStatus().data?.problems.filter(({ service }) => service === name) ?? [];
+  const findings = useProblems()(name);
   // The rollout has a card of its own.
   const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
   if (why === undefined || causes.length + findings.length === 0) return null;
@@ -176,7 +188,7 @@ function Causes({ service: { id, name } }: { service: ServiceSummary }) {
           {causes.map(({ kind, message, details, logLines, suggestions }, index) => (
             <Problem
               key={index}
-              tone={harmless.includes(kind) ? 'busy' : 'bad'}
+              tone={harmless.includes(kind) && !(kind === 'schedule' && findings.length > 0) ? 'busy' : 'bad'}
               message={message}
               details={details}
             >

@@ -1,17 +1,24 @@
-import type { ServiceSummary } from '#libs/api-client';
+import type { Finding, ServiceSummary } from '#libs/api-client';
+import type { CronJob } from '../../api/cluster.js';
 import type { State } from '../../components/parts.js';
 
-/** One word for a service. `hasProblem`: `enxame status` reports one. */
-export function serviceState(service: ServiceSummary, hasProblem: boolean, isScheduled: boolean): State {
+/** One word for a service. `problems` are those that `enxame status` reports for it. */
+export function serviceState(
+  service: ServiceSummary,
+  problems: readonly Finding[],
+  job: CronJob | undefined,
+): State {
   const { rollout, mode, runningTasks, desiredTasks } = service;
   if (rollout === 'paused' || rollout === 'rollback_paused') return { tone: 'bad', text: 'Paused' };
-  if (rollout === 'updating') return { tone: 'busy', text: 'Updating' };
+  const hasProblem = problems.length > 0;
+  const has = (wanted: string): boolean => problems.some(({ check }) => check === wanted);
+  if (runningTasks > 0 && has('requests')) return { tone: 'bad', text: 'Failing' };
+  if (rollout === 'updating')
+    return { tone: hasProblem ? 'warn' : 'busy', text: has('rollout') ? 'Waiting' : 'Updating' };
   if (rollout === 'rollback_started') return { tone: 'warn', text: 'Rolling back' };
-  if (isScheduled || mode.endsWith('job')) {
-    if (runningTasks > 0) return { tone: 'busy', text: 'Running' };
-    return hasProblem
-      ? { tone: 'bad', text: 'Failed' }
-      : { tone: 'idle', text: isScheduled ? 'Scheduled' : 'Job' };
+  if (job || mode.endsWith('job')) {
+    if (runningTasks > 0) return runningJobState(problems, job);
+    return hasProblem ? { tone: 'bad', text: 'Failed' } : { tone: 'idle', text: job ? 'Scheduled' : 'Job' };
   }
   if (desiredTasks === 0 && !hasProblem)
     return { tone: 'idle', text: service.isAutoscaled ? 'Asleep' : 'Stopped' };
@@ -20,4 +27,9 @@ export function serviceState(service: ServiceSummary, hasProblem: boolean, isSch
   return rollout === 'rollback_completed'
     ? { tone: 'warn', text: 'Rolled back' }
     : { tone: 'good', text: 'Running' };
+}
+
+export function runningJobState(problems: readonly Finding[], job: CronJob | undefined): State {
+  if (problems.length > 0 && job?.skipped) return { tone: 'bad', text: 'Overdue' };
+  return { tone: problems.length > 0 ? 'warn' : 'busy', text: 'Running' };
 }

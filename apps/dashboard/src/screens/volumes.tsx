@@ -1,0 +1,121 @@
+/** Where the services' data lives, and whether it could be restored. */
+import type { VolumeBackupState } from '#libs/api-client';
+import { useStatus } from '../api/cluster.js';
+import { useLive } from '../api/live.js';
+import { Findings } from '../components/findings.js';
+import { Empty, Filter, Missing, NoMatch, Page, Section, Time } from '../components/parts.js';
+import { Table, TwoLines, type Column } from '../components/table.js';
+import { bytes, counted, matches } from '../format.js';
+import { href, parameter } from '../shell/router.js';
+
+const operations = { backup: 'Backing up…', restore: 'Restoring…', drill: undefined };
+const drillResults = { healthy: 'Healthy', restored: 'Files intact', failed: 'Failed' };
+
+function LastBackup({ lastBackup, failure, isLate, running }: VolumeBackupState) {
+  const trouble = failure ? `Failed attempt: ${failure.error}` : isLate ? 'Late' : undefined;
+  return (
+    <TwoLines
+      note={trouble ?? (running && operations[running]) ?? (lastBackup && bytes(lastBackup.sizeBytes))}
+      isBad={trouble !== undefined}
+    >
+      {lastBackup ? <Time at={lastBackup.at} /> : <span class="muted">Never</span>}
+    </TwoLines>
+  );
+}
+
+function LastDrill({ lastDrill, running }: VolumeBackupState) {
+  if (lastDrill === undefined) return <span class="muted">{running === 'drill' ? 'Running…' : 'Never'}</span>;
+  const { at, result, detail } = lastDrill;
+  return (
+    <TwoLines note={drillResults[result] + (detail ? `: ${detail}` : '')} isBad={result === 'failed'}>
+      <Time at={at} />
+    </TwoLines>
+  );
+}
+
+const columns: Column<VolumeBackupState>[] = [
+  {
+    title: 'Volume',
+    cell: ({ volume, node, isPinned }) => (
+      <TwoLines note={isPinned ? `Home: ${node ?? 'none yet'}` : `Not pinned${node ? `, on ${node}` : ''}`}>
+        <span class="name">{volume}</span>
+      </TwoLines>
+    ),
+  },
+  {
+    title: 'Used by',
+    class: 'minor',
+    cell: ({ services: [first, ...others] }) =>
+      first === undefined ? (
+        '–'
+      ) : (
+        <TwoLines note={others.join(', ')}>
+          <a href={href('services', first)}>{first}</a>
+        </TwoLines>
+      ),
+  },
+  {
+    title: 'Schedule',
+    width: 130,
+    class: 'minor',
+    cell: ({ schedule }) => (schedule ? <code>{schedule}</code> : <span class="muted">None</span>),
+  },
+  {
+    title: 'Next backup',
+    width: 120,
+    class: 'wide muted',
+    cell: ({ nextAt }) => (nextAt ? <Time at={nextAt} /> : '–'),
+  },
+  { title: 'Last backup', cell: (state) => <LastBackup {...state} /> },
+  { title: 'Last drill', cell: (state) => <LastDrill {...state} /> },
+];
+
+export function VolumesScreen() {
+  const live = useLive('listVolumeBackupStates', {});
+  const { data: status } = useStatus();
+  const volumes = live.data?.volumes;
+  const [problems = [], suggestions = []] = [status?.problems, status?.suggestions].map((findings) =>
+    findings?.filter(({ object }) => object.type === 'volume'),
+  );
+  const content = () => {
+    if (volumes === undefined) return <Missing {...live} />;
+    if (volumes.length === 0)
+      return (
+        <Empty
+          icon="volume"
+          title="No volume is pinned or backed up"
+          commands={['docker service update --label-add enxame.backup=@daily SERVICE']}
+        />
+      );
+    const rows = volumes.filter(({ volume, node, services }) =>
+      matches(parameter('q'), volume, node, ...services),
+    );
+    return rows.length === 0 ? (
+      <NoMatch />
+    ) : (
+      <Table label="Volumes" columns={columns} rows={rows} keyOf={({ volume }) => volume} />
+    );
+  };
+  return (
+    <Page
+      title="Volumes"
+      summary={
+        volumes &&
+        `${counted(volumes.length, 'pinned or backed-up volume')}${live.data?.hasTarget ? '' : ', no backup target'}`
+      }
+      actions={<Filter label="Filter volumes" />}
+    >
+      {problems.length > 0 && (
+        <Section title="Problems">
+          <Findings findings={problems} tone="bad" />
+        </Section>
+      )}
+      {content()}
+      {suggestions.length > 0 && (
+        <Section title="Suggestions">
+          <Findings findings={suggestions} tone="idle" />
+        </Section>
+      )}
+    </Page>
+  );
+}
