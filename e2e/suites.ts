@@ -94,6 +94,7 @@ export const longFiles = [
   'machines',
   'mixed-versions',
   'formats',
+  'on-call',
   'data-churn',
   'dashboard',
   'upgrade',

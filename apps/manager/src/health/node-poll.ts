@@ -10,7 +10,7 @@ import { requireCluster } from '../swarm/swarm.presenter.js';
 import { clusterSettings, gatherNodes, storedHealth } from './cluster-health.js';
 
 /** Each question costs a TLS handshake, so a large cluster is asked less often. */
-const period = { minMs: 55_000, perNodeMs: 200 };
+const period = { minMs: 35_000, perNodeMs: 200 };
 
 type Answers = ReadonlyMap<NodeId, GatheredHealth>;
 

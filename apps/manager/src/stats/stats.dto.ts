@@ -101,7 +101,7 @@ export class StatsDto {
   history?: UsagePointDto[];
   @Field([DiskPointDto], {
     optional: true,
-    description: "Past values of a node's disk, oldest first. It is measured once a minute",
+    description: "Past values of a node's disk, oldest first",
   })
   diskHistory?: DiskPointDto[];
   @Field(TrafficDto, {

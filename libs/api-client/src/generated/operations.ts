@@ -1029,7 +1029,7 @@ export interface Stats {
   current?: Usage;
   /** Past values, oldest first. Steps without data are omitted */
   history?: Array<UsagePoint>;
-  /** Past values of a node's disk, oldest first. It is measured once a minute */
+  /** Past values of a node's disk, oldest first */
   diskHistory?: Array<DiskPoint>;
   /** The traffic through the gateway in the last 10 to 20 seconds. Omitted for a service that has had no requests */
   traffic?: Traffic;

@@ -58,12 +58,12 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Iden
     const { node, movedTo } = fault;
     const there = (command: string) =>
       nodes.filter(({ name }) => name === node).map((each) => onNode(each, command));
-    const restore = `docker run --rm -i -v ${volume}:/data busybox tar -xC /data < BACKUP.tar   # put the data back`;
+    const restore = `enxame volume restore ${volume}   # if the volume has backups`;
     const found =
       movedTo === undefined
         ? problem(
             `The data of volume ${volume} is missing on ${node}, so its tasks wait.`,
-            ...there(restore),
+            restore,
             'enxame volume ls   # if another node has a copy, choose it with "enxame volume use"',
             `enxame volume forget ${volume}   # start with an empty volume`,
           )

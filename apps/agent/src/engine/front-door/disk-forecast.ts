@@ -1,4 +1,4 @@
-/** Predicts when a disk will be full. The leader asks each node every minute, so the node needs no timer of its own. Pure. */
+/** Predicts when a disk will be full. The leader asks each node regularly, so the node needs no timer of its own. Pure. */
 
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
