@@ -16,6 +16,7 @@ import {
 } from '#libs/model';
 import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
+import { describeVolumeWork } from './describe-volume-work.js';
 import { shortened, type EventRecord } from './event-record.js';
 
 export interface DescribedChange extends EventRecord {
@@ -77,7 +78,7 @@ function describe(change: AppliedChange, view: ClusterView): Described[] {
       return [];
     default: {
       const [run] = cronRuns.changesIn({ changes: [change] });
-      return run ? ofRun(run, view) : ofFeatureRow(change, view);
+      return run ? ofRun(run, view) : [...ofVolumeWork(change, view), ...ofFeatureRow(change, view)];
     }
   }
 }
@@ -186,6 +187,16 @@ function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): D
 }
 
 const isCancelled = ({ reason }: Readonly<CronRun>): boolean => reason?.startsWith('cancelled by ') === true;
+
+function ofVolumeWork(change: AppliedChange, view: ClusterView): Described[] {
+  return describeVolumeWork(change, view).map(({ volume, service, message, error }) => ({
+    kind: 'volume',
+    name: volume,
+    ...ownerOf(service, view),
+    ...(error === undefined ? info : bad)(message),
+    ...(error && { details: [shortened(error, messageLengthMax)] }),
+  }));
+}
 
 /** Rows of any table that declares `events`. A type without a sentence of its own lists its attributes. */
 function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterView): Described[] {

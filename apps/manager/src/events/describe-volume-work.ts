@@ -1,0 +1,70 @@
+/** Sentences about moves, backups, drills and restores of volumes. Pure. */
+import type { AppliedChange, ClusterView, RowChange } from '#libs/model';
+import { isActiveMove, volumeMoves, type VolumeMove } from '#libs/orchestrator';
+import {
+  backupOperations,
+  backupRecords,
+  type BackupOperation,
+  type BackupRecord,
+} from '../volume-backups/tables.js';
+
+export interface VolumeWork {
+  volume: string;
+  service?: string | undefined;
+  message: string;
+  /** Set if the work failed. It may name files or the backup target, so it is not part of the message that viewers see. */
+  error?: string | undefined;
+}
+
+export function describeVolumeWork(change: AppliedChange, view: ClusterView): VolumeWork[] {
+  const changes = [change];
+  return [
+    ...volumeMoves.changesIn({ changes }).flatMap(ofMove),
+    ...backupRecords.changesIn({ changes }).flatMap((record) => [...ofRecord(record)]),
+    ...backupOperations.changesIn({ changes }).flatMap(ofRestore),
+  ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
+}
+
+function serviceWith(view: ClusterView, volume: string): string | undefined {
+  return [...view.services.all()].find(({ spec }) =>
+    spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source }) => Source === volume),
+  )?.spec.Name;
+}
+
+function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
+  if (after === undefined) return [];
+  const { id: volume, from, to, state, error = '' } = after;
+  if (state === before?.state || (isActiveMove(before) && isActiveMove(after))) return [];
+  const subject = `The move of volume ${volume} from ${from.hostname} to ${to.hostname}`;
+  if (state === 'failed') return [{ volume, message: `${subject} failed.`, error }];
+  return [{ volume, message: `${subject} ${state === 'done' ? 'is complete' : 'started'}.` }];
+}
+
+/** A scheduled operation is deleted when it ends, so only the volume's record shows how it went. */
+function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<VolumeWork> {
+  if (after === undefined) return;
+  const { id: volume, lastBackup, failure, lastDrill } = after;
+  if (lastBackup && lastBackup.atMs !== before?.lastBackup?.atMs)
+    yield { volume, message: `Volume ${volume} was backed up.` };
+  if (failure && failure.atMs !== before?.failure?.atMs)
+    yield { volume, message: `A backup of volume ${volume} failed.`, error: failure.error };
+  if (lastDrill === undefined || lastDrill.atMs === before?.lastDrill?.atMs) return;
+  const { result, detail = '' } = lastDrill;
+  const subject = `A drill of volume ${volume}`;
+  if (result === 'failed') yield { volume, message: `${subject} failed.`, error: detail };
+  else if (result === 'restored')
+    yield { volume, message: `${subject} restored the files, but started nothing.` };
+  else yield { volume, message: `${subject} passed.` };
+}
+
+function ofRestore({ before, after }: RowChange<BackupOperation>): VolumeWork[] {
+  if (after?.restore === undefined || after.state === before?.state) return [];
+  const { state, service, restore, error = '' } = after;
+  if (state !== 'done' && state !== 'failed') return [];
+  return restore.backups.map(({ volume, into, at }) => {
+    const subject = `A restore of volume ${volume}${into === volume ? '' : ` into ${into}`} from the backup of ${at}`;
+    return state === 'failed'
+      ? { volume, service, message: `${subject} failed.`, error }
+      : { volume, service, message: `${subject} succeeded.` };
+  });
+}
