@@ -58,7 +58,7 @@ export const mainFiles = ['first-use', 'managers', 'traffic'];
 /** Few changes affect them, so only `npm run test:release` runs them. */
 export const releaseFiles = [
   'api-versions',
-  'backup-faults',
+  'backup-restores',
   'build-sources',
   'clients',
   'generic-resources',
@@ -105,6 +105,7 @@ export const longFiles = [
   'package',
   'example-shop',
   'total-loss',
+  'backup-faults',
   'gateway',
   'https',
   'volumes',

@@ -1,9 +1,15 @@
 /** A real PostgreSQL named `db` on the pinned volume `data`, in a cluster whose backup target is a directory. */
 import { expect } from 'chai';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { enxameMain, run, type CommandResult, type TestCluster } from '../harness/cluster.js';
+import {
+  enxameMain,
+  readProcessFile,
+  run,
+  type CommandResult,
+  type TestCluster,
+} from '../harness/cluster.js';
 import { postgresChanges, postgresRoot, RecordingClient } from '../harness/postgres.js';
 
 export interface BackupState {
@@ -102,6 +108,18 @@ export class BackedUpDatabase {
 
   pathOf(volume: string, node = this.node): Promise<string> {
     return this.cluster.docker(['volume', 'inspect', '-f', '{{.Mountpoint}}', volume], { node });
+  }
+
+  resticPid(): number {
+    const parent = `PPid:\t${this.cluster.agentPid(this.node)}\n`;
+    const pid = readdirSync('/proc')
+      .map(Number)
+      .find(
+        (each) =>
+          readProcessFile(each, 'status').includes(parent) && readProcessFile(each, 'comm') === 'restic\n',
+      );
+    if (pid === undefined) throw new Error('the agent runs no restic');
+    return pid;
   }
 
   /** Runs restic as the manual describes it. */

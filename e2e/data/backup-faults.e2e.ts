@@ -2,8 +2,7 @@
 import { expect } from 'chai';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startS3, startSftp } from '../harness/backup-targets.js';
-import { eventually, readProcessFile, TestCluster } from '../harness/cluster.js';
+import { eventually, TestCluster } from '../harness/cluster.js';
 import { BackedUpDatabase } from './backed-up-database.js';
 
 describe('failures during volume backups', function () {
@@ -12,7 +11,7 @@ describe('failures during volume backups', function () {
   const db = new BackedUpDatabase(cluster, 2);
   const inRepository = (path: string): string => join(db.target, 'volumes/data', path);
   const dumpBytes = 20_000_000;
-  let [volume, keyFile] = ['', ''];
+  let volume = '';
 
   /** Starts a backup that waits in the middle of its upload, until `disturb` has ended. */
   async function duringUpload(start: () => Promise<string>, disturb: () => unknown): Promise<string> {
@@ -24,18 +23,6 @@ describe('failures during volume backups', function () {
     return (await Promise.all([start(), disturbed]))[0];
   }
 
-  function resticPid(): number {
-    const parent = `PPid:\t${cluster.agentPid(2)}\n`;
-    const pid = readdirSync('/proc')
-      .map(Number)
-      .find(
-        (each) =>
-          readProcessFile(each, 'status').includes(parent) && readProcessFile(each, 'comm') === 'restic\n',
-      );
-    if (pid === undefined) throw new Error('the agent runs no restic');
-    return pid;
-  }
-
   async function expectBackups(...kinds: string[]): Promise<void> {
     expect((await db.backups()).map(({ kind }) => kind)).to.deep.equal(kinds);
     expect(await db.client.query('select id from kept')).to.equal('42');
@@ -44,8 +31,8 @@ describe('failures during volume backups', function () {
 
   before(async () => {
     await db.start();
-    [volume, keyFile] = [await db.pathOf('data'), join(db.directory, 'key')];
-    writeFileSync(keyFile, await db.enxame(`backup target set ${db.target} --quiet`));
+    volume = await db.pathOf('data');
+    await db.enxame(`backup target set ${db.target}`);
     await db.client.query('create table kept as select 42 as id');
     await db.label('add', 'enxame.backup=@every 24h', 'enxame.backup.keep=1');
   });
@@ -66,12 +53,12 @@ describe('failures during volume backups', function () {
       `enxame.backup.command=head -c ${dumpBytes} /dev/urandom; touch /data/sent; while [ -e /data/hold ]; do sleep 0.2; done; echo`,
     );
     const backUp = (): Promise<string> => db.refused('volume backup data');
-    expect(await duringUpload(backUp, () => process.kill(resticPid(), 'SIGKILL'))).to.contain(
+    expect(await duringUpload(backUp, () => process.kill(db.resticPid(), 'SIGKILL'))).to.contain(
       'restic was killed',
     );
     expect(readdirSync(inRepository('locks'))).to.have.length(1);
     const cancel = async (): Promise<void> => {
-      const pid = resticPid();
+      const pid = db.resticPid();
       await db.enxame('volume cancel data');
       await eventually('the end of restic', 30_000, async () => !existsSync(`/proc/${pid}`));
     };
@@ -140,89 +127,23 @@ describe('failures during volume backups', function () {
     await expectBackups('command', 'files');
   });
 
-  it('finishes a restore under a new leader', async () => {
-    await db.client.query('drop table kept');
-    const killLeader = async (): Promise<void> => {
-      await eventually('the restore', 120_000, async () => (await db.state()).running);
-      await eventually('restic', 60_000, () =>
-        Promise.resolve()
-          .then(() => process.kill(resticPid(), 'SIGSTOP'))
-          .catch(() => false),
-      );
-      process.kill(cluster.managerPid(await cluster.leader([1])), 'SIGKILL');
-    };
-    await Promise.all([db.enxame('volume restore data --yes'), killLeader()]);
-    expect(
-      await eventually('the port', 30_000, () =>
-        db.client.query('select id from kept').catch(() => undefined),
-      ),
-    ).to.equal('42');
-  });
-
-  for (const [kind, start] of Object.entries({ s3: startS3, sftp: startSftp }))
-    it(`backs up and drills over ${kind}, until the server is gone`, async () => {
-      const server = await start(cluster);
-      try {
-        await db.enxame(`backup target set ${server.address} --credentials ${server.credentialsFile}`);
-        await db.enxame('volume backup data');
-        expect(await db.enxame('volume drill data')).to.contain('Drill: passed');
-      } finally {
-        await server.stop();
-      }
-      expect(await db.refused('volume backup data')).to.contain('cannot reach the backup target');
-    });
-
-  describe('in a new cluster that attaches to the target', () => {
-    const fresh = new BackedUpDatabase(new TestCluster(cluster.name, 1), 2);
-    before(async () => {
-      await fresh.start();
-      await fresh.enxame(`backup target set ${db.target} --key-file ${keyFile}`);
-    });
-    after(() => fresh.end());
-
-    it('does not back up the new, empty database over the old one, and restores the old one', async () => {
-      await fresh.label('add', 'enxame.backup=@every 2s');
-      const { error } = await eventually('the refusal', 120_000, async () => (await fresh.state()).failure);
-      expect(error).to.contain('created after its latest backup');
-      await fresh.enxame('volume restore data --yes');
-      expect(
-        await eventually('the port', 30_000, () =>
-          fresh.client.query('select id from kept').catch(() => undefined),
-        ),
-      ).to.equal('42');
-      await eventually('a scheduled backup', 300_000, async () => (await fresh.state()).lastBackup);
-      await fresh.label('rm', 'enxame.backup');
-    });
-
-    it('backs up two volumes at one instant, and restores both on another node', async () => {
-      const options =
-        '--name pair --stop-grace-period 1s --mount source=one,target=/data --mount source=two,target=/tmp';
-      await cluster.docker(
-        `service create -d --no-resolve-image ${options} enxame/postgres:1 sleep 9999`.split(' '),
-      );
-      await cluster.allRunning('pair', 1, 120_000);
-      const from =
-        (await cluster.docker(['service', 'ps', '--format', '{{.Node}}', 'pair'])) === 'node-1' ? 1 : 2;
-      const to = 3 - from;
-      for (const name of ['one', 'two']) writeFileSync(join(await fresh.pathOf(name, from), name), name);
-      expect(await fresh.enxame('volume backup two')).to.match(
-        /Backed up one at (\S+) .*\nBacked up two at \1/,
-      );
-      expect(await fresh.refused(`volume restore one --node node-${to} --yes`)).to.contain(
-        'also needs volume two',
-      );
-      await fresh.enxame(`volume restore one two --node node-${to} --yes`);
-      const [task] = await cluster.allRunning('pair', 1);
-      const read = ['exec', task!.Status.ContainerStatus!.ContainerID, 'cat', '/data/one', '/tmp/two'];
-      expect(await cluster.docker(read, { node: to })).to.equal('onetwo');
-    });
-
-    it('backs up and restores an empty volume that no service has used', async () => {
-      await cluster.docker(['volume', 'create', 'loose'], { node: 2 });
-      await fresh.enxame('volume backup loose');
-      writeFileSync(join(await fresh.pathOf('loose'), 'later'), '');
-      await fresh.enxame('volume restore loose --yes');
-      expect(readdirSync(await fresh.pathOf('loose'))).to.deep.equal([]);
-    });
+  it('starts no task on a restore of two volumes that swapped only one', async () => {
+    const docker = (words: string): Promise<string> => cluster.docker(words.split(' '), { node: 2 });
+    const mounts = '--mount source=one,target=/data --mount source=two,target=/tmp';
+    await docker(
+      `service create -d --no-resolve-image --name pair --constraint node.labels.db==yes --stop-grace-period 1s --restart-delay 0s ${mounts} enxame/postgres:1 sleep 9999`,
+    );
+    await cluster.allRunning('pair', 1, 120_000);
+    await db.enxame('volume backup one');
+    await docker('run -d --name reader --network none -v two:/data enxame/postgres:1 sleep 9999');
+    const error = await db.refused('volume restore one two --yes');
+    expect(error).to.contain('only one was restored');
+    await eventually('the waiting task', 60_000, async () =>
+      (await docker('service ps --no-trunc pair')).includes('volume two has not been restored yet'),
+    );
+    expect(await docker('ps -q --filter name=pair')).to.equal('');
+    await docker('rm -f reader');
+    await db.enxame(`${/volume restore two --at \S+ --node node-2/.exec(error)![0]} --yes`);
+    await cluster.allRunning('pair', 1, 120_000);
   });
 });

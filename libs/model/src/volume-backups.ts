@@ -33,6 +33,8 @@ export interface VolumeBackup {
   root?: { uid: number; gid: number; mode: number };
   /** restic refuses an empty directory, so the snapshot has only a placeholder. */
   isEmpty?: boolean;
+  /** Tells copies of a volume apart, also those of a cluster and its restored clone, which have the same ID. */
+  volumeCreatedAtMs?: number;
   /** The volume's labels. */
   labels: Record<string, string>;
   service?: string;

@@ -131,6 +131,12 @@ export class Repository {
     await this.run(['prune', '--quiet']);
   }
 
+  /** Frees what failed uploads have left, without needing space to rewrite data. Removes all locks, like `unlock`. */
+  async makeRoom(): Promise<void> {
+    await this.unlock();
+    await this.run(['prune', '--quiet', '--max-repack-size=0']);
+  }
+
   /** Removes all locks. The caller must know that nothing else is using the repository. */
   async unlock(): Promise<void> {
     await this.run(['unlock', '--remove-all']);

@@ -105,6 +105,8 @@ async function run(
     ...(isBackground && { GOMAXPROCS: String(Math.ceil(availableParallelism() / 2)) }),
   };
   const cache = cacheDirectory === undefined ? ['--no-cache'] : ['--cache-dir', cacheDirectory];
+  // Removes the caches of repositories that have not been used for 30 days. Other commands' output must stay pure JSON.
+  if (cacheDirectory !== undefined && args[0] === 'prune') cache.push('--cleanup-cache');
   signal?.throwIfAborted();
   const child = spawn(
     'setpriv',

@@ -1,10 +1,10 @@
 /**
- * `docker stack deploy` sends several references to one secret or config in another order each time. The order means
- * nothing, so it must not replace tasks.
+ * `docker stack deploy` sends several references to one secret or config in another order each time, and
+ * `docker service update` sorts the mounts. The order means nothing, so it must not replace tasks.
  */
 import type { ServiceSpec } from '#libs/model';
 
-/** The spec, with its secrets and configs as `before` has them where they are the same ones. */
+/** The spec, with its secrets, configs and mounts as `before` has them where they are the same ones. */
 export function withOrderOf(before: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   const had = before.TaskTemplate.ContainerSpec;
@@ -12,6 +12,7 @@ export function withOrderOf(before: ServiceSpec, spec: ServiceSpec): ServiceSpec
   const ordered = { ...container };
   if (areSame(had.Secrets, container.Secrets)) ordered.Secrets = had.Secrets;
   if (areSame(had.Configs, container.Configs)) ordered.Configs = had.Configs;
+  if (areSame(had.Mounts, container.Mounts)) ordered.Mounts = had.Mounts;
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: ordered } };
 }
 

@@ -1,5 +1,12 @@
 /** What `enxame status`, the alerts and the metrics say about volume backups. Pure. */
-import { formatSpan, isCommandRun, serviceLabels, type ClusterView, type Gauge } from '#libs/model';
+import {
+  formatSpan,
+  isCommandRun,
+  serviceLabels,
+  settingsOf,
+  type ClusterView,
+  type Gauge,
+} from '#libs/model';
 import { isLostVolume, resolveNode, servicesMounting, usesAnonymousVolumes } from '#libs/orchestrator';
 import { about, advice, problem, type Found, type Identified } from '#libs/status';
 import { targetOf } from '../backup/target-table.js';
@@ -25,7 +32,7 @@ export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
 
 function* findingsOf(
   view: ClusterView,
-  { volume, record, schedule, isLate }: BackupState,
+  { volume, record, schedule, dropped, isLate }: BackupState,
   service: string,
   nowMs: number,
 ): Iterable<[check: string, Found]> {
@@ -39,7 +46,21 @@ function* findingsOf(
   const causeNode = dataNodesOf(view, volume).find(
     (node) => resolveNode(view, node)?.status.state === 'down',
   )?.hostname;
-  if (schedule === undefined) {
+  if (schedule === undefined && dropped !== undefined)
+    yield [
+      'backup-stopped',
+      {
+        ...problem(
+          `Volume ${volume} is no longer backed up, because service ${dropped.service} has lost the label ${label.name}.`,
+          `docker service update --label-add '${label.name}=${dropped.expression.replaceAll("'", '')}' ${dropped.service}`,
+        ),
+        details: [
+          lastGood,
+          `For a stack, put the label under deploy.labels in the Compose file. If the volume needs no backup, set ${label.name}=off.`,
+        ],
+      },
+    ];
+  else if (schedule === undefined) {
     const spec = view.serviceByName(service)?.spec ?? {};
     const addLabel = `docker service update --label-add ${label.name}=@daily ${service}`;
     if (!label.isSetOn(spec))
@@ -51,7 +72,7 @@ function* findingsOf(
           addLabel,
         ),
       ];
-    else if (command.isSetOn(spec))
+    else if (command.isSetOn(spec) && settingsOf(spec).backup.schedule !== undefined)
       yield [
         'no-backup',
         advice(
@@ -104,13 +125,21 @@ function* findingsOf(
         `enxame volume backups ${volume}`,
       ),
     ];
+  const areDrillsOff = owner !== undefined && settingsOf(owner.spec).backup.drill === undefined;
   if (lastDrill?.result === 'failed')
     yield [
       'drill-failed',
-      problem(
-        `The backup of volume ${volume} failed its drill ${formatSpan(Math.max(0, nowMs - lastDrill.atMs))} ago: ${firstLine(lastDrill.detail)}`,
-        `enxame volume drill ${volume}`,
-      ),
+      {
+        ...(areDrillsOff ? advice : problem)(
+          `The backup of volume ${volume} failed its drill ${formatSpan(Math.max(0, nowMs - lastDrill.atMs))} ago: ${firstLine(lastDrill.detail)}`,
+          `enxame volume drill ${volume}`,
+        ),
+        details: areDrillsOff
+          ? []
+          : [
+              `A drill has no network. If the health check needs one, set ${serviceLabels.backup.drill.name}=off.`,
+            ],
+      },
     ];
 }
 

@@ -8,10 +8,11 @@ const labels = serviceLabels.backup;
 
 export function* backupRule({ view, spec, before }: RuleInput): Objections {
   if (!labels.schedule.isSetOn(spec)) {
-    if (before !== undefined && labels.schedule.isSetOn(before.spec))
-      yield `without the label ${labels.schedule.name}, service ${spec.Name} no longer backs up its volumes. Existing backups are kept`;
+    if (before !== undefined && settingsOf(before.spec).backup.schedule !== undefined)
+      yield `without the label ${labels.schedule.name}, service ${spec.Name} no longer backs up its volumes. Existing backups are kept. If that is intended, set ${labels.schedule.name}=off`;
     return;
   }
+  if (settingsOf(spec).backup.schedule === undefined) return;
   yield* schedulesOf(spec).errors;
   const fixed = [...fixedVolumesOf(spec.TaskTemplate)]
     .sort(([, a], [, b]) => Number(b) - Number(a))

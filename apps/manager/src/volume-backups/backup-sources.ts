@@ -49,7 +49,7 @@ export function volumeSetsOf(view: ClusterView, { id, spec, revisionId }: Readon
 /** What a backup or drill of this volume covers. A service with a schedule is preferred, and then one that writes to the volume. */
 export function setWith(view: ClusterView, volume: string): { volumes: string[]; service?: string } {
   const rank = ({ spec }: Readonly<Service>): number =>
-    2 * Number(serviceLabels.backup.schedule.isSetOn(spec)) +
+    2 * Number(settingsOf(spec).backup.schedule !== undefined) +
     Number(fixedVolumesOf(spec.TaskTemplate).get(volume) ?? true);
   for (const service of servicesMounting(view, volume).sort((a, b) => rank(b) - rank(a))) {
     const volumes = volumeSetsOf(view, service).find((set) => set.includes(volume));

@@ -1,5 +1,5 @@
 /** How well each volume is protected, for the API, the findings and the metrics. Pure. */
-import type { ClusterView, Service } from '#libs/model';
+import { serviceLabels, settingsOf, type ClusterView, type Service } from '#libs/model';
 import { nextTime, servicesMounting, volumeHomes } from '#libs/orchestrator';
 import { dataNodesOf, volumeSetsOf } from './backup-sources.js';
 import { nextBackupAtMs, schedulesOf } from './schedule.js';
@@ -19,6 +19,8 @@ export interface BackupState {
   record?: Readonly<BackupRecord>;
   /** Of several services that back the volume up, the one that does so next. */
   schedule?: { service: string; expression: string; nextAtMs: number };
+  /** A service that had a schedule, and has lost the label. */
+  dropped?: { service: string; expression: string };
   isLate: boolean;
 }
 
@@ -35,6 +37,10 @@ export function backupStates(view: ClusterView, nowMs: number): BackupState[] {
   for (const row of backupSchedules.rows(view).all()) {
     const service = view.services.get(row.id);
     if (service === undefined) continue;
+    if (!serviceLabels.backup.schedule.isSetOn(service.spec))
+      for (const state of volumeSetsOf(view, service).flat().map(add))
+        state.dropped = { service: service.spec.Name, expression: row.expression };
+    if (settingsOf(service.spec).backup.schedule === undefined) continue;
     const nextAtMs = nextBackupAtMs(view, service, row);
     for (const state of volumeSetsOf(view, service).flat().map(add)) {
       if (nextAtMs <= (state.schedule?.nextAtMs ?? Infinity))

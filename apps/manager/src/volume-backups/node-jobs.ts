@@ -1,7 +1,6 @@
 /** Sends backup jobs to nodes. A job carries the keys of its own volumes and no others, and the node does not store them. */
 import {
   EnxameError,
-  serviceLabels,
   settingsOf,
   type BackupJob,
   type BackupResult,
@@ -144,7 +143,7 @@ export class NodeJobs {
 /** An invalid label reads as the default, which might delete what the user meant to keep. */
 function retentionsOf(view: ClusterView, volume: string): Retention[] {
   const settings = servicesMounting(view, volume).flatMap(({ spec }) =>
-    serviceLabels.backup.schedule.isSetOn(spec) ? settingsOf(spec).backup : [],
+    settingsOf(spec).backup.schedule !== undefined ? settingsOf(spec).backup : [],
   );
   return settings.some(({ error }) => error !== undefined) ? [] : settings.map(({ keep }) => keep);
 }

@@ -1,6 +1,6 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
 import type { Change, ClusterView } from '#libs/model';
-import { operationOn } from '#libs/orchestrator';
+import { isLostVolume, lostVolumes, operationOn } from '#libs/orchestrator';
 import { dataNodesOf } from './backup-sources.js';
 import {
   activeOperations,
@@ -58,6 +58,32 @@ export function planStart(view: ClusterView, operation: Operation): Change[] {
         : [];
     }),
   ];
+}
+
+/** Volumes are swapped in one by one. Each counts as lost until its turn, so that no failure lets a task start on old and new data. */
+export function planSwap(view: ClusterView, operation: Operation): Change[] {
+  const backups = operation.restore?.backups ?? [];
+  return [
+    backupOperations.patch(operation, { state: 'swapping' }),
+    ...(backups.length > 1 ? backups : []).map(({ into: id, at }) => {
+      const row = lostVolumes.rows(view).get(id);
+      const backupAt = wholeSeconds(at);
+      return row === undefined ? lostVolumes.put({ id, backupAt }) : lostVolumes.patch(row, { backupAt });
+    }),
+  ];
+}
+
+const wholeSeconds = (at: string): string => at.replace(/\.\d+/, '');
+
+/** Continues the error of a restore that left some of its volumes waiting. */
+export function howToFinish(view: ClusterView, { restore }: Operation): string {
+  const left = restore?.backups.filter(({ into }) => isLostVolume(view, into)) ?? [];
+  if (restore === undefined || restore.backups.length === 1 || left.length === 0) return '';
+  const at = left
+    .map((backup) => wholeSeconds(backup.at))
+    .sort()
+    .at(-1)!;
+  return `. No task starts until the restore is finished: enxame volume restore ${left.map(({ into }) => into).join(' ')} --at ${at} --node ${restore.node.hostname}`;
 }
 
 export function planEnd(

@@ -15,7 +15,7 @@ import { LeaderLoop } from '../leader-loop.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { refusal } from './backup-sources.js';
 import { NodeJobs } from './node-jobs.js';
-import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
+import { howToFinish, planEnd, planStart, planSwap, startable, type Outcome } from './operation-rules.js';
 import {
   activeOperations,
   backupOperations,
@@ -94,10 +94,15 @@ export class OperationRunner extends LeaderLoop {
     const run = this.#runOf(operation, startedAtMs, signal);
     try {
       // The service may have run on the restored data since, and a second restore would discard its writes.
-      if (operation.state === 'swapping')
+      if (restore !== undefined && operation.state === 'swapping') {
+        await this.jobs.discard(
+          restore.node,
+          restore.backups.map(({ into }) => into),
+        );
         throw refusal(
           'the leader changed while the restored data was being swapped in. Check which data the service has, or restore again',
         );
+      }
       await run.write(planStart);
       if (restore !== undefined) await this.#restore(restore, run);
       else if (kind === 'drill') await run.end({ drill: await this.jobs.drill(view, operation, signal) });
@@ -108,7 +113,9 @@ export class OperationRunner extends LeaderLoop {
       }
     } catch (error) {
       if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
-      await run.end({ error: describeError(error).slice(0, errorLengthMax) });
+      await run.end({
+        error: describeError(error).slice(0, errorLengthMax) + howToFinish(this.store.view(), operation),
+      });
     }
   }
 
@@ -145,7 +152,7 @@ export class OperationRunner extends LeaderLoop {
             node,
             ...(await this.jobs.stage(this.store.view(), node, backup, lock.signal)),
           });
-        await write((_view, current) => [backupOperations.patch(current, { state: 'swapping' })]);
+        await write(planSwap);
         const replacedVolumes: string[] = [];
         for (const copy of staged) {
           const { replacedVolume } = await lock.swapIn(copy);

@@ -66,6 +66,8 @@ export function planSchedule(
   const service = view.services.get(id);
   const row = backupSchedules.rows(view).get(id);
   const expression = service && settingsOf(service.spec).backup.schedule;
+  // A deployment or a rollback can drop the label unnoticed. The row stays, so that the status reports it.
+  if (service !== undefined && !serviceLabels.backup.schedule.isSetOn(service.spec)) return { changes: [] };
   if (service === undefined || expression === undefined)
     return { changes: row === undefined ? [] : [backupSchedules.delete(id)] };
   const start = { expression, sinceMs: nowMs, backupAtMs: nowMs };

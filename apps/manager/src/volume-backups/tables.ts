@@ -12,7 +12,7 @@ import {
 import type { NodeReference } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 
-/** One for each service with the label `enxame.backup`. */
+/** One for each service that has or had a schedule in the label `enxame.backup`, until the label is `off`. */
 export interface BackupSchedule extends ObjectMeta {
   /** The service's ID. */
   id: string;

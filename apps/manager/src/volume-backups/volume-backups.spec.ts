@@ -161,6 +161,31 @@ describe('volume backups on the leader', () => {
     expect(findings()).to.deep.equal(['wrong backup-failed/volume/data']);
   });
 
+  it('reports a label that was dropped, until it is back or off', () => {
+    const after = (labels: Record<string, string>): string[] => {
+      world.updateService(db, specOf(labels));
+      pass(30_000);
+      return findings();
+    };
+    deploy(hourly);
+    expect(after({})).to.deep.equal(['wrong backup-stopped/volume/data']);
+    expect(after(hourly)).to.deep.equal([]);
+    expect(objections(specOf({ 'enxame.backup': 'off' }))).to.equal('');
+    expect(after({ 'enxame.backup': 'off' })).to.deep.equal([]);
+    pass(2 * hourMs);
+    expect([requested(), after({})]).to.deep.equal([[], []]);
+  });
+
+  it('stops alerting about a failed drill once drills are off', () => {
+    deploy(hourly);
+    pass(8 * 24 * hourMs);
+    finish();
+    pass(1_000);
+    finish({ error: 'no network' });
+    world.updateService(db, specOf({ ...hourly, 'enxame.backup.drill': 'off' }));
+    expect(findings()).to.deep.equal(['advice drill-failed/volume/data']);
+  });
+
   it('never backs up the empty volume of a displaced task', () => {
     deploy(hourly);
     const { id } = sourceNodeOf(world.view, ['data']);

@@ -19,6 +19,9 @@ function retention(text: string): Retention {
   return Object.values(counts).some((count) => count > 0) ? counts : expected('at least one backup to keep');
 }
 
+const unlessOff = (text: string): string | undefined =>
+  /^(off|never|false)$/i.test(text) ? undefined : text;
+
 /** The schedules stay text here, as for cron. The manager resolves them. */
 export const backup = {
   title: 'Volume backups',
@@ -28,8 +31,8 @@ export const backup = {
     schedule: label({
       name: 'enxame.backup',
       summary:
-        "Back up the service's named local volumes on this schedule, written as for `enxame.cron`. It is in UTC unless it starts with `TZ=ZONE`.",
-      parse: String,
+        "Back up the service's named local volumes on this schedule, written as for `enxame.cron`. It is in UTC unless it starts with `TZ=ZONE`. `off` says that they need no backup.",
+      parse: unlessOff,
       samples: ['@hourly', '30 3 * * *'],
       scope: 'service',
       role: 'deployer',
@@ -66,7 +69,7 @@ export const backup = {
     drill: label({
       name: 'enxame.backup.drill',
       summary: 'When to test the latest backup by restoring it to scratch space: a schedule, or `off`.',
-      parse: (text) => (/^(off|never|false)$/i.test(text) ? undefined : text),
+      parse: unlessOff,
       default: '@weekly',
       samples: ['@daily', 'off'],
       scope: 'service',

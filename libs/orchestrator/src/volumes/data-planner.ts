@@ -17,7 +17,7 @@ import { hasEnded, isAssigned } from '../task-predicates.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
-import { isLostVolume } from './lost-volumes.js';
+import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode } from './pins.js';
 import {
   hasHomes,
@@ -97,10 +97,13 @@ export class DataPlanner {
     const volumes = localVolumesOf(view, task);
     const lost = volumes.find(({ key }) => isLostVolume(view, key.volume))?.key.volume;
     if (lost !== undefined) {
+      const { backupAt } = lostVolumes.rows(view).get(lost)!;
       return {
         nodeIds: [],
         waitsFor: `volume ${lost} has not been restored yet`,
-        wayOut: `Restore it with "enxame volume restore ${lost}", or start without the data: enxame volume forget ${lost}`,
+        wayOut: backupAt
+          ? `If the restore has failed, finish it: enxame volume restore ${lost} --at ${backupAt}`
+          : `Restore it with "enxame volume restore ${lost}", or start without the data: enxame volume forget ${lost}`,
       };
     }
     const halfMoved = waitForOtherVolumes(view, volumes);

@@ -7,6 +7,8 @@ import { FeatureTable, type Change, type ClusterView, type ObjectMeta } from '#l
 export interface LostVolume extends ObjectMeta {
   /** The volume's name. */
   id: string;
+  /** Set by a restore of several volumes until this one is swapped in: the time of the backup that matches the others. */
+  backupAt?: string;
 }
 
 export const lostVolumes = new FeatureTable<LostVolume>({ name: 'backup-target/lost-volume' });

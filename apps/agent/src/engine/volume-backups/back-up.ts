@@ -1,6 +1,6 @@
 /** Backs up volumes of this node, each to its own repository. */
 import { describeError, dumpFileName, EnxameError, type BackupJob, type BackupResult } from '#libs/model';
-import { Repository, type RepositoryAccess } from '#libs/restic';
+import { Repository, ResticError, type RepositoryAccess } from '#libs/restic';
 import { containerIdOf } from '#libs/rpc';
 import type { ContainerRuntime, ContainerState, LocalVolume, VolumeStore } from '#libs/runtime';
 import { readdir } from 'node:fs/promises';
@@ -10,6 +10,7 @@ import type { Snapshots } from '../volumes/snapshots.js';
 import { measureTree } from '../volumes/volume-tree.js';
 import { backupsIn, incompleteTag, tagsOf, type Manifest } from './backup-tags.js';
 import { withCommandOutput } from './command-output.js';
+import { whyNotNext } from './succession.js';
 import { expiredBackups } from './retention.js';
 
 export interface BackupDependencies {
@@ -40,14 +41,23 @@ export async function backUp(
   // This comes first, so that a dead target or a wrong key never pauses the service.
   for (const source of sources) await prepare(source, job);
   const container = job.taskId && deps.runtime.get(containerIdOf(job.taskId));
-  const uploads =
-    job.command === undefined
-      ? await uploadFiles(deps, sources, job, signal)
-      : [await uploadOutput(deps, sources[0]!, container, job.command)];
+  let uploads: Upload[];
+  try {
+    uploads =
+      job.command === undefined
+        ? await uploadFiles(deps, sources, job, signal)
+        : [await uploadOutput(deps, sources[0]!, container, job.command)];
+  } catch (error) {
+    // The daily prune follows only a good backup, so a failed upload would keep the target full for every volume.
+    if (error instanceof ResticError && error.kind === 'full')
+      for (const { repository } of sources) await repository.makeRoom().catch(() => undefined);
+    throw error;
+  }
   const { isManual, service } = job;
   const image = container?.config.image ?? (job.image === undefined ? undefined : { reference: job.image });
   for (const { source, id, ...facts } of uploads) {
-    const tags = tagsOf({ ...facts, isManual, labels: source.volume.labels, service, image });
+    const { labels, createdAtMs: volumeCreatedAtMs } = source.volume;
+    const tags = tagsOf({ ...facts, isManual, labels, volumeCreatedAtMs, service, image });
     await source.repository.run(['tag', `--set=${tags.join()}`, id]);
   }
   const results: BackupResult[] = [];
@@ -64,14 +74,11 @@ function currentVolume({ volumes }: BackupDependencies, name: string): LocalVolu
   return volume;
 }
 
-async function prepare({ name, volume, repository, mayBeLocked }: Source, { isManual }: Job): Promise<void> {
+async function prepare({ volume, repository, mayBeLocked }: Source, { isManual }: Job): Promise<void> {
   const latest = backupsIn(await repository.snapshots()).at(-1);
   if (latest === undefined) await repository.ensure();
-  // A service that lost its data starts on a new volume. A backup of that would be the one that a restore picks.
-  else if (!isManual && volume.moveId === undefined && volume.createdAtMs > latest.atMs)
-    throw refusal(
-      `volume ${name} was created after its latest backup, so it may lack the data. Restore it with "enxame volume restore ${name}", or accept the new data with "enxame volume backup ${name}"`,
-    );
+  const objection = latest === undefined || isManual ? undefined : whyNotNext(volume, latest);
+  if (objection !== undefined) throw refusal(objection);
   if (mayBeLocked) await repository.unlock();
 }
 
