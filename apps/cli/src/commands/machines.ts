@@ -44,7 +44,7 @@ export function addMachineCommands(program: CliCommand): void {
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
-    .example('enxame upgrade --to 0.2.0')
+    .example('enxame upgrade --to 0.5.0')
     .action((hosts: string[], options: UpgradeOptions) => upgradeCluster(hosts, options));
 
   program
