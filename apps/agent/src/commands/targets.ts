@@ -122,7 +122,7 @@ function exitOf({ state, container, error }: TaskStatus): ChannelExit {
   return {
     code,
     error:
-      'the cluster stopped the command. This happens when its node is drained, its volume is moved or its stack is removed',
+      'the cluster stopped the command. This happens when its node is drained, its volume is moved or restored, or its stack is removed or pruned',
   };
 }
 

@@ -8,6 +8,8 @@ import {
 } from '#libs/model';
 import { expect } from 'chai';
 import { MemoryStore, smallCluster, workerId } from '../api/testing/test-api.js';
+import { World } from '../leader/testing/world.js';
+import { checkRestore } from '../volume-backups/restore-rules.js';
 import { runSpecOf } from './run-spec.js';
 import { isAbandoned } from './task-choice.js';
 
@@ -63,6 +65,38 @@ describe('the job of a run', () => {
 
   it('is refused while a manager is older', async () => {
     expect(await jobWith([]).catch(String)).to.include('manager node-1 needs Enxame 0.6.0');
+  });
+
+  function runningDatabase(): { world: World; db: Readonly<Service> } {
+    const world = new World({
+      prepareMs: () => 100,
+      startMs: () => 100,
+      stopMs: () => 100,
+      lifeMs: () => 100,
+    });
+    world.addNode('n1');
+    const Mounts = [{ Type: 'volume' as const, Source: 'data', Target: '/data' }];
+    world.createService({ Name: 'db', TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } } });
+    world.runFor(5_000);
+    return { world, db: world.view.serviceByName('db')! };
+  }
+
+  it('does not start a second server on the data of a running one', () => {
+    const { world, db } = runningDatabase();
+    const running = (command: string[], write: boolean) => () =>
+      runSpecOf(world.view, db, { command, write }, 'abcdef');
+    expect(running([], true)).to.throw('a second db on the same data');
+    expect(running(['sh'], true)).to.not.throw();
+    expect(running([], false)).to.not.throw();
+  });
+
+  it('does not prevent a restore to another node', () => {
+    const { world, db } = runningDatabase();
+    world.addNode('n2');
+    world.createService(runSpecOf(world.view, db, { command: ['sh'] }, 'abcdef'));
+    expect(checkRestore(world.view, ['data'], world.view.nodes.get('n2')!)).to.deep.equal([
+      'the copy of data on n1 will no longer be used, although it may have newer data',
+    ]);
   });
 
   it('is abandoned at once if its task was stopped, and later if nobody attaches or removes it', () => {

@@ -4,6 +4,7 @@ import {
   features,
   hostConfigLabel,
   invalidArgument,
+  isTerminal,
   managersWithout,
   runLabel,
   runTerminalLabel,
@@ -40,6 +41,7 @@ export function runSpecOf(
       'failed-precondition',
       `manager ${behind.description.hostname} needs Enxame ${features.commands} or newer for this command. Run "enxame upgrade"`,
     );
+  requireOneServer(view, service, asked);
   const stack = labels?.[stackLabel];
   const marks = { [runLabel]: name, ...(stack !== undefined && { [stackLabel]: stack }) };
   const replica = chooseTask(view, service.id) ?? firstReplicaOf(service);
@@ -75,6 +77,25 @@ export function runSpecOf(
       },
     },
   };
+}
+
+/** A database's lock file holds a process ID, which means nothing in another container. A second server would start, and corrupt the data. */
+function requireOneServer(
+  view: ClusterView,
+  { id, spec }: Readonly<Service>,
+  { write, command, entrypoint }: RunCommandDto,
+): void {
+  if (!write || command.length > 0 || entrypoint) return;
+  const container = spec.TaskTemplate.ContainerSpec;
+  if (
+    container &&
+    hasData(container) &&
+    view.tasksOfService(id).some(({ status }) => !isTerminal(status.state))
+  )
+    throw new EnxameError(
+      'failed-precondition',
+      `--write without a command would start a second ${spec.Name} on the same data, which can corrupt it. Give a command, or stop the service first`,
+    );
 }
 
 function containerOf(

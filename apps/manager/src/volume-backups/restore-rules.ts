@@ -1,9 +1,11 @@
 /** Chooses the backup and the node for a restore, before anything is changed. Pure. */
 import {
   EnxameError,
+  isCommandRun,
   satisfiesConstraints,
   type ClusterView,
   type Node,
+  type Service,
   type VolumeBackup,
 } from '#libs/model';
 import {
@@ -33,11 +35,16 @@ export function chooseBackup(
   );
 }
 
+/** Leaves out the jobs of `enxame run`: they are bound to the data's old node, and end with the restore. */
+function servicesOf(view: ClusterView, volumes: readonly string[]): Readonly<Service>[] {
+  return volumes.flatMap((name) => servicesMounting(view, name)).filter(({ spec }) => !isCommandRun(spec));
+}
+
 /** The other volumes that the services of these volumes mount. */
 function companionsOf(view: ClusterView, volumes: readonly string[]): string[] {
-  const mounted = volumes
-    .flatMap((name) => servicesMounting(view, name))
-    .flatMap(({ spec }) => [...fixedVolumesOf(spec.TaskTemplate).keys()]);
+  const mounted = servicesOf(view, volumes).flatMap(({ spec }) => [
+    ...fixedVolumesOf(spec.TaskTemplate).keys(),
+  ]);
   return [...new Set(mounted)].filter((name) => !volumes.includes(name));
 }
 
@@ -56,7 +63,7 @@ const holdersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Node
 /** Why the services of the volumes could not follow them to this node. */
 function obstacleOn(view: ClusterView, volumes: readonly string[], node: Readonly<Node>): string | undefined {
   const { hostname } = node.description;
-  for (const { spec } of volumes.flatMap((name) => servicesMounting(view, name))) {
+  for (const { spec } of servicesOf(view, volumes)) {
     if (node.spec.Availability !== 'active') return `node ${hostname} is not accepting tasks`;
     const constraints = spec.TaskTemplate.Placement?.Constraints;
     if (!satisfiesConstraints(node, constraints))
@@ -86,9 +93,9 @@ export function chooseNode(
     ...holdersOf(view, companionsOf(view, volumes)),
   ];
   if (holder !== undefined) return requireUsable(holder);
-  const constraints = volumes
-    .flatMap((name) => servicesMounting(view, name))
-    .flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
+  const constraints = servicesOf(view, volumes).flatMap(
+    ({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? [],
+  );
   const fit = (node: Readonly<Node>): number =>
     2 * Number(satisfiesConstraints(node, constraints)) + Number(node.spec.Availability === 'active');
   const [best] = [...view.nodes.all()]

@@ -12,7 +12,7 @@ export const ports = {
     allow: label({
       name: 'enxame.ports.allow',
       summary:
-        "The only IPv4 and IPv6 addresses and ranges that may connect to the service's published ports.",
+        "The only IPv4 and IPv6 addresses and ranges that may connect to the service's published ports. An update that would remove a port's limit is refused: to open the port, set `0.0.0.0/0,::/0`.",
       parse: (text): readonly string[] => names('addresses or ranges', /./, 256)(text).map(canonicalRange),
       samples: ['10.0.0.0/8,203.0.113.7', '2001:db8::/32'],
       scope: 'service',

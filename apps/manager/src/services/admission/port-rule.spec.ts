@@ -43,7 +43,7 @@ describe('private ports', () => {
     });
 
   for (const [spec, expected] of [
-    [specOf({}), 'Warning: port 30000/tcp becomes public'],
+    [specOf({}), 'port 30000/tcp would become public without the label enxame.ports.allow=10.0.0.0/8'],
     [limited, 'Warning: node node-1 keeps private ports closed'],
     [{ ...limited, EndpointSpec: {} }, 'Warning: .* publishes no ports'],
     [{ ...limited, TaskTemplate: { Networks: [{ Target: 'host' }] } }, 'invalid label .* host network'],
@@ -56,6 +56,27 @@ describe('private ports', () => {
         found.map((each) => (typeof each === 'string' ? `Warning: ${each}` : each.message)).join('\n'),
       ).to.match(new RegExp(`^${expected}`, 'm'));
     });
+
+  it('become public only on request', async () => {
+    const view = new MemoryStore(await smallCluster()).view();
+    const bound = specOf({ [bind]: '10.8.0.1:30000' });
+    const open = specOf({ [allow]: '0.0.0.0/0,::/0' });
+    for (const [stored, spec, isRefused] of [
+      [bound, specOf({}), true],
+      [specOf({ ...bound.Labels, ...limited.Labels }), bound, true],
+      [bound, bound, false],
+      [bound, open, false],
+      [limited, open, false],
+      [open, specOf({}), false],
+      [limited, specOf({}, { EndpointSpec: {} }), false],
+    ] as const) {
+      const found = [...privatePortRule({ view, spec, before: { spec: stored } as Service })];
+      expect(
+        found.some((each) => typeof each !== 'string'),
+        JSON.stringify([stored.Labels, spec.Labels]),
+      ).to.equal(isRefused);
+    }
+  });
 
   it('stay limited in a rollback, which restores an earlier list only if the tasks are the same', () => {
     const current = specOf({ [allow]: '10.1.1.1', [bind]: '10.8.0.1:30000' });

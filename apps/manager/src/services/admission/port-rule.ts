@@ -1,9 +1,10 @@
-/** Refuses limits on ports that would not hold, and warns when a private port becomes public. Pure. */
+/** Refuses limits on ports that would not hold, and updates that make a private port public by accident. Pure. */
 import {
   bindingKey,
   features,
   hasPrivatePorts,
   hostNetwork,
+  invalidArgument,
   serviceLabels,
   settingsOf,
   type Objections,
@@ -12,11 +13,12 @@ import {
 } from '#libs/model';
 
 const labels = serviceLabels.ports;
+const everybody = ['0.0.0.0/0', '::/0'];
 
 export function* privatePortRule({ view, spec, before }: RuleInput): Objections {
   const ports = spec.EndpointSpec?.Ports ?? [];
   if (settingsOf(spec).ports.error !== undefined) return;
-  if (before !== undefined) yield* openingWarning(before.spec, spec);
+  if (before !== undefined) yield* openingRefusal(before.spec, spec);
   if (!hasPrivatePorts(spec)) return;
   const label = labels.allow.isSetOn(spec) ? labels.allow : labels.bindings;
   if (spec.TaskTemplate.Networks?.some(({ Target }) => Target === hostNetwork))
@@ -39,13 +41,17 @@ export function* privatePortRule({ view, spec, before }: RuleInput): Objections 
     yield `node ${older.description.hostname} keeps private ports closed to everybody until it has Enxame ${features['private-ports']}. Run "enxame upgrade"`;
 }
 
-/** `docker stack deploy` removes labels without a word. */
-function* openingWarning(stored: ServiceSpec, spec: ServiceSpec): Objections {
+/** `docker stack deploy` silently removes labels and the addresses of ports. A warning would come when the port is already open. */
+function* openingRefusal(stored: ServiceSpec, spec: ServiceSpec): Objections {
   const [was, is] = [settingsOf(stored).ports, settingsOf(spec).ports];
   if (is.allow !== undefined) return;
+  const losesList = was.allow !== undefined && !everybody.every((range) => was.allow?.includes(range));
   const opened = spec.EndpointSpec?.Ports?.map(bindingKey).find(
-    (key) => !is.bindings?.has(key) && (was.allow ?? was.bindings?.get(key)),
+    (key) => losesList || (was.bindings?.has(key) && !is.bindings?.has(key)),
   );
-  if (opened !== undefined)
-    yield `port ${opened} becomes public: the label ${(was.allow ? labels.allow : labels.bindings).name} no longer limits it`;
+  if (opened === undefined) return;
+  const lost = losesList ? labels.allow : labels.bindings;
+  yield invalidArgument(
+    `port ${opened} would become public without the label ${lost.name}=${lost.textIn(stored)}. Keep the label (in a Compose file, under deploy.labels), or open the port with the label ${labels.allow.name}=${everybody.join()}`,
+  );
 }
