@@ -135,6 +135,20 @@ describe('the transfer of a volume', function () {
     }
   });
 
+  it('lets the caller read to an end that comes after the last pass', async () => {
+    const stream = Buffer.concat(await transfer('echo one > file'));
+    // The order of the program's exit and the closing of its pipes varies.
+    for (let round = 0; round < 5; round++) {
+      emptyCopy();
+      const wire = new PassThrough();
+      wire.write(stream);
+      await receiveTree(copy, wire, () => undefined, signal);
+      wire.resume();
+      await eventually('the pipe is gone', 20_000, async () => wire.listenerCount('data') === 0);
+      expect(wire.isPaused()).to.equal(false);
+    }
+  });
+
   describe('as an archive', () => {
     const tar = (...args: string[]): Buffer =>
       execFileSync('tar', ['-c', ...args], { cwd: source, stdio: 'pipe' });

@@ -35,5 +35,6 @@ export function receiveTree(
   receiver.stdin.on('error', () => undefined);
   receiver.stdout.on('data', (lines: Buffer) => lines.forEach(() => onPass()));
   input.once('close', () => receiver.stdin.end()).pipe(receiver.stdin);
-  return finished(receiver, signal);
+  // The program's stdin may close later. That would pause `input` while the caller is reading the rest of it.
+  return finished(receiver, signal).finally(() => input.unpipe(receiver.stdin));
 }
