@@ -1,8 +1,8 @@
-/** The restic that stores backups, pinned by checksum: conda-forge's static build for amd64, and Debian 13's build for arm64. */
+/** The restic that stores backups: conda-forge's static build for amd64, pinned by checksum, and Debian 13's build for arm64. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { cachedDirectory } from '../setup/cache.mjs';
-import { requireChecksum, unpackConda } from '../setup/conda.mjs';
+import { unpackConda } from '../setup/conda.mjs';
 import { unpackPackages } from '../setup/other-release.mjs';
 
 const amd64 = {
@@ -10,11 +10,6 @@ const amd64 = {
   version: '0.18.1',
   build: 'ha8f183a_0',
   sha256: '1e2d4fe6361205cc1e40282284fe616f504999368f5bed1a5791b670a63f451c',
-};
-/** The checksum is that of the program. */
-const arm64 = {
-  version: '0.18.0-1+b4',
-  sha256: '80d615c1c49b7ccd8121e9ce4e1944da274d3d2f28c24f8d54ec70d9d8957803',
 };
 
 /** Returns the program's path, and its entry for the notices and the SBOM. */
@@ -32,11 +27,11 @@ export function provideRestic({ debian }) {
     const purl = readFileSync(join(conda, 'purl'), 'utf8');
     return { program: join(conda, 'bin/restic'), component: { ...common, version: amd64.version, purl } };
   }
-  const { version, sha256 } = arm64;
-  const directory = cachedDirectory('restic-arm64', arm64, (result) => {
-    unpackPackages('trixie', [`restic=${version}`], result, debian);
-    requireChecksum(join(result, 'usr/bin/restic'), sha256);
-  });
+  // Debian drops a build from its mirrors when it rebuilds restic, so the version is not pinned. apt checks Debian's signature.
+  const directory = cachedDirectory('restic-arm64', 'trixie', (result) =>
+    writeFileSync(join(result, 'version'), unpackPackages('trixie', ['restic'], result, debian).restic),
+  );
+  const version = readFileSync(join(directory, 'version'), 'utf8');
   const notice = `${readFileSync(join(directory, 'usr/share/doc/restic/copyright'), 'utf8')}\n${common.notice}`;
   const purl = `pkg:deb/debian/restic@${encodeURIComponent(version)}`;
   return { program: join(directory, 'usr/bin/restic'), component: { ...common, version, purl, notice } };

@@ -47,7 +47,7 @@ export function downloadFromMirror(options, command, folder, delaysSeconds = ret
   }
 }
 
-/** Unpacks packages into `folder`, with their security updates and without their dependencies. */
+/** Unpacks packages into `folder`, with their security updates and without their dependencies. Returns their versions by name. */
 export function unpackPackages(release, names, folder, architecture) {
   const download = join(folder, 'download');
   const settings = [
@@ -61,9 +61,11 @@ export function unpackPackages(release, names, folder, architecture) {
     ...settings.flatMap((setting) => ['-o', setting]),
   ];
   downloadFromMirror(options, ['download', ...names], download);
-  for (const file of readdirSync(download).filter((name) => name.endsWith('.deb')))
+  const files = readdirSync(download).filter((name) => name.endsWith('.deb'));
+  for (const file of files)
     run('dpkg', ['-x', join(download, file), folder]);
   rmSync(download, { recursive: true });
+  return Object.fromEntries(files.map((file) => decodeURIComponent(file).split('_', 2)));
 }
 
 /** The path of a file that apt has downloaded into `folder`. Its name contains a version that we do not know. */
