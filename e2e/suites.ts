@@ -74,6 +74,7 @@ export const releaseFiles = [
   'readme',
   'reboot-alerts',
   'self-test',
+  'take-over',
 ];
 
 /** Each boots an emulated machine and is a part of its own. */

@@ -62,8 +62,7 @@ export function unpackPackages(release, names, folder, architecture) {
   ];
   downloadFromMirror(options, ['download', ...names], download);
   const files = readdirSync(download).filter((name) => name.endsWith('.deb'));
-  for (const file of files)
-    run('dpkg', ['-x', join(download, file), folder]);
+  for (const file of files) run('dpkg', ['-x', join(download, file), folder]);
   rmSync(download, { recursive: true });
   return Object.fromEntries(files.map((file) => decodeURIComponent(file).split('_', 2)));
 }

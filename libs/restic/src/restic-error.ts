@@ -72,6 +72,12 @@ export function failureOf(
       location,
       'its SSH host key is not the expected one. If the server was reinstalled, run "enxame backup target set" again',
     );
+  if (stderr.includes('certificate signed by unknown authority'))
+    return new ResticError(
+      'unreachable',
+      location,
+      'this node does not trust its CA. On every node, copy the CA to /usr/local/share/ca-certificates/NAME.crt and run update-ca-certificates',
+    );
   for (const [kind, symptom] of symptoms) {
     const line = lines.find((each) => symptom.test(each));
     if (line !== undefined) return new ResticError(kind, location, line);

@@ -32,6 +32,8 @@ export interface ResticOptions {
   cacheDirectory?: string;
   /** Replaces the time for which the target may stay silent. */
   silenceMs?: number;
+  /** Called for each process that transfers data. */
+  lowerWeight?: (pid: number) => void;
 }
 
 export interface RunOptions extends ResticOptions {
@@ -114,6 +116,7 @@ async function run(
     { cwd, env },
   );
   await once(child, 'spawn');
+  if (limit === limits.transfer) options.lowerWeight?.(child.pid!);
 
   let stderr = '';
   let stop: (reason: unknown) => void;

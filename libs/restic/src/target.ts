@@ -76,7 +76,8 @@ function parseVariables(lines: readonly string[]): Record<string, string> {
     const refuse = (reason: string): Error =>
       invalidArgument(`line ${index + 1} of the credentials file ${reason}`);
     const [, typed, rest = ''] = /^(?:export\s+)?(\w+)\s*=\s*([^\0]*)$/.exec(line) ?? [];
-    if (typed === undefined) throw refuse('is not NAME=VALUE');
+    if (typed === undefined)
+      throw refuse(`is not NAME=VALUE. The file must set ${requiredVariables.join(' and ')}`);
     const name = typed.toUpperCase().replace(/^(AWS_)?REGION$/, 'AWS_DEFAULT_REGION');
     if (!storageVariables.includes(name)) throw refuse(`may set only one of ${storageVariables.join(', ')}`);
     const value = /^(["'])(.*?)\1(?:\s+#.*)?$/.exec(rest)?.[2] ?? rest.replace(/\s+#.*/, '');

@@ -6,6 +6,7 @@ export type { PluginScope } from './plugins/network-plugins.js';
 export { NodePlugins } from './plugins/node-plugins.js';
 export { createVolumeStore, type VolumeStore } from './volumes/volume-store.js';
 export type { LocalVolume } from './volumes/volume-options.js';
+export { joinBackupCgroup } from './cgroup/backup-cgroup.js';
 export { BuildCgroup } from './cgroup/build-cgroup.js';
 export type { BlockCount } from './cgroup/usage.js';
 export { mountedPaths } from './volumes/mounted-paths.js';

@@ -5,6 +5,7 @@ import type { ContainerId, ImageId, NodeConfig, FaultDomains } from '#libs/model
 import type { NodeNetwork } from '#libs/network';
 import {
   BuildCgroup,
+  joinBackupCgroup,
   type ContainerConfig,
   type ContainerRuntime,
   type NodePlugins,
@@ -241,6 +242,10 @@ export function createEngine(options: EngineOptions): Engine {
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
+        lowerWeight: (pid) =>
+          void joinBackupCgroup(options.node.cgroupParent, pid).catch((error: unknown) =>
+            log('warn', 'cannot lower the CPU and I/O weight of a backup', { error }),
+          ),
         volumes,
         staging,
         snapshots,

@@ -19,6 +19,7 @@ const testWaitMs = 180_000;
 export function readSecretFile(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
   const bytes = readFileOf(file);
+  if (bytes[0] === 0xfe && bytes[1] === 0xff && bytes.length % 2 === 0) bytes.swap16();
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
 }
 
@@ -80,13 +81,19 @@ export function ageOf(time: string | number): string {
 }
 
 export async function removeTarget(): Promise<void> {
-  await apiClient().call('removeBackupTarget');
+  const api = apiClient();
+  // The cluster may have the only copy.
+  const { recoveryKey } = await api.call('revealRecoveryKey');
+  await api.call('removeBackupTarget');
   console.log(
-    'Removed the backup target, so nothing is backed up any more. The existing backups remain, and need the recovery key.',
+    `Removed the backup target, so nothing is backed up any more. The existing backups remain, and need this recovery key: ${recoveryKey}`,
   );
 }
 
 export async function printKey(repository: string | undefined): Promise<void> {
+  // Any text yields a password, so a slip would show only when restic refuses it.
+  if (repository !== undefined && !/^(cluster|volumes\/[\w.-]+)$/.test(repository))
+    throw new UserError(`invalid repository "${repository}": expected "cluster" or volumes/VOLUME`);
   const { recoveryKey } = await apiClient().call('revealRecoveryKey');
   console.log(repository === undefined ? recoveryKey : passwordOf(recoveryKey, repository));
 }

@@ -1,6 +1,6 @@
 /** Brings images and volumes back to a restored node, and waits for the services. */
 import { jsonLines, type ApiClient } from '#libs/api-client';
-import { formatBytes } from '#libs/model';
+import { dumpFileName, formatBytes } from '#libs/model';
 import { imageFile, type ImageSnapshot, type Repository } from '#libs/restic';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -29,6 +29,8 @@ export async function restoreImage(
 export interface RestoredVolume {
   at: string;
   size: string;
+  /** Set if the backup is a command's output, which only the user can load. The volume itself is still missing. */
+  dumpFile?: string;
 }
 
 /** Returns undefined for a volume that has its data already: restoring it again would discard newer writes. */
@@ -45,14 +47,41 @@ export async function restoreVolume(
   )
     await sleep(pollMs);
   if (!(await api.call('getBackupTarget')).lostVolumes.includes(volume)) return undefined;
-  const body = { volumes: [volume], ...choice };
-  const backup = (await api.call('planVolumeRestore', { body })).backups[0]!;
-  const { id } = await api.call('restoreVolumes', { body: { ...body, backupIds: [backup.id] } });
+  const { backups } = await api.call('listVolumeBackups', { params: { name: volume } });
+  const limitMs = choice.at === undefined ? Infinity : Date.parse(choice.at);
+  const [backup] = backups
+    .filter(({ at }) => Date.parse(at) <= limitMs)
+    .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  if (backup === undefined)
+    throw new Error(
+      backups.length === 0 ? 'the target has no backup of it' : 'it has no backup as old as --at',
+    );
+  const body = { volumes: [volume], node: choice.node, backupIds: [backup.id] };
+  const restored = { at: backup.at, size: formatBytes(backup.sizeBytes) };
+  if (backup.kind === 'files') {
+    await untilDone(api, await api.call('restoreVolumes', { body }));
+    return restored;
+  }
+  const as = `${volume}-dump-${backup.id.slice(0, 8)}`;
+  if ((await directoryOf(api, as)) === undefined)
+    await untilDone(api, await api.call('restoreVolumes', { body: { ...body, as } }));
+  return { ...restored, dumpFile: `${await directoryOf(api, as)}/${dumpFileName}` };
+}
+
+async function directoryOf(api: ApiClient, volume: string): Promise<string | undefined> {
+  const { Volumes: volumes } = await api.json<{ Volumes: { Name: string; Mountpoint: string }[] }>(
+    'GET',
+    '/volumes',
+  );
+  return volumes.find(({ Name }) => Name === volume)?.Mountpoint;
+}
+
+async function untilDone(api: ApiClient, { id }: { id: string }): Promise<void> {
   for (;;) {
     await sleep(pollMs);
     const { state, error } = await throughOutage(() => api.call('getVolumeOperation', { params: { id } }));
     if (state === 'failed') throw new Error(error);
-    if (state === 'done') return { at: backup.at, size: formatBytes(backup.sizeBytes) };
+    if (state === 'done') return;
   }
 }
 

@@ -12,7 +12,7 @@ import {
   unfinishedRestoreFile,
   type NodeConfig,
 } from '#libs/model';
-import { parseLimitMs } from '#libs/orchestrator';
+import { parseLimitMs, servicesMounting } from '#libs/orchestrator';
 import { findLivingManager, findNodeAt } from '#libs/pki';
 import {
   backupTargets,
@@ -169,7 +169,7 @@ async function findSurvivors({ state }: OpenBackup): Promise<Set<string>> {
 async function restoreData(
   api: ApiClient,
   source: TargetBackups,
-  { head }: OpenBackup,
+  { head, state }: OpenBackup,
   recovery: Recovery,
   save: () => void,
 ): Promise<string[]> {
@@ -193,7 +193,14 @@ async function restoreData(
     const { name } = volume;
     console.log(`Restoring volume ${name}`);
     try {
-      volume.restored = await restoreVolume(api, name, { node: head.nodeId, at: recovery.at });
+      const restored = await restoreVolume(api, name, { node: head.nodeId, at: recovery.at });
+      if (restored?.dumpFile === undefined) volume.restored = restored;
+      else
+        failures.push(
+          `The backup of volume ${name} is a command's output (${restored.size}, from ${ageOf(restored.at)}), which you must load yourself. ` +
+            `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
+            `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${restored.dumpFile}`,
+        );
     } catch (error) {
       failures.push(
         `Volume ${name} was not restored: ${describeError(error)}. Its services wait. To start them on an empty volume, run: enxame volume forget ${name}`,

@@ -33,6 +33,20 @@ export async function backUpVolume(name: string): Promise<void> {
     );
     if (cleanupError) warn(`could not remove old backups: ${cleanupError}`);
   }
+  await warnOfFailedStateBackup(client);
+}
+
+/** The volume's backup is good by itself, but a restore of the whole cluster also needs the state. */
+async function warnOfFailedStateBackup(client: ApiClient): Promise<void> {
+  try {
+    const { target } = await throughOutage(() => client.call('getBackupTarget'));
+    if (target?.lastError !== undefined)
+      warn(
+        `the backup of the cluster's state failed, so "enxame restore --from" may lack services or images: ${printable(target.lastError)}. To try again: enxame backup now`,
+      );
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 403)) throw error;
+  }
 }
 
 export async function drillVolume(name: string): Promise<void> {

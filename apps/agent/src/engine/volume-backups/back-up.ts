@@ -18,6 +18,7 @@ export interface BackupDependencies {
   runtime: Pick<ContainerRuntime, 'get' | 'exec'>;
   snapshots: Pick<Snapshots, 'withSnapshot'>;
   stateDir: string;
+  lowerWeight: (pid: number) => void;
   nowMs(): number;
 }
 
@@ -36,7 +37,7 @@ export async function backUp(
   const sources = job.volumes.map((each) => ({
     ...each,
     volume: currentVolume(deps, each.name),
-    repository: new Repository(each.repository, { signal, cacheDirectory }),
+    repository: new Repository(each.repository, { signal, cacheDirectory, lowerWeight: deps.lowerWeight }),
   }));
   // This comes first, so that a dead target or a wrong key never pauses the service.
   for (const source of sources) await prepare(source, job);

@@ -18,6 +18,8 @@ import { measureTree } from '../volumes/volume-tree.js';
 import { backupsIn } from './backup-tags.js';
 
 export interface RestoreDependencies {
+  /** For drills only: somebody is waiting for a restore. */
+  lowerWeight: (pid: number) => void;
   volumes: Pick<VolumeStore, 'get'>;
   staging: Pick<VolumeStaging, 'fill' | 'discard'>;
   drills: Pick<Drills, 'run'>;
@@ -49,13 +51,13 @@ export async function stageRestore(
 }
 
 export async function drill(
-  { drills, images, staging }: RestoreDependencies,
+  { drills, images, staging, lowerWeight }: RestoreDependencies,
   { volumes, revision, payloads }: DrillJob<RepositoryAccess>,
   signal: AbortSignal,
 ): Promise<DrillResult> {
   const chosen: Chosen[] = [];
   for (const { name, repository: access } of volumes) {
-    const repository = new Repository(access, { signal });
+    const repository = new Repository(access, { signal, lowerWeight });
     const backup = backupsIn(await repository.snapshots()).at(-1);
     if (backup === undefined)
       throw new EnxameError('not-found', `the backup target has no backup of volume ${name}`);
