@@ -276,8 +276,9 @@ static void answer(struct connection *c, char *head) {
     respond(c, 200, "OK", "text/plain", body, is_head);
   } else if (strcmp(target, "/ws") == 0) {
     /* The answer to the key in the example of RFC 6455, 1.3. */
-    static const char upgraded[] = "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
-                                   "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n";
+    static const char upgraded[] =
+        "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+        "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n";
     memcpy(c->output + c->output_length, upgraded, sizeof upgraded - 1);
     c->output_length += sizeof upgraded - 1;
     c->echoing = true;

@@ -82,8 +82,7 @@ static void set_owner(void) {
   check(lchown(name, (uid_t)(record.number >> 32), (gid_t)record.number));
   ssize_t length = llistxattr(name, names, sizeof names);
   if (errno != ENOTSUP) check(length);
-  for (ssize_t at = 0; at < length; at += (ssize_t)strlen(names + at) + 1)
-    /* SELinux lets nobody remove its label. */
+  for (ssize_t at = 0; at < length; at += (ssize_t)strlen(names + at) + 1) /* SELinux lets nobody remove its label. */
     if (strcmp(names + at, "security.selinux") != 0 && lremovexattr(name, names + at) < 0 && errno != ENODATA)
       check(-1);
 }
