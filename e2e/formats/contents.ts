@@ -8,6 +8,7 @@ export const storedCluster = 'e2e-formats';
 /** Beyond those that clusters of a test run get, so that its addresses are free. */
 const storedIndex = 14;
 export const webPort = 18_470;
+export const storedRow = 'a row that was backed up';
 const containerPort = 18_471;
 const managers = Array.from({ length: storedManagers }, (_, place) => place + 1);
 
@@ -161,11 +162,37 @@ async function fillFeatures(cluster: TestCluster): Promise<void> {
   const mounts = ['--mount', 'source=rows,target=/rows', '--mount', 'target=/anonymous'];
   await create('db', '-l', 'enxame.volumes=pinned', ...mounts);
   await cluster.allRunning('db', 1);
-  const option = ['gateway', 'traefik', '--set', 'entryPoints.secure.address=:443'];
-  const { code, stderr } = await run(process.execPath, [enxameMain, ...option], {
+  await enxame(cluster, 'gateway traefik --set entryPoints.secure.address=:443');
+  await fillOperations(cluster);
+}
+
+export async function enxame(cluster: TestCluster, line: string): Promise<string> {
+  const { code, stdout, stderr } = await run(process.execPath, [enxameMain, ...line.split(' ')], {
     env: cluster.dockerEnvironment(),
+    timeoutMs: 120_000,
   });
-  if (code !== 0) throw new Error(stderr);
+  if (code !== 0) throw new Error(`enxame ${line}: ${stderr}`);
+  return stdout;
+}
+
+/** An alert destination, and a volume's backup. The target is in the state directory, so the fixture contains it. */
+async function fillOperations(cluster: TestCluster): Promise<void> {
+  await enxame(cluster, `alert add ops --webhook http://127.0.0.1:${webPort}/ --stack shop`);
+  const target = join(cluster.stateDir, 'backups');
+  mkdirSync(target);
+  await enxame(cluster, `backup target set ${target}`);
+  const [task] = await cluster.allRunning('db', 1);
+  writeFileSync(`/proc/${task?.Status.ContainerStatus?.PID}/root/rows/first`, storedRow);
+  const labels = ['enxame.backup=0 0 29 2 *', 'enxame.backup.keep=10', 'enxame.backup.drill=off'];
+  await cluster.docker([
+    'service',
+    'update',
+    '-d',
+    ...labels.flatMap((label) => ['--label-add', label]),
+    'db',
+  ]);
+  await enxame(cluster, 'volume backup rows');
+  await enxame(cluster, 'backup now');
 }
 
 async function firstRun(cluster: TestCluster): Promise<Thing | undefined> {
@@ -201,6 +228,9 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
   const items = async (route: string): Promise<Thing[]> =>
     (await cluster.ask<{ items: Thing[] }>(1, 'GET', `/enxame/v1/${route}`)).body.items;
   return {
+    destinations: (
+      await cluster.ask<{ destinations: Thing[] }>(1, 'GET', '/enxame/v1/alerts')
+    ).body.destinations.map((each) => pick(each, 'name', 'kind', 'stacks')),
     tokens: await items('tokens'),
     history: await items('services/web/history'),
     routes: (await items('routes')).map((each) => pick(each, 'name', 'rule', 'service')),

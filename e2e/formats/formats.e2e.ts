@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { unpack } from './archive.js';
-import { claimIndex, look, storedCluster, storedManagers, webPort } from './contents.js';
+import { claimIndex, enxame, look, storedCluster, storedManagers, storedRow, webPort } from './contents.js';
 import { lostMembers } from './lost-members.js';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
 
@@ -22,6 +22,7 @@ describe('the state of', function () {
     [2, 'f05ca888'],
     [3, 'e36edd82'],
     [4, 'f7b8baba'],
+    [5, '5159433f'],
   ] as const) {
     it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
       await cluster.purge();
@@ -37,6 +38,11 @@ describe('the state of', function () {
         const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);
         return answer.stdout.includes('version 2');
       });
+      if (format >= 5) {
+        await enxame(cluster, 'volume restore rows --as restored --node node-1 --yes');
+        const directory = await cluster.docker(['volume', 'inspect', '-f', '{{.Mountpoint}}', 'restored']);
+        expect(readFileSync(join(directory.trim(), 'first'), 'utf8')).to.equal(storedRow);
+      }
       expect(await cluster.docker(['service', 'rollback', '--detach', 'web'])).to.contain('web');
       await eventually('the service is back at its first version', 60_000, async () => {
         const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);
