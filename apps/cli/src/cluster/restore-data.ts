@@ -37,7 +37,7 @@ export interface RestoredVolume {
 export async function restoreVolume(
   api: ApiClient,
   volume: string,
-  choice: { node: string; at?: string },
+  choice: { node: string; at?: string; together: readonly string[] },
 ): Promise<RestoredVolume | undefined> {
   // The cluster carries on with the restore of a command that was interrupted.
   while (
@@ -47,11 +47,9 @@ export async function restoreVolume(
   )
     await sleep(pollMs);
   if (!(await api.call('getBackupTarget')).lostVolumes.includes(volume)) return undefined;
-  const { backups } = await api.call('listVolumeBackups', { params: { name: volume } });
-  const limitMs = choice.at === undefined ? Infinity : Date.parse(choice.at);
-  const [backup] = backups
-    .filter(({ at }) => Date.parse(at) <= limitMs)
-    .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  const list = async (name: string) => (await api.call('listVolumeBackups', { params: { name } })).backups;
+  const [backups = [], ...others] = await Promise.all([volume, ...choice.together].map(list));
+  const backup = chooseBackup(backups, others, choice.at);
   if (backup === undefined)
     throw new Error(
       backups.length === 0 ? 'the target has no backup of it' : 'it has no backup as old as --at',
@@ -66,6 +64,20 @@ export async function restoreVolume(
   if ((await directoryOf(api, as)) === undefined)
     await untilDone(api, await api.call('restoreVolumes', { body: { ...body, as } }));
   return { ...restored, dumpFile: `${await directoryOf(api, as)}/${dumpFileName}` };
+}
+
+/**
+ * The latest backup up to `limit`; the lists are oldest first. A service's volumes are uploaded one by one, so the machine may have
+ * died in between. Its data and its log must still come from the same instant.
+ */
+export function chooseBackup<Backup extends { at: string }>(
+  backups: readonly Backup[],
+  ofOtherVolumes: readonly (readonly Backup[])[],
+  limit?: string,
+): Backup | undefined {
+  const isInTime = ({ at }: Backup): boolean => limit === undefined || Date.parse(at) <= Date.parse(limit);
+  const latest = [backups, ...ofOtherVolumes].map((list) => list.findLast(isInTime)?.at);
+  return backups.find(({ at }) => latest.includes(at));
 }
 
 async function directoryOf(api: ApiClient, volume: string): Promise<string | undefined> {

@@ -193,7 +193,13 @@ async function restoreData(
     const { name } = volume;
     console.log(`Restoring volume ${name}`);
     try {
-      const restored = await restoreVolume(api, name, { node: head.nodeId, at: recovery.at });
+      const users = servicesMounting(state, name).map(({ id }) => id);
+      const together = recovery.volumes
+        .map((other) => other.name)
+        .filter(
+          (other) => other !== name && servicesMounting(state, other).some(({ id }) => users.includes(id)),
+        );
+      const restored = await restoreVolume(api, name, { node: head.nodeId, at: recovery.at, together });
       if (restored?.dumpFile === undefined) volume.restored = restored;
       else
         failures.push(
