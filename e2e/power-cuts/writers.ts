@@ -199,7 +199,7 @@ export const writers: Record<string, WriterKind> = {
       const saved = new SavedProgram(folder);
       return {
         write: (version) => {
-          saved.save({ generation: version } as NetworkProgram);
+          saved.save({ generation: version, balance: [] as NetworkProgram['balance'] } as NetworkProgram);
           return saved.settled();
         },
         find: () => {

@@ -138,7 +138,8 @@ describe(`a stock Debian ${release} server`, function () {
       docker service update -d --label-add enxame.backup.max-pause=5m shop_web
       docker exec ${task} sh -c 'echo backed up >> /data/history'
       enxame volume backup shop_data`);
-    expect(said).to.match(/paused for [1-9]/);
+    // A pause of exactly 0s would mean that no task was frozen.
+    expect(said, said).to.match(/paused for (?!0s)\d/);
   });
 
   it('loses all its data, and gets the stack back with one command', async () => {
