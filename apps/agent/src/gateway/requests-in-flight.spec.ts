@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { BusyTasks, parseSessions, type RequestInFlight } from './requests-in-flight.js';
+import { BusyTasks, parseSessions, readRequests, type RequestInFlight } from './requests-in-flight.js';
 import { endpointsOf } from './testing/example-items.js';
 
 describe("HAProxy's list of requests", () => {
@@ -40,4 +40,19 @@ describe('busy tasks', () => {
       busy.stop();
     });
   }
+});
+
+describe('reading the open requests', () => {
+  const read = (current: number | undefined, answer: string): Promise<unknown> =>
+    readRequests({
+      isRunning: true,
+      workersQuickly: async () => ({ current, old: [] }),
+      askWorker: async () => answer,
+    }).catch((error: Error) => error.message);
+
+  it('tells a lost answer from a worker without requests', async () => {
+    expect(await read(7, '0x1: proto=sockpair fe=GLOBAL be=<NONE> srv=<none>\n')).to.deep.equal([]);
+    expect(await read(7, '')).to.equal('HAProxy did not list its requests');
+    expect(await read(undefined, '')).to.equal('HAProxy did not list its requests');
+  });
 });

@@ -1,7 +1,7 @@
 /** The requests that HAProxy's workers are handling now, and the removed tasks that those keep busy. */
 import { Turns } from '#libs/concurrency';
 import { routeOfBackend, taskOfServer, type EndpointsItem } from '#libs/gateway';
-import type { RevisionId, ServiceId, TaskId } from '#libs/model';
+import { EnxameError, type RevisionId, type ServiceId, type TaskId } from '#libs/model';
 import type { Haproxy } from './haproxy.js';
 
 export interface RequestInFlight {
@@ -31,13 +31,22 @@ export function parseSessions(output: string, worker: number, isInOldWorker: boo
   });
 }
 
-export async function readRequests(haproxy: Haproxy): Promise<RequestInFlight[]> {
+const noAnswer = (): EnxameError => new EnxameError('unavailable', 'HAProxy did not list its requests');
+
+/** Rejects if the master closes the connection without an answer, as it may in a reload. That does not mean that no request is open. */
+export async function readRequests(
+  haproxy: Pick<Haproxy, 'isRunning' | 'workersQuickly' | 'askWorker'>,
+): Promise<RequestInFlight[]> {
   if (!haproxy.isRunning) return [];
   const { current, old } = await haproxy.workersQuickly();
+  if (current === undefined && old.length === 0) throw noAnswer();
   const requests: RequestInFlight[][] = [];
   // The master answers with an error text for a worker that has just exited, which parses as no request.
-  for (const pid of current === undefined ? old : [current, ...old])
-    requests.push(parseSessions(await haproxy.askWorker(pid, 'show sess'), pid, pid !== current));
+  for (const pid of current === undefined ? old : [current, ...old]) {
+    const sessions = await haproxy.askWorker(pid, 'show sess');
+    if (sessions === '') throw noAnswer();
+    requests.push(parseSessions(sessions, pid, pid !== current));
+  }
   return requests.flat();
 }
 
