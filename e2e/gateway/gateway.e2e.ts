@@ -42,7 +42,8 @@ describe('the gateway', function () {
     });
 
   before(async () => {
-    await cluster.up();
+    // An installed node's period. With a local cluster's, the removal gate gives up on an agent that a busy host holds up for 3 s.
+    await cluster.up(['--heartbeat-ms', '5000']);
     await cluster.loadDemo();
   });
   after(async () => {
@@ -106,7 +107,7 @@ describe('the gateway', function () {
       await load.stop();
     }
     const { failures, byKind } = await load.stop();
-    expect(failures).to.deep.equal([]);
+    expect(failures, failures.join('; ')).to.deep.equal([]);
     expect(Math.min(...Object.values(byKind))).to.be.above(3);
   });
 
