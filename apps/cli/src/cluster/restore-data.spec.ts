@@ -2,7 +2,8 @@ import { expect } from 'chai';
 import { chooseBackup } from './restore-data.js';
 
 const timeOf = (hour: number): string => new Date(hour * 3_600_000).toISOString();
-const backupsAt = (hours: readonly number[]) => hours.map((hour) => ({ hour, at: timeOf(hour) }));
+const backupsAt = (hours: readonly number[], kind = 'files') =>
+  hours.map((hour) => ({ hour, kind, at: timeOf(hour) }));
 
 describe('the backup that a restored cluster gets of a volume', () => {
   for (const [title, other, limit, chosen] of [
@@ -16,4 +17,10 @@ describe('the backup that a restored cluster gets of a volume', () => {
     it(title, () => {
       expect(chooseBackup(backupsAt([2, 4, 6]), [backupsAt(other)], limit)?.hour).to.equal(chosen);
     });
+
+  it('is the latest dump, if the service changed from snapshots to dumps', () => {
+    const backups = [...backupsAt([2]), ...backupsAt([4, 6], 'command')];
+    expect(chooseBackup(backups, [backupsAt([2])])?.hour).to.equal(6);
+    expect(chooseBackup(backups, [backupsAt([2])], timeOf(3))?.hour).to.equal(2);
+  });
 });

@@ -70,12 +70,15 @@ export async function restoreVolume(
  * The latest backup up to `limit`; the lists are oldest first. A service's volumes are uploaded one by one, so the machine may have
  * died in between. Its data and its log must still come from the same instant.
  */
-export function chooseBackup<Backup extends { at: string }>(
+export function chooseBackup<Backup extends { at: string; kind: string }>(
   backups: readonly Backup[],
   ofOtherVolumes: readonly (readonly Backup[])[],
   limit?: string,
 ): Backup | undefined {
   const isInTime = ({ at }: Backup): boolean => limit === undefined || Date.parse(at) <= Date.parse(limit);
+  const own = backups.findLast(isInTime);
+  // A dump covers the whole service. The backups of its other volumes stopped when the dumps began, and may be months old.
+  if (own?.kind === 'command') return own;
   const latest = [backups, ...ofOtherVolumes].map((list) => list.findLast(isInTime)?.at);
   return backups.find(({ at }) => latest.includes(at));
 }

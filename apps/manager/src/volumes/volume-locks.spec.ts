@@ -1,6 +1,13 @@
 import { eventually } from '#libs/concurrency/testing';
 import { supportedFeatures } from '#libs/model';
-import { locationsOfVolume, operationOn, volumeMoves, type NodeReference } from '#libs/orchestrator';
+import {
+  locationsOfVolume,
+  operationOn,
+  volumeLocations,
+  volumeLocks,
+  volumeMoves,
+  type NodeReference,
+} from '#libs/orchestrator';
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../api/testing/test-api.js';
@@ -69,6 +76,16 @@ describe('the lock of a volume', () => {
     }).finally(() => sweeper.stop());
     expect(await outcome).to.contain('the import was given up');
     expect(locationsOfVolume(store.view(), 'data')).to.deep.equal([]);
+  });
+
+  it('stops the tasks on a stand-in too, so that they start again on the new data', async () => {
+    const location = { volume: 'data', slot: 1, service: 'db', node: first, standIn: second };
+    await store.propose([volumeLocations.put({ id: 'data/1/db', ...location })]);
+    const outcome = await hold(async (lock) => {
+      await lock.swapIn({ volume: 'data', node: first, digest: 'receipt' });
+      return volumeLocks.rows(store.view()).get('data')?.stopsTasksOn;
+    });
+    expect(outcome).to.equal([first.id, second.id].join());
   });
 
   it('records a swap on another node as a move, so that the former node closes its copy', async () => {

@@ -13,6 +13,7 @@ import {
   type IdSource,
 } from '#libs/model';
 import {
+  locationsOfVolume,
   lockHolding,
   operationOn,
   planFound,
@@ -149,7 +150,9 @@ export class VolumeLocks {
     const recorded = recordedNodesOf(this.store.view(), volume);
     const from = recorded.find(({ id }) => id === node.id) ?? recorded[0] ?? node;
     const move = { id: volume, moveId: this.newId(), from, to: node, replace: true };
-    const stopsTasksOn = [...new Set([from.id, node.id])];
+    // An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there.
+    const standIns = locationsOfVolume(this.store.view(), volume).flatMap(({ standIn }) => standIn?.id ?? []);
+    const stopsTasksOn = [...new Set([from.id, node.id, ...standIns])];
     // Each write patches the lock, so it fails once the lock is lost.
     const write = (plan: () => Change[]): Promise<void> =>
       proposeInSequence(this.store, () => {
