@@ -22,6 +22,8 @@ export interface ClusterFacts {
   nowMs: number;
   nodes: NodeFacts[];
   services: ServiceFacts[];
+  /** The manager failed to list the services, so `services` proves nothing. */
+  areServicesUnread?: true;
   /** Absent if the manager runs an earlier version. */
   volumeLocations?: VolumeLocations['locations'];
   volumeHomes?: VolumeHomes['homes'];

@@ -92,6 +92,7 @@ export async function readCluster(
     nowMs: Date.parse(info.SystemTime),
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the last known leader is not responding' } : {}),
+    ...(nodes !== undefined && services === undefined && { areServicesUnread: true }),
     ...(volumes && { volumeLocations: volumes.locations }),
     ...(homes && { volumeHomes: homes.homes }),
     ...(routes && { routes }),

@@ -55,6 +55,7 @@ describe('facts of a cluster', () => {
   before(async () => {
     server = createServer((request, response) => {
       const path = (request.url ?? '').replace(/^\/v[\d.]+/, '');
+      if (answers[path] instanceof Error) response.statusCode = 500;
       response.end(JSON.stringify(answers[path] ?? null));
     }).listen(socket);
     await once(server, 'listening');
@@ -71,6 +72,14 @@ describe('facts of a cluster', () => {
     const findings = findingsOf(await readFacts({ host: `unix://${socket}` }));
     answers['/nodes'] = nodes;
     expect(findings.flatMap(({ commands }) => commands).join()).to.contain('docker node rm --force former ');
+  });
+
+  it('show a problem if the services cannot be listed', async () => {
+    answers[clusterHealth] = healthOf(0);
+    answers['/services?status=true'] = new Error('broken');
+    const findings = findingsOf(await readFacts({ host: `unix://${socket}` }));
+    answers['/services?status=true'] = [];
+    expect(findings.find(({ what }) => what.includes('failed to list the services'))?.kind).to.equal('wrong');
   });
 
   it('have no blocked way that is open by now', async () => {

@@ -44,12 +44,14 @@ export class AlertLoop extends LeaderLoop {
       this.#planner = new AlertPlanner();
       return;
     }
+    // A hung job whose run then fails keeps its key and becomes an incident. That is no recovery.
+    const keys = new Set(problems.map(({ key }) => key));
     const changes = this.#planner.plan({
       view,
       nowMs: clock.nowMs(),
       problems: problems.filter((each) => !isIncident(each, view)),
       incidents: history.incidents,
-      mayBeHidden: (key) => this.watch.mayBeHidden(key),
+      mayBeHidden: (key) => keys.has(key) || this.watch.mayBeHidden(key),
     });
     if (changes.length > 0) await leaderStore.propose(changes);
   }

@@ -1,7 +1,17 @@
 /** Checks of services and jobs. */
 import { failureOf, formatSpan, isTerminal, withoutExitCode, type TaskTrouble } from '#libs/model';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
-import { aboutService, advice, because, problem, type Identified } from './finding.js';
+import { aboutService, advice, because, problem, type Found, type Identified } from './finding.js';
+
+export function unreadServices({ areServicesUnread }: ClusterFacts): Found[] {
+  if (!areServicesUnread) return [];
+  return [
+    problem(
+      'The manager failed to list the services, so they were not checked.',
+      'docker service ls   # shows the error',
+    ),
+  ];
+}
 
 export function serviceStates({ services }: ClusterFacts): Identified[] {
   return services.flatMap((service) => {
