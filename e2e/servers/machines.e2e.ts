@@ -174,8 +174,10 @@ describe('machines as people have them', function () {
     expect(said).to.match(/^agent: agent started/m);
     expect(said).to.match(/^manager: /m);
     expect(await first.sh('journalctl -u enxame -p info..info -o cat -g "agent started"')).to.not.equal('');
+    // The output of containers, running or ended, has size limits of its own.
+    const ofContainers = '-path "*/containers/*" -o -path "*/log-history/*"';
     expect(
-      await first.sh('find /var/lib/enxame -name "*.log" -size +0 -not -path "*/containers/*"'),
+      await first.sh(`find /var/lib/enxame -name "*.log" -size +0 -not \\( ${ofContainers} \\)`),
     ).to.equal('');
   });
 
