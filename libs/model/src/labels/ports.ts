@@ -22,7 +22,7 @@ export const ports = {
     bindings: label({
       name: 'enxame.ports.bind',
       summary:
-        'Publishes ports only on these addresses of the nodes: `ADDRESS:PUBLISHED[/udp]`, or `ADDRESS::TARGET` if the cluster chooses the number. `enxame deploy` sets it from `ports`.',
+        'Publishes ports only on these addresses of the nodes: `ADDRESS:PUBLISHED[/udp]`, or `ADDRESS::TARGET` if the cluster chooses the number. `enxame deploy` sets it from `ports`. To remove the addresses, set `any`.',
       parse: parseBindings,
       samples: ['100.64.0.1:5432', '[fd00::1]:8080,10.8.0.1::53/udp'],
       scope: 'service',
@@ -56,6 +56,7 @@ function canonicalRange(text: string): string {
 
 function parseBindings(text: string): PortBindings {
   const bindings = new Map<string, string[]>();
+  if (text.toLowerCase() === 'any') return bindings;
   for (const entry of names('addresses with ports', /./, 10_000)(text.toLowerCase())) {
     const [, ipv4, ipv6 = '', colon, port = '', protocol = 'tcp'] =
       /^(?:([\d.]+)|\[([^/]+)\]):(:?)(\d+)(?:\/(tcp|udp|sctp))?$/.exec(entry) ??

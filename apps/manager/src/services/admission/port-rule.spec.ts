@@ -61,7 +61,19 @@ describe('private ports', () => {
     const view = new MemoryStore(await smallCluster()).view();
     const bound = specOf({ [bind]: '10.8.0.1:30000' });
     const open = specOf({ [allow]: '0.0.0.0/0,::/0' });
+    const both = (list: ServiceSpec, binding = bound) => specOf({ ...binding.Labels, ...list.Labels });
+    const unbound = specOf({ [bind]: 'any' });
     for (const [stored, spec, isRefused] of [
+      [both(open), open, true],
+      [both(limited), limited, true],
+      [both(limited), specOf({ [allow]: '10.0.0.0/7' }), true],
+      [both(limited), unbound, true],
+      [both(limited), both(limited, unbound), false],
+      [both(open), both(open, unbound), false],
+      [both(limited), open, false],
+      [bound, limited, false],
+      [bound, unbound, false],
+      [unbound, specOf({}), false],
       [bound, specOf({}), true],
       [specOf({ ...bound.Labels, ...limited.Labels }), bound, true],
       [bound, bound, false],

@@ -7,6 +7,7 @@ import {
   invalidArgument,
   serviceLabels,
   settingsOf,
+  type Label,
   type Objections,
   type RuleInput,
   type ServiceSpec,
@@ -44,14 +45,27 @@ export function* privatePortRule({ view, spec, before }: RuleInput): Objections 
 /** `docker stack deploy` silently removes labels and the addresses of ports. A warning would come when the port is already open. */
 function* openingRefusal(stored: ServiceSpec, spec: ServiceSpec): Objections {
   const [was, is] = [settingsOf(stored).ports, settingsOf(spec).ports];
-  if (is.allow !== undefined) return;
-  const losesList = was.allow !== undefined && !everybody.every((range) => was.allow?.includes(range));
-  const opened = spec.EndpointSpec?.Ports?.map(bindingKey).find(
-    (key) => losesList || (was.bindings?.has(key) && !is.bindings?.has(key)),
-  );
-  if (opened === undefined) return;
-  const lost = losesList ? labels.allow : labels.bindings;
-  yield invalidArgument(
-    `port ${opened} would become public without the label ${lost.name}=${lost.textIn(stored)}. Keep the label (in a Compose file, under deploy.labels), or open the port with the label ${labels.allow.name}=${everybody.join()}`,
-  );
+  const keys = spec.EndpointSpec?.Ports?.map(bindingKey) ?? [];
+  const refusal = (what: string, lost: Label, opener: string) =>
+    invalidArgument(
+      `port ${what} without the label ${lost.name}=${lost.textIn(stored)}. Keep the label (in a Compose file, under deploy.labels), or open the port with the label ${opener}`,
+    );
+  if (is.allow === undefined && was.allow !== undefined && !isOpen(was.allow) && keys.length > 0)
+    return yield refusal(
+      `${keys[0]} would become public`,
+      labels.allow,
+      `${labels.allow.name}=${everybody.join()}`,
+    );
+  // A list that was there before does not show that the addresses are meant to go.
+  const isMeant =
+    is.bindings?.size === 0 ||
+    (is.allow !== undefined &&
+      (is.bindings !== undefined || was.allow === undefined || (isOpen(is.allow) && !isOpen(was.allow))));
+  const unbound = keys.find((key) => was.bindings?.has(key) && !is.bindings?.has(key));
+  if (unbound === undefined || isMeant) return;
+  const opener =
+    is.bindings === undefined ? `${labels.bindings.name}=any` : `${labels.allow.name}=${everybody.join()}`;
+  yield refusal(`${unbound} would be open on every address`, labels.bindings, opener);
 }
+
+const isOpen = (allowed: readonly string[]): boolean => everybody.every((range) => allowed.includes(range));
