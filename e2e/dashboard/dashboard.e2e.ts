@@ -327,7 +327,9 @@ describe('the dashboard', function () {
       });
       const { problems } = JSON.parse(stdout) as { problems: { message: string }[] };
       const shown = await section('Problems').locator('.problem-head p').allTextContents();
-      expect(steady(shown)).to.deep.equal(steady(problems.slice(0, 10).map(({ message }) => message)));
+      const listed = problems.slice(0, 10).map(({ message }) => message);
+      // The page is up to 5 s behind, and `eventually` would not try again after a failed assertion.
+      if (steady(shown).join() !== steady(listed).join()) throw new Error(JSON.stringify({ shown, listed }));
       return true;
     });
     await page.setViewportSize({ width: 390, height: 844 });
