@@ -2,6 +2,7 @@
 export interface DockerNode {
   ID: string;
   Version: { Index: number };
+  UpdatedAt: string;
   Spec: { Role: string; Availability: string };
   Description: { Hostname: string; Engine: { EngineVersion: string } };
   Status: { State: string; Message?: string; Addr: string };

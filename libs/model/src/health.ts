@@ -108,9 +108,9 @@ export interface GatheredHealth {
   health?: NodeHealth & { clockAheadMs: number };
 }
 
-/** Why a scheduled service is not getting its work done. `stopped`: a user asked for that. */
+/** Why a scheduled service is not getting its work done. `failing`: several runs in a row failed. `stopped`: a user asked for that. */
 export interface ScheduleNote {
-  kind: 'stuck' | 'failed' | 'stopped';
+  kind: 'stuck' | 'failed' | 'failing' | 'stopped';
   /** A sentence without its full stop. */
   text: string;
   fixes: { purpose: string; command: string }[];

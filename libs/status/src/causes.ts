@@ -4,22 +4,31 @@ import { keyOf, type Identified } from './findings/finding.js';
 
 /** These fail too when a service's tasks do not run. */
 const symptoms = ['requests', 'autoscaling'];
+/** Trouble that begins later than this after a node was lost is news, so the node's alert must not stand for it. */
+export const aftermathMs = 10 * 60_000;
 
 export function withCauses({ services, nodes }: ClusterFacts, found: readonly Identified[]): Identified[] {
   const byKey = merged(found);
   const stacks = new Map(services.map(({ name, stack }) => [name, stack]));
-  const lostNodeOfStack = new Map<string | undefined, string>();
-  for (const { check, service = '', causeNode } of byKey.values())
-    if (check === 'tasks' && causeNode && stacks.get(service))
-      lostNodeOfStack.set(stacks.get(service), causeNode);
+  const lostNodesOfStack = new Map<string | undefined, Set<string>>();
+  for (const { check, service = '', causeNode } of byKey.values()) {
+    const stack = stacks.get(service);
+    if (check === 'tasks' && causeNode && stack)
+      lostNodesOfStack.set(stack, new Set(lostNodesOfStack.get(stack)).add(causeNode));
+  }
+  const lostAtMs = new Map(nodes.map(({ name, updatedAtMs }) => [name, updatedAtMs]));
+  // A web service answers with errors while the node of its stack's database is down.
+  const lostNodeOf = (stack: string | undefined, beganAtMs = 0): string | undefined =>
+    [...(lostNodesOfStack.get(stack) ?? [])].find(
+      (name) => beganAtMs <= (lostAtMs.get(name) ?? Infinity) + aftermathMs,
+    );
   const rebooting = new Set(nodes.flatMap(({ name, isRebooting }) => (isRebooting ? name : [])));
   return Array.from(byKey.values(), (each) => {
     const stack = each.stack ?? stacks.get(each.service ?? '');
     const isSymptom = symptoms.includes(each.check);
     const tasks = isSymptom ? byKey.get(keyOf('tasks', each.object)) : undefined;
-    // A web service answers with errors while the node of its stack's database is down.
     const causeNode =
-      each.causeNode ?? tasks?.causeNode ?? (isSymptom ? lostNodeOfStack.get(stack) : undefined);
+      each.causeNode ?? tasks?.causeNode ?? (isSymptom ? lostNodeOf(stack, each.beganAtMs) : undefined);
     const node =
       causeNode === undefined ? undefined : byKey.get(keyOf('node', { type: 'node', name: causeNode }));
     const causeKey = (node ?? (tasks?.isPast ? undefined : tasks))?.key;

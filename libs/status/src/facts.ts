@@ -22,8 +22,8 @@ export interface ClusterFacts {
   nowMs: number;
   nodes: NodeFacts[];
   services: ServiceFacts[];
-  /** The manager failed to list the services, so `services` proves nothing. */
-  areServicesUnread?: true;
+  /** What the manager failed to list, such as `services`. The absence of those facts proves nothing. */
+  unread?: string[];
   /** Absent if the manager runs an earlier version. */
   volumeLocations?: VolumeLocations['locations'];
   volumeHomes?: VolumeHomes['homes'];
@@ -51,6 +51,8 @@ export interface NodeFacts {
   /** Set if another node has the same name, so that commands need the ID. */
   id?: string;
   isRebooting?: true;
+  /** Set if it is not ready, which has been so since this time or longer. */
+  updatedAtMs?: number;
   address: string;
   role: 'leader' | 'manager' | 'worker';
   /** Docker's words: ready, down, unknown, disconnected. */

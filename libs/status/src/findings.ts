@@ -1,6 +1,6 @@
 /** The checks of `enxame status`, in the order they are shown. Pure. */
 import type { ClusterFacts, Facts, NodeAloneFacts } from './facts.js';
-import { backupAge, redis, rootCertificate, targetBackupAge } from './findings/cluster.js';
+import { backupAge, redis, rootCertificate, targetBackupAge, unreadFacts } from './findings/cluster.js';
 import {
   about,
   forLogin,
@@ -16,7 +16,7 @@ import { blockedPorts, encryption } from './findings/network.js';
 import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
 import { portConflicts } from './findings/ports.js';
 import { waitingRollouts } from './findings/rollouts.js';
-import { replicasOnOneNode, serviceStates, unreadServices } from './findings/services.js';
+import { replicasOnOneNode, serviceStates } from './findings/services.js';
 import { displacedVolumes, splitVolumes, unusableVolumes } from './findings/volumes.js';
 import { withCauses } from './causes.js';
 
@@ -38,7 +38,7 @@ const clusterChecks: Check[] = [
   portConflicts,
   encryption,
   ofCluster('versions', versions),
-  ofCluster('unread-services', unreadServices),
+  ofCluster('unread', unreadFacts),
   serviceStates,
   ({ observed = [] }) => observed,
   waitingRollouts,

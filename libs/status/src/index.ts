@@ -1,5 +1,6 @@
 /** Finds a cluster's problems and suggests fixes, for `enxame status` and the dashboard. */
 export * from './blocked-ways.js';
+export { aftermathMs } from './causes.js';
 export type * from './facts.js';
 export * from './findings.js';
 export * from './findings/finding.js';

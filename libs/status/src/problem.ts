@@ -3,7 +3,7 @@ import type { ClusterFacts } from './facts.js';
 import { clusterFindings } from './findings.js';
 import { forLogin, type Finding, type Identity } from './findings/finding.js';
 
-type Shown<Each extends Finding> = Omit<Each, 'kind' | 'what' | 'details' | 'isPast'> & {
+type Shown<Each extends Finding> = Omit<Each, 'kind' | 'what' | 'details' | 'isPast' | 'beganAtMs'> & {
   message: string;
   /** May hold a task's log lines. */
   details: string[];
@@ -15,7 +15,7 @@ export function presentFindings<Each extends Finding>(
   findings: readonly Each[],
   wanted: Finding['kind'],
 ): Shown<Each>[] {
-  return findings.flatMap(({ kind, what, details = [], isPast: _internal, ...rest }) =>
+  return findings.flatMap(({ kind, what, details = [], isPast: _isPast, beganAtMs: _beganAtMs, ...rest }) =>
     kind === wanted ? [{ message: what, details, ...rest }] : [],
   );
 }

@@ -52,8 +52,8 @@ interface ShownService {
   UpdateStatus?: { State: string; Message?: string };
 }
 
-/** Sends GET to a node. Undefined where it cannot answer now. */
-export type Ask = <T>(path: string) => Promise<T | undefined>;
+/** Sends GET to a node. Undefined if it cannot answer now, and null if its version lacks the route. */
+export type Ask = <T>(path: string) => Promise<T | undefined | null>;
 
 /** Paths that `clusterIn` asks for. */
 export const clusterPaths = ['/info', `${clusterHealth}?check=1`, '/nodes', '/services?status=true'] as const;
@@ -63,7 +63,9 @@ export async function clusterIn(ask: Ask): Promise<ClusterFacts | undefined> {
   const [info, health] = [await ask<Info>(clusterPaths[0]), await ask<ClusterHealth>(clusterPaths[1])];
   // An upgrade compares these facts with earlier ones, and nodes before 0.6.0 do not report their warnings.
   for (const node of health?.nodes ?? []) delete node.health?.warnings;
-  return info === undefined || health === undefined ? undefined : readCluster(ask, info, health, true);
+  if (!info || !health) return undefined;
+  const askSome: Ask = async (path) => (clusterPaths.some((each) => each === path) ? ask(path) : null);
+  return readCluster(askSome, info, health, true);
 }
 
 /** `isCheck`: the paths between nodes were tested for `gathered`. */
@@ -75,13 +77,19 @@ export async function readCluster(
 ): Promise<ClusterFacts> {
   const { Error: leaderFault, Cluster } = info.Swarm;
   const hasLeader = leaderFault === '';
-  const nodes = hasLeader ? await ask<DockerNode[]>('/nodes') : undefined;
-  const services = hasLeader ? await ask<ShownService[]>('/services?status=true') : undefined;
-  const volumes = hasLeader ? await ask<VolumeLocations>('/enxame/v1/volume-locations') : undefined;
-  const homes = hasLeader ? await ask<VolumeHomes>('/enxame/v1/volume-homes') : undefined;
-  const routes = hasLeader ? await ask<Routes>('/enxame/v1/routes?failing=true') : undefined;
-  const stats = hasLeader ? await ask<{ redisProblem?: string }>(statsPath) : undefined;
-  const observations = hasLeader ? await ask<Observations>(observationsPath) : undefined;
+  const nodes = hasLeader ? ((await ask<DockerNode[]>('/nodes')) ?? undefined) : undefined;
+  const unread: string[] = [];
+  async function list<T>(what: string, path: string): Promise<T | undefined> {
+    const answer = nodes === undefined ? null : await ask<T>(path);
+    if (answer === undefined) unread.push(what);
+    return answer ?? undefined;
+  }
+  const services = await list<ShownService[]>('services', '/services?status=true');
+  const volumes = await list<VolumeLocations>('locations of volumes', '/enxame/v1/volume-locations');
+  const homes = await list<VolumeHomes>('homes of volumes', '/enxame/v1/volume-homes');
+  const routes = await list<Routes>('routes', '/enxame/v1/routes?failing=true');
+  const stats = await list<{ redisProblem?: string }>('stats', statsPath);
+  const observations = await list<Observations>('failing requests and crashes', observationsPath);
   let blocked = blockedAmong(nodes, gathered);
   // Nodes test their links only now and then, so a closed port may have been opened since.
   if (blocked.length > 0 && !isCheck)
@@ -92,7 +100,7 @@ export async function readCluster(
     nowMs: Date.parse(info.SystemTime),
     services: (services ?? []).map((service) => serviceFacts(service, byName.get(service.Spec.Name))),
     ...(nodes === undefined ? { leaderFault: leaderFault || 'the last known leader is not responding' } : {}),
-    ...(nodes !== undefined && services === undefined && { areServicesUnread: true }),
+    ...(unread.length > 0 && { unread }),
     ...(volumes && { volumeLocations: volumes.locations }),
     ...(homes && { volumeHomes: homes.homes }),
     ...(routes && { routes }),
@@ -153,6 +161,7 @@ function nodeFacts(node: DockerNode, gathered: GatheredHealth | undefined): Node
     availability: Spec.Availability,
     version: productVersionIn(Description.Engine.EngineVersion),
     ...(ManagerStatus === undefined ? {} : { isReachable: ManagerStatus.Reachability !== 'unreachable' }),
+    ...(Status.State !== 'ready' && { updatedAtMs: Date.parse(node.UpdatedAt) }),
     ...linkFacts(gathered),
     ...(gathered?.isRebooting && { isRebooting: true }),
     ...(gathered?.health === undefined ? {} : { health: gathered.health }),

@@ -56,7 +56,8 @@ describe('facts of a cluster', () => {
     server = createServer((request, response) => {
       const path = (request.url ?? '').replace(/^\/v[\d.]+/, '');
       if (answers[path] instanceof Error) response.statusCode = 500;
-      response.end(JSON.stringify(answers[path] ?? null));
+      if (answers[path] === undefined) response.statusCode = 404;
+      response.end(JSON.stringify(answers[path] ?? {}));
     }).listen(socket);
     await once(server, 'listening');
   });
@@ -74,13 +75,24 @@ describe('facts of a cluster', () => {
     expect(findings.flatMap(({ commands }) => commands).join()).to.contain('docker node rm --force former ');
   });
 
-  it('show a problem if the services cannot be listed', async () => {
-    answers[clusterHealth] = healthOf(0);
-    answers['/services?status=true'] = new Error('broken');
-    const findings = findingsOf(await readFacts({ host: `unix://${socket}` }));
-    answers['/services?status=true'] = [];
-    expect(findings.find(({ what }) => what.includes('failed to list the services'))?.kind).to.equal('wrong');
-  });
+  for (const [path, what] of [
+    ['/services?status=true', 'services'],
+    ['/enxame/v1/volume-locations', 'locations of volumes'],
+    ['/enxame/v1/volume-homes', 'homes of volumes'],
+    ['/enxame/v1/routes?failing=true', 'routes'],
+    ['/enxame/v1/status/observations', 'failing requests and crashes'],
+  ] as const)
+    it(`show a problem if the ${what} cannot be listed, but not for routes that an earlier version lacks`, async () => {
+      const answer = answers[path];
+      answers[clusterHealth] = healthOf(0);
+      answers[path] = new Error('broken');
+      const findings = findingsOf(await readFacts({ host: `unix://${socket}` }));
+      answers[path] = answer;
+      expect(findings.find(({ check }) => check === 'unread')).to.include({
+        kind: 'wrong',
+        what: `The manager failed to list the ${what}, so they were not checked.`,
+      });
+    });
 
   it('have no blocked way that is open by now', async () => {
     answers[clusterHealth] = healthOf(1);

@@ -46,7 +46,7 @@ export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Fa
       endpoint,
       isCheck ? `${clusterHealth}?check=1` : clusterHealth,
     );
-    if (health !== undefined) return readCluster((path) => tryRead(endpoint, path), info, health, isCheck);
+    if (health) return readCluster((path) => tryRead(endpoint, path), info, health, isCheck);
   }
   const health = await tryRead<NodeHealth>(endpoint, nodeHealth);
   const { LocalNodeState, Error: fault, RemoteManagers, ControlAvailable } = info.Swarm;
@@ -61,7 +61,7 @@ export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Fa
     state,
     ...(error === '' ? {} : { error }),
     managers: (RemoteManagers ?? []).map(({ Addr }) => Addr),
-    ...(health === undefined ? {} : { health }),
+    ...(health && { health }),
     warnings: info.Warnings ?? [],
   };
 }
@@ -98,8 +98,9 @@ async function read<T>(endpoint: Endpoint, path: string): Promise<T> {
   return JSON.parse(body) as T;
 }
 
-/** Undefined where it cannot be told now. */
-async function tryRead<T>(endpoint: Endpoint, path: string): Promise<T | undefined> {
+/** Undefined if the node cannot answer now, and null if its version lacks the route. */
+async function tryRead<T>(endpoint: Endpoint, path: string): Promise<T | undefined | null> {
   const { status, body } = await callEndpoint(endpoint, { method: 'GET', path, timeoutMs: answerWaitMs });
+  if (status === 404) return null;
   return status === 200 ? (JSON.parse(body) as T) : undefined;
 }

@@ -452,6 +452,24 @@ describe('enxame status', () => {
     ]);
   });
 
+  it('does not blame a node for errors that began long after it was lost', () => {
+    const db = { name: 'db', completed: 0, abandoned: 0, isCrashLooping: false, tasks: [], lostNode: 'm2' };
+    const causes = [60_000, dayMs].map(
+      (afterMs) =>
+        problemsOf({
+          ...withNodes(manager(1), silent(node(2, { state: 'down', updatedAtMs: dayMs }))),
+          services: [
+            { name: 'db', stack: 'shop', running: 0, wanted: 1, health: db },
+            { name: 'web', stack: 'shop', running: 1, wanted: 1 },
+          ],
+          observed: [
+            aboutService('requests', 'web', { ...problem('Requests fail.'), beganAtMs: dayMs + afterMs }),
+          ],
+        }).at(-1)?.causeKey,
+    );
+    expect(causes).to.deep.equal(['node/node/m2', undefined]);
+  });
+
   it('keeps the key of a disk from the forecast until it is full', () => {
     const filling = { ...health, disk: { ...health.disk, fullInMs: dayMs / 2 } };
     const [soon, full] = [filling, withDisk(0)].flatMap((each) =>

@@ -31,13 +31,15 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
     });
   // A job that always times out may always have a run in progress, so the last one that ended counts.
   const last = runs.findLast(({ state }) => state === 'failed' || state === 'succeeded');
+  const { length: failures } = failuresInRow(runs);
+  const pause = cronPauses.rows(view).get(service.id);
   if (last?.state === 'failed')
     notes.push({
-      kind: 'failed',
-      text: `Run ${last.number} failed: ${last.reason}${failureStreak(runs, nowMs)}`,
+      // Whoever paused the job knows about it, and needs no reminders.
+      kind: failures > 1 && pause === undefined ? 'failing' : 'failed',
+      text: `Run ${last.number} failed: ${last.reason}${failures > 1 ? describeStreak(runs, failures, nowMs) : ''}`,
       fixes: [cron('See the earlier runs', 'history'), cron('Run the service again now', 'run --wait')],
     });
-  const pause = cronPauses.rows(view).get(service.id);
   if (pause !== undefined)
     notes.push({
       kind: 'stopped',
@@ -47,14 +49,20 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
   return notes;
 }
 
-function failureStreak(runs: readonly Readonly<CronRun>[], nowMs: number): string {
+/** The failed runs since the last success, oldest first. A run that somebody cancelled says nothing about the job. */
+export function failuresInRow(runs: readonly Readonly<CronRun>[]): Readonly<CronRun>[] {
+  return runs
+    .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .filter((run) => run.state === 'failed' && !isCancelled(run));
+}
+
+export const isCancelled = ({ reason }: Readonly<CronRun>): boolean =>
+  reason?.startsWith('cancelled by ') === true;
+
+function describeStreak(runs: readonly Readonly<CronRun>[], failures: number, nowMs: number): string {
   const success = runs.findLast(({ state }) => state === 'succeeded');
-  const { length } = runs.filter(
-    ({ state, number }) => state === 'failed' && number > (success?.number ?? 0),
-  );
-  if (length < 2) return '';
   const since = success
     ? `, and the last success was ${formatSpan(Math.max(nowMs - success.updatedAtMs, 0))} ago`
     : '';
-  return `. ${length} runs in a row have failed${since}`;
+  return `. ${failures} runs in a row have failed${since}`;
 }

@@ -16,6 +16,7 @@ import {
 } from '#libs/model';
 import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
+import { failuresInRow, isCancelled } from '../cron/schedule-health.js';
 import { describeVolumeWork } from './describe-volume-work.js';
 import { shortened, type EventRecord } from './event-record.js';
 
@@ -27,8 +28,6 @@ export interface DescribedChange extends EventRecord {
 type Described = Omit<DescribedChange, 'id' | 'atMs'>;
 type Sentence = Pick<Described, 'level' | 'message' | 'alert'>;
 
-/** Failures of a job that follow each other more closely than this are one alert. */
-const streakGapMs = 12 * 3_600_000;
 const messageLengthMax = 1_000;
 
 const info = (message: string): Sentence => ({ level: 'info', message });
@@ -177,16 +176,13 @@ function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): D
     return [{ ...subject, ...info(`A run of ${name} ${verbs[state]}${because(reason)}`) }];
   }
   if (isCancelled(run)) return [{ ...subject, ...info(`A run of ${name} was ${reason}.`) }];
-  const previous = runsOf(view, run.serviceId).findLast(
-    (each) => each.number < run.number && ['failed', 'succeeded'].includes(each.state) && !isCancelled(each),
-  );
-  const isRepeat = previous?.state === 'failed' && run.updatedAtMs - previous.updatedAtMs < streakGapMs;
+  // From the second failure on, the job is a lasting problem, which has its own alert.
+  const isRepeat =
+    failuresInRow(runsOf(view, run.serviceId).filter(({ number }) => number < run.number)).length > 0;
   const commands = [`enxame cron history ${name}`, `enxame logs ${name} --tail 50`];
   const alert = isRepeat ? undefined : { key: `failed-run/service/${name}`, commands };
   return [{ ...subject, ...bad(`A run of ${name} failed${because(reason)}`), alert }];
 }
-
-const isCancelled = ({ reason }: Readonly<CronRun>): boolean => reason?.startsWith('cancelled by ') === true;
 
 function ofVolumeWork(change: AppliedChange, view: ClusterView): Described[] {
   return describeVolumeWork(change, view).map(({ volume, service, message, error }) => ({

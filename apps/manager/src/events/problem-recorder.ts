@@ -6,6 +6,7 @@ import { ProblemWatch } from '../health/problem-watch.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { shortened, type EventRecord } from './event-record.js';
 import { HistoryExchange } from './history-exchange.js';
+import { openProblems } from './open-problems.js';
 
 /** A change that only one check saw, such as tasks that were just starting, is left out. */
 const steadyMs = 5_000;
@@ -60,11 +61,7 @@ export class ProblemRecorder extends LeaderLoop {
   async #readOpen(): Promise<Map<string, EventRecord>> {
     // The old leader may be gone for good.
     await this.exchange.fetch().catch(() => undefined);
-    const latest = new Map<string, EventRecord>();
-    for await (const records of this.deps.history.read({ containing: '"problemKey"' }))
-      for (const record of records)
-        if (record.problemKey && !latest.has(record.problemKey)) latest.set(record.problemKey, record);
-    return new Map([...latest].filter(([, { level }]) => level === 'problem'));
+    return openProblems(this.deps.history);
   }
 }
 

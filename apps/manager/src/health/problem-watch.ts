@@ -28,6 +28,7 @@ import { EngineClient } from '../api/engine/engine-client.js';
 import { LeaderClient } from '../api/engine/leader-client.js';
 import { rootAccess } from '../api/routing/index.js';
 import { ScalingLoop } from '../autoscaling/scaling-loop.js';
+import { openProblems } from '../events/open-problems.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { VolumeHomesService } from '../volumes/volume-homes.service.js';
@@ -60,6 +61,10 @@ interface Term {
   crashes: Crashes;
   requests: FailingRequests;
   scaling: ScalingTroubles;
+  /** When each open problem was first seen, also by earlier leaders. */
+  beganAtMs: Map<string, number>;
+  /** Resolves once the problems that earlier leaders left open are known. */
+  inherited?: Promise<void>;
   stored?: { index: number; facts: RouteAndVolumeFacts };
   problems?: readonly Problem[];
 }
@@ -156,7 +161,9 @@ export class ProblemWatch extends LeaderLoop {
     try {
       return await this.leader.get(observationsPath, {}, async () => {
         const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
-        const findings = term === undefined ? [] : await this.#observe(term, view, nowMs);
+        // Only here: errors from before a change must not start an alert, and `mayBeHidden` keeps a sent one open.
+        const findings =
+          term === undefined ? [] : await this.#observe(term, view, nowMs, { withUnconfirmed: true });
         return { findings: findings.map(toObservation), restarts: term?.crashes.restarts(view, nowMs) ?? [] };
       });
     } catch (error) {
@@ -171,7 +178,7 @@ export class ProblemWatch extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    const { store, clock, traffic } = this.deps;
+    const { store, clock, traffic, log } = this.deps;
     const term: Term = {
       startedAtMs: clock.nowMs(),
       nodes: new NodePoll(this.deps, this.client),
@@ -179,7 +186,11 @@ export class ProblemWatch extends LeaderLoop {
       crashes: new Crashes(store.view()),
       requests: new FailingRequests(this.client, clock.nowMs()),
       scaling: new ScalingTroubles((id) => this.scaling.verdictOf(id)),
+      beganAtMs: new Map(),
     };
+    term.inherited = this.#inherit(term).catch((error: unknown) =>
+      log('warn', 'cannot read the open problems', { error }),
+    );
     this.#term = term;
     return [
       () => (this.#term = undefined),
@@ -188,6 +199,15 @@ export class ProblemWatch extends LeaderLoop {
         for (const change of changes) this.#note(term, change);
       }),
     ];
+  }
+
+  async #inherit(term: Term): Promise<void> {
+    const { store, history } = this.deps;
+    for (const [key, { atMs, service: name = '' }] of await openProblems(history)) {
+      term.beganAtMs.set(key, atMs);
+      const service = store.view().serviceByName(name);
+      if (service && key.startsWith('requests/')) term.requests.suspect(service.id);
+    }
   }
 
   #note(term: Term, change: AppliedChange): void {
@@ -206,7 +226,7 @@ export class ProblemWatch extends LeaderLoop {
       if (!isDeepStrictEqual(before?.endpoint?.ports ?? [], after?.endpoint?.ports ?? []))
         term.nodes.markStale();
       if (before?.spec !== after?.spec || before?.updateStatus?.state !== after?.updateStatus?.state)
-        term.requests.reset(id, clock.nowMs());
+        term.requests.recount(id, clock.nowMs());
     } else if (change.table === 'nodes' && change.before?.status.state !== change.after?.status.state)
       term.nodes.markStale();
   }
@@ -221,6 +241,10 @@ export class ProblemWatch extends LeaderLoop {
     });
     if (term !== this.#term) return;
     term.problems = problems;
+    const present = new Set(problems.map(({ key }) => key));
+    for (const key of term.beganAtMs.keys())
+      if (!present.has(key) && !this.mayBeHidden(key)) term.beganAtMs.delete(key);
+    for (const key of present) if (!term.beganAtMs.has(key)) term.beganAtMs.set(key, this.deps.clock.nowMs());
     for (const listener of this.#listeners) listener(problems);
   }
 
@@ -253,13 +277,19 @@ export class ProblemWatch extends LeaderLoop {
     return problems.filter((each) => !leftovers.includes(each));
   }
 
-  async #observe(term: Term, view: ClusterView, nowMs: number): Promise<Identified[]> {
+  async #observe(
+    term: Term,
+    view: ClusterView,
+    nowMs: number,
+    options?: { withUnconfirmed: boolean },
+  ): Promise<Identified[]> {
+    await term.inherited;
     return [
       ...term.crashes.findings(view, nowMs),
       ...killedProcesses(view, term.nodes.answers?.values() ?? []),
       ...term.scaling.findings(view, nowMs),
       ...this.#sources.flatMap((source) => source(view, nowMs)),
-      ...(await term.requests.findings(view, nowMs)),
-    ];
+      ...(await term.requests.findings(view, nowMs, options)),
+    ].map((each) => ({ ...each, beganAtMs: term.beganAtMs.get(each.key) ?? nowMs }));
   }
 }

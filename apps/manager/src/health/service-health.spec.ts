@@ -30,11 +30,12 @@ function task(
   };
 }
 
-function judge(tasks: object[], spec: Partial<ServiceSpec> = {}): ServiceHealth {
+function judge(tasks: object[], spec: Partial<ServiceSpec> = {}, nodes = cluster.nodes): ServiceHealth {
   const { TaskTemplate = {} } = spec;
   const common = { serviceId: 's', revisionId: 'r', networks: [], cause: 'create' };
   const view = new MemoryStore({
     ...cluster,
+    nodes,
     services: [{ id: 's', revisionId: 'r', spec: { Name: 'web', TaskTemplate, ...spec } }] as never,
     revisions: [{ id: 'r', serviceId: 's', taskTemplate: TaskTemplate }] as never,
     tasks: tasks.map((fields, index) => ({ id: `t${index}`, ...common, ...fields })) as never,
@@ -124,6 +125,23 @@ describe('health of a service', () => {
       reason:
         'the task reserves 2.5 CPUs, 2 available; the task reserves 8192 MiB of memory, 3814 MiB available',
     });
+  });
+
+  it('blames a lost node for a task that fits only there, unless the task came long afterwards', () => {
+    const nodes = cluster.nodes!.map((node) =>
+      node.id === workerId
+        ? { ...node, updatedAtMs: testTimeMs - 3_600_000, status: { ...node.status, state: 'down' as const } }
+        : node,
+    );
+    const pending = (secondsAgo: number) =>
+      task('pending', 'running', secondsAgo, { nodeId: undefined }, 'no suitable node');
+    const former = task('shutdown', 'shutdown', 3_600, { nodeId: workerId, slot: 2 });
+    const spec = { TaskTemplate: { Placement: { Constraints: ['node.role==worker'] } } };
+    expect(
+      [[pending(3_590)], [pending(10)], [former, pending(10)]].map(
+        (tasks) => judge(tasks, spec, nodes).lostNode,
+      ),
+    ).to.deep.equal(['node-2', undefined, 'node-2']);
   });
 
   it('names the node that has all replicas only if they could be spread', () => {

@@ -14,6 +14,7 @@ import {
 } from '#libs/model';
 import { lastRunOf, restsBetweenRuns, rolloutWaitOf } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
+import { aftermathMs } from '#libs/status';
 import { scheduleNotes } from '../cron/schedule-health.js';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
@@ -152,7 +153,11 @@ function lostNodeOf(
     if (node !== undefined && isLost(node)) return node;
   }
   if (unplaced === undefined) return undefined;
+  // Each run of a schedule has a new task, but the same trouble.
+  const { createdAtMs } = (unplaced.run !== undefined && view.revisions.get(unplaced.revisionId)) || unplaced;
   return lostNodes(view.nodes).find((node) => {
+    const hasUsedIt = view.tasksOfService(unplaced.serviceId).some(({ nodeId }) => nodeId === node.id);
+    if (!hasUsedIt && createdAtMs > node.updatedAtMs + aftermathMs) return false;
     const { stopping: _over, ...status } = node.status;
     return whyNodeRefuses(view, unplaced, { ...node, status: { ...status, state: 'ready' } }) === undefined;
   });

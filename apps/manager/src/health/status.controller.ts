@@ -71,7 +71,7 @@ export class StatusController {
       const body = await json(answer);
       return answer.statusCode === 200 ? (body as T) : undefined;
     } catch {
-      // The checks leave out what cannot be read.
+      // `readCluster` reports what cannot be read.
       return undefined;
     }
   }

@@ -41,6 +41,8 @@ export class NodeCommandDto {
 export class ObservationDto extends FindingFieldsDto {
   @Field('string', { values: ['wrong', 'advice'] }) kind!: 'wrong' | 'advice';
   @Field('boolean', { optional: true, description: 'The service is running again' }) isPast?: boolean;
+  @Field('integer', { optional: true, description: 'When it was first seen, in milliseconds since 1970' })
+  beganAtMs?: number;
   @Field([NodeCommandDto]) commands!: NodeCommandDto[];
 }
 

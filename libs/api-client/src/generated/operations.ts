@@ -677,6 +677,8 @@ export interface Observation {
   kind: 'wrong' | 'advice';
   /** The service is running again */
   isPast?: boolean;
+  /** When it was first seen, in milliseconds since 1970 */
+  beganAtMs?: number;
   commands: Array<NodeCommand>;
 }
 

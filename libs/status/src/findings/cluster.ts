@@ -1,11 +1,21 @@
 /** Checks of the cluster's root certificate, backups and Redis. */
 import { formatSpan } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
-import { advice, onNode, problem, type Found } from './finding.js';
+import { advice, listed, onNode, problem, type Found } from './finding.js';
 
 const dayMs = 24 * 3_600_000;
 const rootWarningMs = 90 * dayMs;
 const backupAgeMsMax = 2 * dayMs;
+
+export function unreadFacts({ unread = [] }: ClusterFacts): Found[] {
+  if (unread.length === 0) return [];
+  return [
+    problem(
+      `The manager failed to list the ${listed(unread)}, so they were not checked.`,
+      'enxame status   # try again',
+    ),
+  ];
+}
 
 export function rootCertificate({ nowMs, rootEndsAtMs }: ClusterFacts): Found[] {
   const leftMs = rootEndsAtMs - nowMs;

@@ -38,6 +38,8 @@ export interface Finding<Command = string> extends Partial<Identity> {
   isEvent?: boolean;
   /** The service runs again, so this finding does not explain its other problems. */
   isPast?: boolean;
+  /** When the leader first saw it. */
+  beganAtMs?: number;
 }
 
 /** What a check returns. */

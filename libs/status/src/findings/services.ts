@@ -1,17 +1,7 @@
 /** Checks of services and jobs. */
 import { failureOf, formatSpan, isTerminal, withoutExitCode, type TaskTrouble } from '#libs/model';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
-import { aboutService, advice, because, problem, type Found, type Identified } from './finding.js';
-
-export function unreadServices({ areServicesUnread }: ClusterFacts): Found[] {
-  if (!areServicesUnread) return [];
-  return [
-    problem(
-      'The manager failed to list the services, so they were not checked.',
-      'docker service ls   # shows the error',
-    ),
-  ];
-}
+import { aboutService, advice, because, problem, type Identified } from './finding.js';
 
 export function serviceStates({ services }: ClusterFacts): Identified[] {
   return services.flatMap((service) => {
@@ -25,7 +15,7 @@ export function serviceStates({ services }: ClusterFacts): Identified[] {
       ...problem(what, ...commandsFor(service)),
       ...(details.length > 0 && { details }),
       ...(lostNode !== undefined && { causeNode: lostNode }),
-      ...(service.isJob && abandoned > 0 && { isEvent: true }),
+      ...(service.isJob && abandoned > 0 && !keepsFailing(service) && { isEvent: true }),
     });
   });
 }
@@ -38,6 +28,7 @@ function scheduleFindings({ name, health }: ServiceFacts): Identified[] {
         ...fixes.map(({ command }) => command),
       ),
       ...(kind === 'failed' && { isEvent: true }),
+      ...(kind === 'failing' && health?.lostNode !== undefined && { causeNode: health.lostNode }),
     }),
   );
 }
@@ -80,8 +71,13 @@ function serviceProblem(service: ServiceFacts): string | undefined {
   return running < expected ? `${replicas}.` : undefined;
 }
 
+function keepsFailing({ health }: ServiceFacts): boolean {
+  return health?.scheduleNotes?.some(({ kind }) => kind === 'failing') === true;
+}
+
 function jobProblem(job: ServiceFacts): string | undefined {
   const { abandoned = 0, isCrashLooping = false } = job.health ?? {};
+  if (abandoned > 0 && keepsFailing(job)) return `Job ${job.name} has stopped succeeding.`;
   if (abandoned > 0)
     return `Job ${job.name} failed: ${abandoned} of its tasks failed and will not be retried.`;
   if (isCrashLooping) return `Job ${job.name} keeps failing.`;

@@ -25,6 +25,8 @@ interface Watched {
   routes: Map<string, RequestWindow>;
   /** When the counts were last dropped. */
   resetAtMs?: number;
+  /** Requests were failing when counting began, and too few have succeeded since. */
+  isSuspect?: boolean;
   port?: { askedAtMs: number; fault: Promise<PortFault | undefined> };
 }
 
@@ -51,9 +53,24 @@ export class FailingRequests {
     }
   }
 
-  /** Call when earlier errors no longer say anything about the service, as after an update. */
+  /** Call when earlier errors no longer say anything about the service, because their cause is known to be gone. */
   reset(id: ServiceId, nowMs: number): void {
     if (this.#services.has(id)) this.#services.set(id, { routes: new Map(), resetAtMs: nowMs });
+  }
+
+  /** Call after a change of the service, which may or may not have ended its errors. */
+  recount(id: ServiceId, nowMs: number): void {
+    const watched = this.#services.get(id);
+    if (watched === undefined) return;
+    const isSuspect =
+      (watched.isSuspect === true && this.isUnsure(id, nowMs)) ||
+      [...watched.routes.values()].some((window) => window.judge(nowMs).verdict === 'failing');
+    this.#services.set(id, { routes: new Map(), resetAtMs: nowMs, isSuspect });
+  }
+
+  /** Call if the service's requests were failing under the previous leader. */
+  suspect(id: ServiceId): void {
+    this.#services.set(id, { routes: new Map(), ...this.#services.get(id), isSuspect: true });
   }
 
   /** Too few requests have come since counting began to say that the service works. */
@@ -67,7 +84,8 @@ export class FailingRequests {
     );
   }
 
-  findings(view: ClusterView, nowMs: number): Promise<Identified[]> {
+  /** `withUnconfirmed`: also the services that were failing before counting began, until their requests succeed. */
+  findings(view: ClusterView, nowMs: number, { withUnconfirmed = false } = {}): Promise<Identified[]> {
     const found: Promise<Identified>[] = [];
     for (const [id, watched] of this.#services) {
       const service = view.services.get(id);
@@ -78,13 +96,30 @@ export class FailingRequests {
         continue;
       }
       const judged = Array.from(watched.routes, ([route, window]) => ({ route, ...window.judge(nowMs) }));
+      watched.isSuspect &&= this.isUnsure(id, nowMs) && Boolean(routesIn(view).get(id)?.statuses.length);
+      const isSuspect = withUnconfirmed && watched.isSuspect;
       const [worst] = judged
-        .filter(({ verdict }) => verdict === 'failing')
+        .filter(
+          ({ verdict, errors }) => verdict === 'failing' || (isSuspect && verdict === 'unsure' && errors > 0),
+        )
         .sort((a, b) => b.errors - a.errors);
+      const { Name: name } = service.spec;
+      const logs = `docker service logs --tail 20 ${name}`;
+      if (isSuspect && judged.length === 0) {
+        const what = `Requests to service ${name} were failing, and none has arrived since to show that it works again.`;
+        found.push(
+          Promise.resolve(
+            aboutService(
+              'requests',
+              name,
+              problem(what, `enxame routes ${name}   # shows the addresses to try`, logs),
+            ),
+          ),
+        );
+      }
       if (worst === undefined) continue;
       if (watched.port === undefined || nowMs - watched.port.askedAtMs > answerLifeMs)
         watched.port = { askedAtMs: nowMs, fault: this.#portFault(view, service, worst.route) };
-      const { Name: name } = service.spec;
       const route = judged.length > 1 ? ` on route ${worst.route}` : '';
       const what = `Requests to service ${name} are failing: ${worst.errors} of the last ${worst.requests}${route} got a 5xx status or no response.`;
       found.push(
@@ -92,11 +127,7 @@ export class FailingRequests {
           aboutService(
             'requests',
             name,
-            problem(
-              fault ? `${what} ${fault.text}` : what,
-              ...(fault?.commands ?? []),
-              `docker service logs --tail 20 ${name}`,
-            ),
+            problem(fault ? `${what} ${fault.text}` : what, ...(fault?.commands ?? []), logs),
           ),
         ),
       );

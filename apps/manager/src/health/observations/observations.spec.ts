@@ -56,6 +56,28 @@ describe('failing requests', () => {
     expect(unsure).to.deep.equal([true, true, false]);
   });
 
+  for (const change of ['a new leader', 'two updates'])
+    it(`remembers them after ${change} until a request succeeds, but starts no alert`, async () => {
+      const [view, id] = [viewWith({ 'enxame.http': 'web.test' }), 's' as never];
+      async function shown(second: number, counts?: object, withUnconfirmed = true) {
+        const watch = new FailingRequests({ call: () => Promise.reject(new Error('away')) }, 30_000);
+        const add = (web: object, atMs: number) =>
+          watch.add({ services: { s: { routes: { web } } } } as never, atMs);
+        if (change === 'a new leader') watch.suspect(id);
+        else {
+          for (const atMs of [0, 10_000, 20_000]) add({ requests: 5, errors: 5 }, atMs);
+          for (const atMs of [29_000, 30_000]) watch.recount(id, atMs);
+        }
+        if (counts) add(counts, 31_000);
+        return (await watch.findings(view, second * 1000, { withUnconfirmed }))[0]?.what;
+      }
+      expect(await shown(32)).to.contain('were failing, and none has arrived since');
+      expect(await shown(32, { requests: 2, errors: 2 })).to.contain('are failing: 2 of the last 2');
+      expect(await shown(32, { requests: 2, errors: 2 }, false)).to.equal(undefined);
+      expect(await shown(32, { requests: 1, errors: 0 })).to.equal(undefined);
+      expect(await shown(1_000)).to.equal(undefined);
+    });
+
   it("corrects the label that set the port, also Traefik's", () => {
     const label = 'traefik.http.services.app.loadbalancer.server.port';
     const [spec, listeners] = [
