@@ -181,6 +181,20 @@ describe('updating HAProxy', function () {
     expect([await statusOf('late.test'), Number(folder.read('master.pid'))]).to.deep.equal([200, master]);
   });
 
+  it('stops waiting for the answer of a worker that has exited', async () => {
+    const { current } = await haproxy.workers();
+    const master = Number(folder.read('master.pid'));
+    // The master's silence is otherwise a matter of chance: about one reload in a hundred.
+    process.kill(master, 'SIGSTOP');
+    try {
+      const answer = new Haproxy(folder, findHaproxy(), 120_000).askWorker(current!, 'show info');
+      process.kill(current!, 'SIGKILL');
+      expect(await answer).to.equal(undefined);
+    } finally {
+      await haproxy.kill();
+    }
+  });
+
   it('tells which task refused the connections that it retried', async () => {
     const [item] = tasks('a', 'dead');
     item!.endpoints[1]!.address = '127.0.0.2';

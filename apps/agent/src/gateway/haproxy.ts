@@ -19,6 +19,7 @@ const pidFile = 'master.pid';
 const loadMsMax = 120_000;
 const exitMsMax = 1_000;
 const pollMs = 10;
+const exitPollMs = 50;
 /** HAProxy reads a line of commands into one buffer. */
 const lineBytesMax = 12_000;
 
@@ -110,8 +111,18 @@ export class Haproxy {
     return answers.flatMap((answer) => answer.split('\n')).filter((line) => line !== '');
   }
 
-  askWorker(pid: number, command: string): Promise<string> {
-    return this.#ask(masterSocket, `@!${pid} ${command}`);
+  /** Undefined: the worker has exited. If it exits just as the master passes the command on, the master never answers. */
+  async askWorker(pid: number, command: string): Promise<string | undefined> {
+    const exited = new AbortController();
+    const watch = setInterval(() => isAlive(pid) || exited.abort(), exitPollMs);
+    try {
+      return await this.#ask(masterSocket, `@!${pid} ${command}`, { signal: exited.signal });
+    } catch (error) {
+      if (isAlive(pid)) throw error;
+      return undefined;
+    } finally {
+      clearInterval(watch);
+    }
   }
 
   async workers(): Promise<Workers> {
@@ -168,21 +179,23 @@ export class Haproxy {
 
   async #reload(): Promise<void> {
     const { current: previous } = await this.workers();
-    const answer = await this.#ask(masterSocket, 'reload', loadMsMax);
+    const answer = await this.#ask(masterSocket, 'reload', { waitMs: loadMsMax });
     if (!answer.startsWith('Success=1')) throw failureOf(answer);
     if (previous === undefined) return;
     // Until it is stopping, it still sends requests to the tasks that it knew.
-    const isStopping = async (): Promise<boolean> =>
-      !isAlive(previous) ||
-      /^Stopping: 1$/m.test(await this.askWorker(previous, 'show info').catch(() => ''));
+    const isStopping = async (): Promise<boolean> => {
+      const info = await this.askWorker(previous, 'show info').catch(() => '');
+      return info === undefined || /^Stopping: 1$/m.test(info) || !isAlive(previous);
+    };
     if (await until(this.#commandMsMax, isStopping)) return;
     // The question passes through the master. If the master is the slow one, this call rejects and the worker is spared.
     await this.workers();
     if (!(await isStopping())) signal(previous, 'SIGKILL');
   }
 
-  #ask(file: string, line: string, waitMs = this.#commandMsMax): Promise<string> {
-    const socket = createConnection(this.#folder.pathOf(file));
+  #ask(file: string, line: string, options: { waitMs?: number; signal?: AbortSignal } = {}): Promise<string> {
+    const { waitMs = this.#commandMsMax, ...more } = options;
+    const socket = createConnection({ path: this.#folder.pathOf(file), ...more });
     socket.setTimeout(waitMs, () =>
       socket.destroy(new EnxameError('unavailable', `HAProxy did not answer within ${waitMs / 1000} s`)),
     );

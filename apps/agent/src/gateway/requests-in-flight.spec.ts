@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { setImmediate } from 'node:timers/promises';
 import { BusyTasks, parseSessions, readRequests, type RequestInFlight } from './requests-in-flight.js';
 import { endpointsOf } from './testing/example-items.js';
 
@@ -40,10 +41,30 @@ describe('busy tasks', () => {
       busy.stop();
     });
   }
+
+  it('do not hold up the gateway while HAProxy is slow, and are not freed by a list from before their removal', async () => {
+    const answers: ((requests: RequestInFlight[]) => void)[] = [];
+    const busy = new BusyTasks({
+      read: () => new Promise((resolve) => answers.push(resolve)),
+      changed: () => undefined,
+    });
+    const answer = async (requests: RequestInFlight[]): Promise<string[]> => {
+      await setImmediate();
+      answers.shift()!(requests);
+      await setImmediate();
+      return busy.taskIds;
+    };
+    await Promise.all([busy.follow([endpointsOf(['a', 'b', 'c'])]), answer([])]);
+    await busy.follow([endpointsOf(['b', 'c'])]);
+    await busy.follow([endpointsOf(['c'])]);
+    expect(await answer([])).to.deep.equal(['a', 'b']);
+    expect(await answer(requestTo('b.old'))).to.deep.equal(['b']);
+    busy.stop();
+  });
 });
 
 describe('reading the open requests', () => {
-  const read = (current: number | undefined, answer: string): Promise<unknown> =>
+  const read = (current: number | undefined, answer: string | undefined): Promise<unknown> =>
     readRequests({
       isRunning: true,
       workersQuickly: async () => ({ current, old: [] }),
@@ -52,6 +73,7 @@ describe('reading the open requests', () => {
 
   it('tells a lost answer from a worker without requests', async () => {
     expect(await read(7, '0x1: proto=sockpair fe=GLOBAL be=<NONE> srv=<none>\n')).to.deep.equal([]);
+    expect(await read(7, undefined)).to.deep.equal([]);
     expect(await read(7, '')).to.equal('HAProxy did not list its requests');
     expect(await read(undefined, '')).to.equal('HAProxy did not list its requests');
   });

@@ -2,6 +2,7 @@
 import { Turns } from '#libs/concurrency';
 import { routeOfBackend, taskOfServer, type EndpointsItem } from '#libs/gateway';
 import { EnxameError, type RevisionId, type ServiceId, type TaskId } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Haproxy } from './haproxy.js';
 
 export interface RequestInFlight {
@@ -45,12 +46,14 @@ export async function readRequests(
   for (const pid of current === undefined ? old : [current, ...old]) {
     const sessions = await haproxy.askWorker(pid, 'show sess');
     if (sessions === '') throw noAnswer();
-    requests.push(parseSessions(sessions, pid, pid !== current));
+    requests.push(parseSessions(sessions ?? '', pid, pid !== current));
   }
   return requests.flat();
 }
 
 const pollMs = { min: 20, max: 1_000 };
+/** The gateway applies no change while `follow` waits, and would keep sending requests to tasks that have stopped. */
+const followMsMax = 250;
 
 export interface BusyTasksOptions {
   read(): Promise<readonly RequestInFlight[]>;
@@ -65,6 +68,7 @@ export class BusyTasks {
   #endpoints: ReadonlyMap<TaskId, ServiceId> | undefined;
   #busy = new Map<TaskId, ServiceId | undefined>();
   #removedAtMs = 0;
+  #removals = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: BusyTasksOptions) {
@@ -76,20 +80,21 @@ export class BusyTasks {
   }
 
   /** HAProxy sends new requests only to these endpoints now. Resolves when `taskIds` covers all tasks that have left. */
-  follow(items: readonly EndpointsItem[]): Promise<void> {
-    return this.#turns.take(async () => {
-      const before = this.#endpoints;
-      const now = new Map(
-        items.flatMap(({ id, endpoints }) => endpoints.map(({ taskId }) => [taskId, id] as const)),
-      );
-      this.#endpoints = now;
-      const removed = [...(before ?? [])].filter(([taskId]) => !now.has(taskId));
-      // An adopted HAProxy may have requests to tasks that left before this agent started.
-      if (before !== undefined && removed.length === 0) return;
-      for (const [taskId, serviceId] of removed) this.#busy.set(taskId, serviceId);
-      this.#removedAtMs = performance.now();
-      await this.#check();
-    });
+  async follow(items: readonly EndpointsItem[]): Promise<void> {
+    const before = this.#endpoints;
+    const now = new Map(
+      items.flatMap(({ id, endpoints }) => endpoints.map(({ taskId }) => [taskId, id] as const)),
+    );
+    this.#endpoints = now;
+    const removed = [...(before ?? [])].filter(([taskId]) => !now.has(taskId));
+    // An adopted HAProxy may have requests to tasks that left before this agent started.
+    if (before !== undefined && removed.length === 0) return;
+    for (const [taskId, serviceId] of removed) this.#busy.set(taskId, serviceId);
+    this.#removedAtMs = performance.now();
+    const removal = ++this.#removals;
+    const checked = this.#turns.take(() => this.#check(removal));
+    // Only HAProxy knows the tasks that left before the first call. Later ones count as busy until it answers.
+    await (before === undefined ? checked : Promise.race([checked, sleep(followMsMax)]));
   }
 
   stop(): void {
@@ -98,12 +103,14 @@ export class BusyTasks {
     this.#busy.clear();
   }
 
-  async #check(): Promise<void> {
+  /** A later removal has a check of its own: a list that was read before it may lack requests to its tasks. */
+  async #check(removal: number): Promise<void> {
+    if (removal !== this.#removals) return;
     const startedAtMs = performance.now();
     // Without an answer, the tasks stay busy. The leader does not wait for them beyond their grace period.
     const requests = await this.#options.read().catch(() => undefined);
     const endpoints = this.#endpoints;
-    if (endpoints === undefined) return;
+    if (endpoints === undefined || removal !== this.#removals) return;
     if (requests !== undefined) this.#update(requests, endpoints);
     clearTimeout(this.#timer);
     if (this.#busy.size === 0) return;
@@ -111,7 +118,7 @@ export class BusyTasks {
     const nowMs = performance.now();
     const waitMs =
       Math.min(pollMs.min + (nowMs - this.#removedAtMs) / 10, pollMs.max) + 3 * (nowMs - startedAtMs);
-    this.#timer = setTimeout(() => void this.#turns.take(() => this.#check()), waitMs).unref();
+    this.#timer = setTimeout(() => void this.#turns.take(() => this.#check(removal)), waitMs).unref();
   }
 
   #update(requests: readonly RequestInFlight[], endpoints: ReadonlyMap<TaskId, ServiceId>): void {
