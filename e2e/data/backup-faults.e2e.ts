@@ -131,12 +131,21 @@ describe('failures during volume backups', function () {
     const docker = (words: string): Promise<string> => cluster.docker(words.split(' '), { node: 2 });
     const mounts = '--mount source=one,target=/data --mount source=two,target=/tmp';
     await docker(
-      `service create -d --no-resolve-image --name pair --constraint node.labels.db==yes --stop-grace-period 1s --restart-delay 0s ${mounts} enxame/postgres:1 sleep 9999`,
+      `service create -d --no-resolve-image --name pair --constraint node.labels.db==yes --stop-grace-period 10s --restart-delay 0s ${mounts} enxame/postgres:1 sleep 9999`,
     );
     await cluster.allRunning('pair', 1, 120_000);
     await db.enxame('volume backup one');
     await docker('run -d --name reader --network none -v two:/data enxame/postgres:1 sleep 9999');
-    const error = await db.refused('volume restore one two --yes');
+    expect(await db.refused('volume restore one two --yes')).to.contain('in use by container reader');
+    expect(await cluster.tasks('pair')).to.have.length(1);
+    // Past that check, the container can only get in while the task is stopping.
+    await docker('kill reader');
+    const [error] = await Promise.all([
+      db.refused('volume restore one two --yes'),
+      eventually('the swap', 120_000, async () => (await cluster.tasks('pair')).length > 1).then(() =>
+        docker('start reader'),
+      ),
+    ]);
     expect(error).to.contain('only one was restored');
     await eventually('the waiting task', 60_000, async () =>
       (await docker('service ps --no-trunc pair')).includes('volume two has not been restored yet'),

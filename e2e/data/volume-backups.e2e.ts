@@ -2,7 +2,8 @@
 import { expect } from 'chai';
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually, TestCluster } from '../harness/cluster.js';
+import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
+import { eventually, run, TestCluster } from '../harness/cluster.js';
 import { BackedUpDatabase } from './backed-up-database.js';
 
 describe('backups of a volume', function () {
@@ -10,6 +11,8 @@ describe('backups of a volume', function () {
   const cluster = new TestCluster('e2e-vbackups', 2);
   const db = new BackedUpDatabase(cluster, 2);
   const status = async (): Promise<string> => (await db.tryEnxame('status')).stdout;
+  const python = async (line: string): Promise<string> =>
+    (await run('python3', ['-c', `import os; volume = "${await db.pathOf('data')}"; ${line}`])).stdout;
   let first: { at: string; rows: number };
 
   before(() => db.start());
@@ -24,6 +27,7 @@ describe('backups of a volume', function () {
   });
 
   it('backs up under writes without replacing the task', async () => {
+    await python('os.setxattr(volume, "user.note", b"kept")');
     db.client.start();
     await eventually('rows', 60_000, async () => db.client.acknowledged >= 5);
     const rows = db.client.acknowledged;
@@ -49,6 +53,20 @@ describe('backups of a volume', function () {
     expect(await status()).to.match(/^data +@every 24h .* ago, passed$/m);
   });
 
+  it('drills with the image that last ran, if the service has a newer one and no task', async () => {
+    await loadBusybox(cluster, 2);
+    await cluster.docker(
+      `service update -d --no-resolve-image --replicas 0 --image ${busyboxImage} db`.split(' '),
+    );
+    await cluster.scale('db', 0);
+    await db.enxame('volume backup data');
+    expect(await db.enxame('volume drill data')).to.contain('Drill: passed');
+    await cluster.docker(
+      'service update -d --no-resolve-image --replicas 1 --image enxame/postgres:1 db'.split(' '),
+    );
+    await cluster.allRunning('db', 1, 120_000);
+  });
+
   it('restores an earlier backup, and keeps the replaced data', async () => {
     const restore = `volume restore data --at ${first.at.replace(/\.\d+/, '')}`;
     expect(await db.refused(restore)).to.contain('--yes');
@@ -60,6 +78,7 @@ describe('backups of a volume', function () {
     expect(await db.client.query("select to_regclass('later')")).to.equal('');
     expect(existsSync(join(await db.pathOf(replaced), 'db/PG_VERSION'))).to.equal(true);
     expect(statSync(await db.pathOf('data')).uid).to.equal(999);
+    expect(await python('print(os.getxattr(volume, "user.note"))')).to.equal("b'kept'\n");
   });
 
   it('can be restored with restic alone', async () => {

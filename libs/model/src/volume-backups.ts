@@ -29,8 +29,8 @@ export interface VolumeBackup {
   /** How much the repository grew. */
   addedBytes: number;
   pauseMs: number;
-  /** restic does not restore these for the top directory. */
-  root?: { uid: number; gid: number; mode: number };
+  /** restic does not restore these for the top directory. `attributes`: its ACLs and extended attributes, as a tar.gz in base64. */
+  root?: { uid: number; gid: number; mode: number; attributes?: string };
   /** restic refuses an empty directory, so the snapshot has only a placeholder. */
   isEmpty?: boolean;
   /** Tells copies of a volume apart, also those of a cluster and its restored clone, which have the same ID. */

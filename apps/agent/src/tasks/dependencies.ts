@@ -17,7 +17,10 @@ export interface TaskDependencies {
   runtime: Pick<ContainerRuntime, 'run' | 'stop' | 'get'>;
   containers: Pick<ContainerEngine, 'check' | 'create' | 'remove'>;
   plugins: Pick<ServicePlugins, 'install' | 'enable' | 'isEnabled' | 'keepOnly' | 'watch'>;
-  volumes: Pick<ServiceVolumes, 'findFault' | 'inheritedBy' | 'claim' | 'hasAnonymous' | 'taskRemoved'>;
+  volumes: Pick<
+    ServiceVolumes,
+    'findFault' | 'inheritedBy' | 'claim' | 'noteImage' | 'hasAnonymous' | 'taskRemoved'
+  >;
   images: Pick<ImageStore, 'pull'>;
   network: Pick<
     NodeNetwork,

@@ -40,9 +40,11 @@ describe("a node's service volumes", () => {
 
   function addContainer({ id }: TaskItem, name: string, phase: ContainerState['phase']): void {
     const mounts = [{ type: 'volume', name, target: '/data' }];
+    const labels = { 'com.docker.swarm.service.name': 'db' };
+    const image = { id, reference: `db:${id}` };
     containers.push({
       phase,
-      config: { id: containerIdOf(id), labels: {}, mounts, createdAtMs: containers.length },
+      config: { id: containerIdOf(id), labels, image, mounts, createdAtMs: containers.length },
     } as unknown as ContainerState);
   }
 
@@ -68,6 +70,16 @@ describe("a node's service volumes", () => {
       expect((await keeper.inheritedBy(other)).size).to.equal(0);
     await assign([]);
     expect(volumes.get('of-running')).to.equal(undefined);
+  });
+
+  it('remember the image that last ran on a volume, but not that of a job', async () => {
+    await volumes.create({ name: 'data' });
+    for (const task of [taskOf('old'), taskOf('new'), taskOf('job', { isOneOff: true })]) {
+      addContainer(task, 'data', 'running');
+      await keeper.noteImage(task);
+    }
+    await startAgent();
+    expect(volumes.get('data')?.notes?.images).to.deep.equal({ db: { id: 'new', reference: 'db:new' } });
   });
 
   it('hold a task until a missing volume has been filled again', async () => {

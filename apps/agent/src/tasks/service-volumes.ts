@@ -89,6 +89,22 @@ export class ServiceVolumes {
         await volumes.note(name, { replica: { serviceId, slot, target } });
   }
 
+  /** Call once the task is running. A backup records this image, because the service may have no task and a newer image by then. */
+  async noteImage(task: TaskItem): Promise<void> {
+    const { volumes, runtime, log } = this.#options;
+    const config = runtime.get(containerIdOf(task.id))?.config;
+    const service = config?.labels['com.docker.swarm.service.name'];
+    if (config === undefined || service === undefined || task.isOneOff) return;
+    for (const mount of config.mounts) {
+      const volume = mount.type === 'volume' ? volumes.get(mount.name) : undefined;
+      const images = volume?.notes?.images;
+      if (volume === undefined || volume.anonymous || images?.[service]?.id === config.image.id) continue;
+      await volumes
+        .note(volume.name, { images: { ...images, [service]: config.image } })
+        .catch((error: unknown) => log('warn', 'cannot update the record of a volume', { error }));
+    }
+  }
+
   async reconcile(): Promise<void> {
     if (this.#assignment === undefined) return;
     await this.#adopt();

@@ -431,6 +431,7 @@ export class TaskController {
     this.#deps.records.save({ taskId: this.#task.id, status: this.#status });
     const report = { taskId: this.#task.id, status: this.#status };
     this.#deps.report(report, more.isStep ?? steps.has(state));
+    if (state === 'running') void this.#deps.volumes.noteImage(this.#task);
     if (isTerminal(state)) this.#tellClient?.(this.#status);
     return 'again';
   }

@@ -87,6 +87,7 @@ describe('tasks of a node', () => {
         findFault: async () => undefined,
         inheritedBy: async () => new Map(),
         claim: async () => undefined,
+        noteImage: async () => undefined,
         hasAnonymous: () => false,
         taskRemoved: () => undefined,
       },

@@ -25,17 +25,20 @@ import {
   resolveNode,
   servicesMounting,
   volumeHomes,
+  volumeLocations,
   type NodeReference,
 } from '#libs/orchestrator';
 
 export const refusal = (message: string): EnxameError => new EnxameError('conflict', message);
 
 /** The named local volumes of each replica, writable ones first. Replicas with the same volumes share a set. */
-export function volumeSetsOf(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): string[][] {
-  const tasks = view.tasksOfService(id);
-  const slots = hasTemplatedMounts(spec.TaskTemplate) ? tasks.filter(isWanted).map(({ slot }) => slot) : [];
-  const shared = new Set(tasks.flatMap(({ status }) => status.container?.sharedVolumes ?? []));
-  const sets = (slots.length > 0 ? slots.sort((a, b) => a - b) : [1]).map((slot) => {
+export function volumeSetsOf(view: ClusterView, service: Readonly<Service>): string[][] {
+  const { id, spec, revisionId } = service;
+  const slots = hasTemplatedMounts(spec.TaskTemplate) ? slotsWithData(view, service) : [];
+  const shared = new Set(
+    view.tasksOfService(id).flatMap(({ status }) => status.container?.sharedVolumes ?? []),
+  );
+  const sets = (slots.length > 0 ? slots : [1]).map((slot) => {
     const names = dataMountsOf(view, { id: '' as TaskId, revisionId, slot })
       .toSorted((a, b) => Number(b.isWritable) - Number(a.isWritable))
       .flatMap(({ localVolume }) => localVolume ?? [])
@@ -44,6 +47,20 @@ export function volumeSetsOf(view: ClusterView, { id, spec, revisionId }: Readon
     return settingsOf(spec).backup.command === undefined ? [...new Set(names)] : names.slice(0, 1);
   });
   return [...new Map(sets.map((set) => [set.join(), set])).values()].filter((set) => set.length > 0);
+}
+
+/** A replica that was scaled away leaves its volume, which may have writes that no backup has yet. */
+function slotsWithData(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): number[] {
+  const slots = view.tasksOfService(id).flatMap((task) => (isWanted(task) ? task.slot : []));
+  // A command needs a task to run in.
+  const locations = settingsOf(spec).backup.command === undefined ? volumeLocations.rows(view).all() : [];
+  for (const location of locations) {
+    if (location.service !== spec.Name || fixedVolumesOf(spec.TaskTemplate).has(location.volume)) continue;
+    const slot = spec.Mode?.ReplicatedJob === undefined ? location.slot : location.slot - 1;
+    const mounts = dataMountsOf(view, { id: '' as TaskId, revisionId, slot });
+    if (mounts.some(({ localVolume }) => localVolume === location.volume)) slots.push(slot);
+  }
+  return [...new Set(slots)].sort((a, b) => a - b);
 }
 
 /** What a backup or drill of this volume covers. A service with a schedule is preferred, and then one that writes to the volume. */

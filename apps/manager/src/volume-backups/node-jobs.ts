@@ -11,6 +11,7 @@ import {
   type RestoreJob,
   type Retention,
   type StagedRestore,
+  type TransferFacts,
   type VolumeBackup,
 } from '#libs/model';
 import { forEachLimited } from '#libs/concurrency';
@@ -29,6 +30,8 @@ import { recordOf, type BackupOperation, type RestorePlan } from './tables.js';
 /** Shorter than the CLI waits for a response. */
 const answerWaitMs = 45_000;
 const nodesAtOnce = 32;
+
+export type Copy = TransferFacts['volume'];
 
 const repositoryOf = (view: ClusterView, volume: string): RepositoryAccess =>
   repositoryAccess(view, `volumes/${volume}`);
@@ -113,6 +116,11 @@ export class NodeJobs {
       payloads: revision === undefined ? [] : payloadsOf(view, revision),
     };
     return this.#post(referenceTo(chooseNode(view, volumes)), `/${volumes[0]}/drill`, job, signal);
+  }
+
+  /** What the node has under these names. */
+  copiesOn(node: NodeReference, volumes: readonly string[], signal: AbortSignal): Promise<Copy[]> {
+    return Promise.all(volumes.map(async (name) => (await this.nodes.facts(node, name, signal)).volume));
   }
 
   stage(

@@ -73,6 +73,15 @@ export function planSwap(view: ClusterView, operation: Operation): Change[] {
   ];
 }
 
+/** Takes back the marks of `planSwap`, for a restore that has replaced nothing. `before` is the view without them. */
+export function planUnswapped(view: ClusterView, before: ClusterView, volumes: readonly string[]): Change[] {
+  return volumes.flatMap((id) => {
+    const [row, earlier] = [view, before].map((each) => lostVolumes.rows(each).get(id));
+    if (row === undefined) return [];
+    return earlier ? lostVolumes.patch(row, { backupAt: earlier.backupAt }) : lostVolumes.delete(id);
+  });
+}
+
 const wholeSeconds = (at: string): string => at.replace(/\.\d+/, '');
 
 /** Continues the error of a restore that left some of its volumes waiting. */

@@ -4,6 +4,7 @@
  */
 import type { Log } from '#libs/log';
 import { describeError, type Change, type ClusterStore, type ClusterView } from '#libs/model';
+import type { NodeReference } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -12,10 +13,19 @@ import { catchUpState } from '../backup/catch-up.js';
 import { targetOf } from '../backup/target-table.js';
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
-import { VolumeLocks } from '../volumes/volume-locks.js';
+import { checkOnlyTasksUse } from '../volumes/move-rules.js';
+import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
 import { refusal } from './backup-sources.js';
-import { NodeJobs } from './node-jobs.js';
-import { howToFinish, planEnd, planStart, planSwap, startable, type Outcome } from './operation-rules.js';
+import { NodeJobs, type Copy } from './node-jobs.js';
+import {
+  howToFinish,
+  planEnd,
+  planStart,
+  planSwap,
+  planUnswapped,
+  startable,
+  type Outcome,
+} from './operation-rules.js';
 import {
   activeOperations,
   backupOperations,
@@ -140,32 +150,56 @@ export class OperationRunner extends LeaderLoop {
   }
 
   /** No task is stopped until all volumes have been restored and verified. */
-  #restore({ node, backups }: RestorePlan, { signal, write, end }: Run): Promise<void> {
+  #restore({ node, backups }: RestorePlan, run: Run): Promise<void> {
     const volumes = backups.map(({ into }) => into);
-    return this.locks.hold({ volumes, operation: 'restore', signal }, async (lock) => {
-      const swapped: string[] = [];
+    return this.locks.hold({ volumes, operation: 'restore', signal: run.signal }, async (lock) => {
       try {
-        const staged = [];
+        await this.#replaceable(node, volumes, lock.signal);
+        const staged: Swap[] = [];
         for (const backup of backups)
           staged.push({
             volume: backup.into,
             node,
             ...(await this.jobs.stage(this.store.view(), node, backup, lock.signal)),
           });
-        await write(planSwap);
-        const replacedVolumes: string[] = [];
-        for (const copy of staged) {
-          const { replacedVolume } = await lock.swapIn(copy);
-          swapped.push(copy.volume);
-          if (replacedVolume) replacedVolumes.push(replacedVolume);
-        }
-        await end({ replacedVolumes });
+        await run.end({ replacedVolumes: await this.#swap(node, staged, lock, run) });
       } catch (error) {
         await this.jobs.discard(node, volumes);
-        throw swapped.length === 0
-          ? error
-          : refusal(`only ${swapped.join(', ')} was restored: ${describeError(error)}`);
+        throw error;
       }
     });
+  }
+
+  async #replaceable(node: NodeReference, volumes: string[], signal: AbortSignal): Promise<Copy[]> {
+    const copies = await this.jobs.copiesOn(node, volumes, signal);
+    for (const copy of copies) checkOnlyTasksUse(node, copy);
+    return copies;
+  }
+
+  /** Returns the new names of the replaced volumes. */
+  async #swap(node: NodeReference, staged: Swap[], lock: HeldLock, { write }: Run): Promise<string[]> {
+    const volumes = staged.map(({ volume }) => volume);
+    // A container may have begun to use a volume during the download.
+    const [first] = await this.#replaceable(node, volumes, lock.signal);
+    const before = this.store.view();
+    await write(planSwap);
+    const replaced: (string | undefined)[] = [];
+    try {
+      for (const swap of staged) replaced.push((await lock.swapIn(swap)).replacedVolume);
+      return replaced.flatMap((name) => name ?? []);
+    } catch (error) {
+      if (replaced.length > 0)
+        throw refusal(
+          `only ${volumes.slice(0, replaced.length).join(', ')} was restored: ${describeError(error)}`,
+        );
+      // The error may be a lost answer. Once the staged copies are gone, the node can tell for certain.
+      await this.jobs.discard(node, volumes);
+      const isUnchanged = await this.jobs.copiesOn(node, volumes.slice(0, 1), lock.signal).then(
+        ([now]) => now?.moveId === first?.moveId,
+        () => false,
+      );
+      if (isUnchanged && volumes.length > 1) await write((view) => planUnswapped(view, before, volumes));
+      throw error;
+    }
   }
 }

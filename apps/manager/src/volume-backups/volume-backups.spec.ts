@@ -13,6 +13,7 @@ import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../leader/testing/world.js';
 import { TokenApi } from '../tokens/testing/token-api.js';
+import { planForgetting } from '../volumes/home-changes.js';
 import { backupFindings, backupGauges } from './backup-findings.js';
 import { backupRule } from './backup-rule.js';
 import { sourceNodeOf } from './backup-sources.js';
@@ -109,7 +110,7 @@ describe('volume backups on the leader', () => {
     expect([backupSchedules.rows(world.view).size, findings()]).to.deep.equal([0, []]);
   });
 
-  it('backs up each replica’s own volume, and a service without tasks', () => {
+  it('backs up each replica’s own volume, also after it was scaled away, until the volume is forgotten', () => {
     deploy(hourly, ['data-{{.Task.Slot}}'], 2);
     pass(hourMs);
     expect(requested()).to.deep.equal(['backup data-1', 'backup data-2']);
@@ -117,7 +118,21 @@ describe('volume backups on the leader', () => {
     finish();
     world.updateService(db, specOf(hourly, ['data-{{.Task.Slot}}'], 0));
     pass(hourMs);
-    expect(requested()).to.deep.equal(['backup data-1']);
+    expect(requested()).to.deep.equal(['backup data-1', 'backup data-2']);
+    finish();
+    finish({ error: 'volume data-2 is missing' });
+    expect(findings()).to.deep.equal(['wrong backup-failed/volume/data-2']);
+    world.commit(planForgetting(world.view, 'data-2'));
+    pass(hourMs);
+    expect([requested(), findings()]).to.deep.equal([['backup data-1'], []]);
+  });
+
+  it('runs no backup command for a replica that was scaled away', () => {
+    const labels = { ...hourly, 'enxame.backup.command': 'pg_dumpall' };
+    deploy(labels, ['data-{{.Task.Slot}}'], 2);
+    world.updateService(db, specOf(labels, ['data-{{.Task.Slot}}'], 1));
+    pass(hourMs);
+    expect(requested()).to.have.length(1);
   });
 
   it('drills weekly, never beside a backup of the same repository, and reports a failed drill', () => {

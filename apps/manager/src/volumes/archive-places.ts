@@ -17,7 +17,13 @@ import {
 import { Inject, Injectable } from '@nestjs/common';
 import { storeToken } from '../api/edge/providers.js';
 import type { ImportQueryDto } from './archives.dto.js';
-import { canTransfer, checkTarget, recordedNodesOf, whyUnreachable } from './move-rules.js';
+import {
+  canTransfer,
+  checkOnlyTasksUse,
+  checkTarget,
+  recordedNodesOf,
+  whyUnreachable,
+} from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { findNode } from './volumes.service.js';
 
@@ -43,11 +49,7 @@ export class ArchivePlaces {
       name,
       holderOf(name, places) ?? newPlace(view, name, places, query),
     );
-    const user = volume?.users.find(({ isRunning, taskId }) => isRunning && taskId === undefined);
-    if (user !== undefined)
-      throw refuse(
-        `volume ${name} on node ${node.hostname} is in use by container ${user.name}. Stop the container first`,
-      );
+    checkOnlyTasksUse(node, volume);
     const recorded = recordedNodesOf(view, name);
     const from = recorded.some(({ id }) => id === node.id) ? undefined : recorded[0];
     if (from !== undefined)

@@ -138,6 +138,15 @@ export function checkVolumes(
   return source.volume;
 }
 
+/** A restore or an import stops the volume's tasks, but no other container. */
+export function checkOnlyTasksUse({ hostname }: NodeReference, volume: TransferFacts['volume']): void {
+  const user = volume?.users.find(({ isRunning, taskId }) => isRunning && taskId === undefined);
+  if (user !== undefined)
+    throw refuse(
+      `volume ${volume?.name} on node ${hostname} is in use by container ${user.name}. Stop the container first`,
+    );
+}
+
 /** The home and the locations after the move. */
 export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   const all = locationsOfVolume(view, move.id);

@@ -92,6 +92,8 @@ export interface VolumeNotes {
   isPinned?: boolean;
   /** The replica whose next task gets this anonymous volume. */
   replica?: { serviceId: string; slot: number; target: string };
+  /** By service name: the image of the last task that became healthy on these files. */
+  images?: Record<string, { id: string; reference: string }>;
   /** The move that left this copy behind. */
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */

@@ -7,6 +7,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { Snapshots } from '../volumes/snapshots.js';
+import { readTopAttributes } from '../volumes/tree-archive.js';
 import { measureTree } from '../volumes/volume-tree.js';
 import { backupsIn, incompleteTag, tagsOf, type Manifest } from './backup-tags.js';
 import { withCommandOutput } from './command-output.js';
@@ -55,9 +56,10 @@ export async function backUp(
     throw error;
   }
   const { isManual, service } = job;
-  const image = container?.config.image ?? (job.image === undefined ? undefined : { reference: job.image });
+  const wanted = job.image === undefined ? undefined : { reference: job.image };
   for (const { source, id, ...facts } of uploads) {
-    const { labels, createdAtMs: volumeCreatedAtMs } = source.volume;
+    const { labels, notes, createdAtMs: volumeCreatedAtMs } = source.volume;
+    const image = container?.config.image ?? notes?.images?.[service ?? ''] ?? wanted;
     const tags = tagsOf({ ...facts, isManual, labels, volumeCreatedAtMs, service, image });
     await source.repository.run(['tag', `--set=${tags.join()}`, id]);
   }
@@ -68,7 +70,11 @@ export async function backUp(
 
 function currentVolume({ volumes }: BackupDependencies, name: string): LocalVolume {
   const volume = volumes.get(name);
-  if (volume === undefined) throw new EnxameError('not-found', `volume ${name} is missing`);
+  if (volume === undefined)
+    throw new EnxameError(
+      'not-found',
+      `volume ${name} is missing. Restore it, or give it up with "enxame volume forget ${name}"`,
+    );
   const movedTo = volume.notes?.movedTo;
   if (movedTo !== undefined)
     throw refusal(`volume ${name} was moved to ${movedTo}, and this is only the old copy`);
@@ -101,6 +107,7 @@ function uploadFiles(
     for (const source of sources) {
       const { directory, root } = volumes.find(({ name }) => name === source.name)!;
       const { files, bytes: sizeBytes, diskBytes } = await measureTree(directory, signal);
+      const attributes = await readTopAttributes(directory, signal);
       const isEmpty =
         files === 0 && (await readdir(directory, { withFileTypes: true })).every((entry) => entry.isSocket());
       const content = isEmpty
@@ -117,7 +124,7 @@ function uploadFiles(
         diskBytes,
         addedBytes,
         pauseMs: Math.round(pauseMs),
-        root,
+        root: { ...root, attributes },
         isEmpty,
       });
     }

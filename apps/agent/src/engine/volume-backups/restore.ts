@@ -13,6 +13,7 @@ import type { VolumeStore } from '#libs/runtime';
 import { chmod, chown } from 'node:fs/promises';
 import type { Drills } from '../../tasks/drills.js';
 import { requireSpace } from '../volumes/disk-space.js';
+import { writeTopAttributes } from '../volumes/tree-archive.js';
 import type { VolumeStaging } from '../volumes/volume-staging.js';
 import { measureTree } from '../volumes/volume-tree.js';
 import { backupsIn } from './backup-tags.js';
@@ -115,4 +116,5 @@ async function restoreInto(
   if (backup.root === undefined) return;
   await chown(directory, backup.root.uid, backup.root.gid);
   await chmod(directory, backup.root.mode);
+  await writeTopAttributes(directory, backup.root.attributes, signal);
 }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { packTree, unpackTree } from './tree-archive.js';
+import { packTree, readTopAttributes, unpackTree, writeTopAttributes } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
 
 const files = `
@@ -53,6 +53,22 @@ describe('a copy of a volume', () => {
     );
     expect(statSync(join(copy, 'sparse')).blocks).to.be.below(1000);
     expect(await treeDigest(copy, signal)).to.equal(await treeDigest(source, signal));
+  });
+
+  it("carries the top directory's ACLs and extended attributes, and nothing below it", async () => {
+    expect(await readTopAttributes(source, signal)).to.equal(undefined);
+    // The owner and user 1 have rwx, the group and others nothing.
+    const acl =
+      '02000000 01000700ffffffff 0200070001000000 04000000ffffffff 10000700ffffffff 20000000ffffffff';
+    sh(
+      source,
+      `python3 -c 'import os; os.setxattr(".", "user.a=b", b"\\0\\377\\n")
+for kind in "access", "default": os.setxattr(".", "system.posix_acl_" + kind, bytes.fromhex("${acl}"))'`,
+    );
+    await writeTopAttributes(copy, await readTopAttributes(source, signal), signal);
+    const listing = `stat -c '%u:%g %a' .; python3 -c 'import os; print(sorted((name, os.getxattr(".", name)) for name in os.listxattr(".")))'`;
+    expect(sh(copy, `ls -A; ${listing}`)).to.equal(sh(source, listing));
+    expect(sh(copy, listing)).to.contain('posix_acl_default');
   });
 
   it('has another checksum after any change', async function () {

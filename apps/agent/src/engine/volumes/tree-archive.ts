@@ -2,9 +2,12 @@
 import { EnxameError } from '#libs/model';
 import { execFile, spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
+import { gunzipSync, gzipSync } from 'node:zlib';
 
 const preserve = ['--numeric-owner', '--acls', '--xattrs', '--xattrs-include=*', '--file=-'];
+const extract = ['--extract', '--same-owner', '--same-permissions', '--warning=no-timestamp'];
 const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' };
 
 /** Does not end `output`: the caller must be able to tell its reader of a failure. */
@@ -18,8 +21,7 @@ export async function packTree(directory: string, output: Writable, signal: Abor
 
 /** Resolves when the files are on the disk. */
 export async function unpackTree(directory: string, input: Readable, signal: AbortSignal): Promise<void> {
-  const options = ['--extract', '--same-owner', '--same-permissions', '--warning=no-timestamp'];
-  const tar = spawn('tar', [...options, ...preserve, `--directory=${directory}`], { env });
+  const tar = spawn('tar', [...extract, ...preserve, `--directory=${directory}`], { env });
   // If tar exits early, its own message says why.
   tar.stdin.on('error', () => undefined);
   tar.stdout.resume();
@@ -31,6 +33,32 @@ export async function unpackTree(directory: string, input: Readable, signal: Abo
     input.unpipe(tar.stdin).resume();
   }
   await syncTree(directory);
+}
+
+/** Without `--acls`, which stores user names that may mean other numbers on another machine. An ACL is also an extended attribute. */
+const topOnly = [...preserve.filter((option) => option !== '--acls'), '--no-recursion'];
+
+/** The extended attributes of the directory itself, which restic leaves out. Undefined if it has none. */
+export async function readTopAttributes(directory: string, signal: AbortSignal): Promise<string | undefined> {
+  const tar = spawn('tar', ['--create', '--format=posix', ...topOnly, `--directory=${directory}`, '.'], {
+    env,
+  });
+  const [archive] = await Promise.all([buffer(tar.stdout), finished(tar, signal)]);
+  return archive.includes(' SCHILY.xattr.') ? gzipSync(archive).toString('base64') : undefined;
+}
+
+/** Call it after the directory has been filled, or the files would inherit its default ACL. */
+export async function writeTopAttributes(
+  directory: string,
+  attributes: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  if (attributes === undefined) return;
+  const archive = gunzipSync(Buffer.from(attributes, 'base64'));
+  const tar = spawn('tar', [...extract, ...topOnly, `--directory=${directory}`, '.'], { env });
+  tar.stdin.on('error', () => undefined).end(archive);
+  tar.stdout.resume();
+  await finished(tar, signal);
 }
 
 export async function syncTree(directory: string): Promise<void> {

@@ -1,0 +1,133 @@
+import { eventually } from '#libs/concurrency/testing';
+import { supportedFeatures, type VolumeUser } from '#libs/model';
+import { lostVolumes } from '#libs/orchestrator';
+import { expect } from 'chai';
+import type { SelfNode } from '../api/edge/self-node.js';
+import { countingIds, MemoryStore, smallCluster, workerId } from '../api/testing/test-api.js';
+import { backupTargets, targetId } from '../backup/target-table.js';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { VolumeLocks } from '../volumes/volume-locks.js';
+import { NodeJobs } from './node-jobs.js';
+import { OperationRunner } from './operation-runner.js';
+import { backupOperations } from './tables.js';
+
+/** A node with the volumes `one` and `two`. */
+class FakeNode {
+  readonly moveIds = new Map<string, string>();
+  readonly users = new Map<string, VolumeUser[]>();
+  isReachable = true;
+  afterDownload = (): unknown => undefined;
+  beforeSwap = (_name: string): unknown => undefined;
+  afterSwap = (): unknown => undefined;
+
+  async facts(_node: unknown, name: string): Promise<object> {
+    if (!this.isReachable) throw new Error('no route');
+    return { volume: { name, moveId: this.moveIds.get(name), users: this.users.get(name) ?? [] } };
+  }
+
+  async ask(): Promise<object> {
+    this.afterDownload();
+    return { digest: 'receipt', labels: {} };
+  }
+
+  async commit(_node: unknown, name: string, { moveId }: { moveId: string }): Promise<string> {
+    this.beforeSwap(name);
+    this.moveIds.set(name, moveId);
+    this.afterSwap();
+    return `${name}-replaced`;
+  }
+
+  async discardCopy(): Promise<void> {}
+}
+
+describe('a restore of two volumes', () => {
+  let store: MemoryStore;
+  let node: FakeNode;
+  const refuse = (): never => expect.fail('refused');
+
+  async function restore(): Promise<{ swapped: string[]; lost: string[]; error: string | undefined }> {
+    const [nodes, clock] = [node as unknown as NodeVolumes, { nowMs: () => 0 }];
+    const locks = new VolumeLocks(store, nodes, countingIds(), clock);
+    const runner = new OperationRunner(
+      store,
+      new NodeJobs(nodes, {} as SelfNode),
+      locks,
+      clock,
+      () => undefined,
+    );
+    const volumes = ['one', 'two'];
+    const backups = volumes.map((volume) => ({ volume, into: volume, backupId: 'b', at: 'NOON' }));
+    const plan = { node: { id: workerId, hostname: 'node-2' }, backups };
+    await store.propose([
+      backupOperations.put({
+        id: 'r',
+        kind: 'restore',
+        volumes,
+        restore: plan,
+        isManual: true,
+        state: 'waiting',
+      }),
+    ]);
+    runner.start();
+    const { error } = await eventually('the end', 5_000, async () =>
+      [...backupOperations.rows(store.view()).all()].find(({ endedAtMs }) => endedAtMs !== undefined),
+    ).finally(() => runner.stop());
+    const lost = Array.from(lostVolumes.rows(store.view()).all(), ({ id }) => id).sort();
+    return { swapped: [...node.moveIds.keys()], lost, error };
+  }
+
+  beforeEach(async () => {
+    const cluster = await smallCluster();
+    const features = [...supportedFeatures];
+    store = new MemoryStore({
+      ...cluster,
+      nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
+    });
+    await store.propose([
+      backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
+    ]);
+    node = new FakeNode();
+  });
+
+  it('swaps both', async () => {
+    expect(await restore()).to.deep.equal({ swapped: ['one', 'two'], lost: [], error: undefined });
+  });
+
+  it('swaps neither if a container has begun to use the second', async () => {
+    node.afterDownload = () => node.users.set('two', [{ name: 'reader', isRunning: true }]);
+    const error = 'volume two on node node-2 is in use by container reader. Stop the container first';
+    expect(await restore()).to.deep.equal({ swapped: [], lost: [], error });
+  });
+
+  it('lets the tasks run on the old data if the first swap is refused', async () => {
+    node.beforeSwap = refuse;
+    expect(await restore()).to.deep.equal({ swapped: [], lost: [], error: 'refused' });
+  });
+
+  it('leaves a volume lost that was lost before', async () => {
+    await store.propose([lostVolumes.put({ id: 'two' })]);
+    node.beforeSwap = refuse;
+    expect(await restore()).to.deep.include({ swapped: [], lost: ['two'] });
+    expect(lostVolumes.rows(store.view()).get('two')?.backupAt).to.equal(undefined);
+  });
+
+  it('holds the tasks if the first swap has happened without an answer', async () => {
+    node.afterSwap = refuse;
+    expect(await restore()).to.deep.include({ swapped: ['one'], lost: ['one', 'two'] });
+  });
+
+  it('holds the tasks if the node cannot say what it has', async () => {
+    node.beforeSwap = () => {
+      node.isReachable = false;
+      refuse();
+    };
+    expect(await restore()).to.deep.include({ swapped: [], lost: ['one', 'two'] });
+  });
+
+  it('holds the tasks if the second swap is refused, and says how to finish', async () => {
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    const error =
+      'only one was restored: refused. No task starts until the restore is finished: enxame volume restore two --at NOON --node node-2';
+    expect(await restore()).to.deep.equal({ swapped: ['one'], lost: ['two'], error });
+  });
+});
