@@ -6,6 +6,7 @@ export {
   proxyFor,
   sendOutside,
   TlsAgent,
+  tunnelOutside,
   useProxies,
 } from './outside.js';
 export { ProxyRules, proxySettings, proxyVariables, rangeOf, withoutCredentials } from './proxy-rules.js';

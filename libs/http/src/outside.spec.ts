@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import { createServer as createTcpServer, type Socket } from 'node:net';
-import { sendOutside, useProxies } from './outside.js';
+import { sendOutside, tunnelOutside, useProxies } from './outside.js';
 import { readText } from './request.js';
 import { joinCompanyNetwork, listenOnLoopback, type CompanyNetwork } from './testing.js';
 
@@ -73,6 +73,18 @@ for (const scheme of ['http', 'https'] as const)
       expect(await result).to.contain('aborted');
       client.destroy();
     });
+
+    for (const [prefix, answer] of [
+      ['http', 'HTTP/1.1 200 OK\r\n\r\n'],
+      ['socks5', Buffer.from([5, 0, 5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).toString()],
+    ])
+      it(`keeps a greeting that arrives with the answer of a proxy (${prefix})`, async () => {
+        const proxy = createTcpServer((client) => client.once('data', () => client.write(`${answer}220 Hi`)));
+        useProxies({ httpsProxy: `${prefix}://127.0.0.1:${await listenOnLoopback(proxy)}`, noProxy: ',' });
+        const tunnel = (await tunnelOutside({ host: 'server.test', port }, 10_000))!;
+        proxy.close();
+        expect(String(await once(tunnel, 'data').finally(() => tunnel.destroy()))).to.equal('220 Hi');
+      });
 
     it('also passes a SOCKS proxy', async () => {
       const [client, result] = await playProxy('socks5://a:b@');

@@ -71,8 +71,16 @@ export async function sendOutside(url: URL, request: HttpRequest & Certificates)
 
 /** Resolves once the server's certificate is verified. */
 export async function connectOutside(server: TlsServer, timeoutMs = connectTimeoutMs): Promise<TLSSocket> {
-  return openTls(server, proxyFor(new URL(`https://${authorityOf(server)}`)), timeoutMs);
+  return openTls(server, proxyOf(server), timeoutMs);
 }
+
+/** For protocols that start TLS themselves. Undefined if no proxy applies to the server. */
+export async function tunnelOutside(server: Server, timeoutMs: number): Promise<Socket | undefined> {
+  const proxy = proxyOf(server);
+  return proxy && open(server, { proxy, timeoutMs, startsTls: false });
+}
+
+const proxyOf = (server: Server): URL | undefined => proxyFor(new URL(`https://${authorityOf(server)}`));
 
 /** A pool of HTTPS connections that trust the machine's CAs. */
 export class TlsAgent extends Agent {
@@ -90,7 +98,13 @@ export class TlsAgent extends Agent {
   }
 }
 
-async function openTls(server: TlsServer, proxy: URL | undefined, timeoutMs: number): Promise<TLSSocket> {
+const openTls = (server: TlsServer, proxy: URL | undefined, timeoutMs: number): Promise<TLSSocket> =>
+  open(server, { proxy, timeoutMs, startsTls: true }) as Promise<TLSSocket>;
+
+async function open(
+  server: TlsServer,
+  { proxy, timeoutMs, startsTls }: { proxy: URL | undefined; timeoutMs: number; startsTls: boolean },
+): Promise<Socket> {
   const { host, port, localAddress } = server;
   const first = proxy
     ? { host: hostOf(proxy), port: Number(proxy.port || (proxyPorts[proxy.protocol] ?? socksPort)) }
@@ -108,8 +122,8 @@ async function openTls(server: TlsServer, proxy: URL | undefined, timeoutMs: num
       await once((socket = startTls(socket, { host: first.host })), 'secureConnect');
     if (proxy) await openTunnel(socket, proxy, server);
     isAtProxy = false;
-    await once((socket = startTls(socket, server)), 'secureConnect');
-    return socket as TLSSocket;
+    if (startsTls) await once((socket = startTls(socket, server)), 'secureConnect');
+    return socket;
   } catch (error) {
     socket.destroy();
     // For a name with several addresses, Node's error has no message of its own.

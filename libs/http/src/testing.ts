@@ -41,15 +41,16 @@ export async function joinCompanyNetwork(scheme: 'http' | 'https' = 'http') {
     pipeline(client, connect(Number(port), '127.0.0.1'), client, () => undefined);
   });
   const address = `127.0.0.1:${await listenOnLoopback(proxy)}`;
-  const useLogin = (login: string): void =>
-    useProxies({ httpsProxy: `${scheme}://${login}@${address}`, noProxy: ',' });
-  useLogin('ana:p%40ss');
+  const proxyUrl = (login = 'ana:p%40ss'): string => `${scheme}://${login}@${address}`;
+  const useLogin = (login?: string): void => useProxies({ httpsProxy: proxyUrl(login), noProxy: ',' });
+  useLogin();
   return {
     ca,
     /** For `server.test` and 127.0.0.1. */
     certificate,
     /** The hosts that the proxy has connected to. */
     tunnels,
+    proxyUrl,
     useLogin,
     leave(): void {
       useProxies(undefined);

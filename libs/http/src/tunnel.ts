@@ -14,6 +14,7 @@ export interface Server {
 export const authorityOf = ({ host, port }: Server): string =>
   `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 
+/** What arrives together with the proxy's answer, such as a mail server's greeting, is left for the caller to read. */
 export function openTunnel(connection: Socket, proxy: URL, server: Server): Promise<void> {
   const login =
     proxy.username === '' ? undefined : [proxy.username, proxy.password].map((part) => unescape(part));
@@ -31,9 +32,10 @@ async function askHttpProxy(connection: Socket, server: Server, login: string[] 
     ...(login && { 'proxy-authorization': `Basic ${Buffer.from(login.join(':')).toString('base64')}` }),
   };
   const call = openRequest({ connection, method: 'CONNECT', path, headers }).end();
-  const [{ statusCode }] = (await once(call, 'connect')) as [IncomingMessage];
+  const [{ statusCode }, , rest] = (await once(call, 'connect')) as [IncomingMessage, Socket, Buffer];
   if (statusCode === 407) throw loginFailure(login);
   if (statusCode !== 200) throw new Error(`it refused the connection with status ${statusCode}`);
+  connection.unshift(rest);
 }
 
 /** RFC 1928, and RFC 1929 for the login. */
@@ -67,4 +69,5 @@ async function askSocksProxy(
   const [, kind] = await read(2);
   await read((kind === domainName ? (await read(1))[0]! : kind === ipv4 ? 4 : 16) + 2);
   await chunks.return?.();
+  connection.unshift(Buffer.from(received));
 }

@@ -5,6 +5,7 @@
 import type { ApiClient } from '#libs/api-client';
 import { forEachLimited } from '#libs/concurrency';
 import { replaceDurablySync } from '#libs/files';
+import { useProxies } from '#libs/http';
 import {
   describeError,
   joinHostPort,
@@ -29,7 +30,7 @@ import { UserError } from '../user-error.js';
 import { ageOf } from './backup-target.js';
 import { drill } from './drill.js';
 import { planLoss } from './lost-machines.js';
-import { readJson } from './node-of-state.js';
+import { nodeOfState, readJson } from './node-of-state.js';
 import { restoreImage, restoreVolume, waitForServices } from './restore-data.js';
 import { summaryOf, type Recovery } from './restore-summary.js';
 import {
@@ -59,6 +60,8 @@ const probesAtOnce = 64;
 
 export async function restoreFrom(address: string, options: RestoreFromOptions): Promise<void> {
   const limitMs = options.at === undefined ? undefined : parseLimitMs(options.at, Date.now());
+  // sudo drops the proxy variables, so the node's configuration is often the only place that names the proxy.
+  useProxies(nodeOfState(options).proxies);
   const source = await openTarget(address, options);
   const choose = (): StateSnapshot => chooseState(source.states, { cluster: options.cluster, limitMs });
   if (options.drill) return console.log(await drill(address, await readState(source.repository, choose())));

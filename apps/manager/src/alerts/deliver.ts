@@ -1,5 +1,13 @@
 /** One attempt to reach a destination. */
-import { machineCas, readBytes, send, sendOutside, TimeoutError, type HttpRequest } from '#libs/http';
+import {
+  machineCas,
+  readBytes,
+  send,
+  sendOutside,
+  TimeoutError,
+  tunnelOutside,
+  type HttpRequest,
+} from '#libs/http';
 import { describeError } from '#libs/model';
 import { Socket } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
@@ -83,11 +91,16 @@ async function sendMail({ url: address, mail }: Address, notice: Notice, origin:
   const url = new URL(address);
   const secure = url.protocol === 'smtps:' || url.port === '465';
   const hasLogin = url.username !== '';
-  const socket = new Socket();
-  const transport = createTransport({
-    socket,
+  const server = {
     host: urlToHttpOptions(url).hostname!,
     port: Number(url.port || (secure ? 465 : hasLogin ? 587 : 25)),
+  };
+  // Like plain HTTP, mail that needs no TLS is meant for a server nearby, and uses no proxy.
+  const tunnel = secure || hasLogin ? await tunnelOutside(server, timeoutMs) : undefined;
+  const socket = tunnel ?? new Socket();
+  const transport = createTransport({
+    ...(tunnel ? { connection: tunnel } : { socket }),
+    ...server,
     secure,
     // A password goes only to a verified server. Without one, any encryption is better than the plain text that is allowed too.
     requireTLS: hasLogin,
