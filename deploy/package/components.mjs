@@ -1,6 +1,7 @@
 /**
  * Finds the software of others that a package contains.
- * @typedef {{ name: string, version: string, purl: string, license?: string, notice: string }} Component
+ * @typedef {{ name: string, version: string, purl: string, license?: string, notice: string, modules?: Module[] }} Component
+ * @typedef {{ name: string, version: string, purl: string }} Module
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -89,13 +90,32 @@ export function haproxyComponents(directory) {
   ];
 }
 
+/**
+ * What is linked into a Go program, from its build information. Debian builds without modules, so its programs name only the
+ * standard library.
+ * @returns {Module[]}
+ */
+export function goModulesIn(program) {
+  const text = readFileSync(program, 'latin1');
+  const modules = new Map([['stdlib', versionIn(text, /\xff Go buildinf:[^]{19}go(\d[\d.]+)/)]]);
+  for (const [, name, version] of text.matchAll(/^dep\t(\S+)\t(v\S+)/gm)) modules.set(name, version);
+  return Array.from(modules, ([name, version]) => ({
+    name,
+    version,
+    purl: `pkg:golang/${name}@${encodeURIComponent(version)}`,
+  }));
+}
+
 export function dockerCliComponent(directory) {
   const docs = join(directory, 'usr/share/doc/docker-cli');
   const changelog = gunzipSync(readFileSync(join(docs, 'changelog.Debian.gz'))).toString();
-  return debianComponent(
-    'docker-cli',
-    versionIn(changelog, /\((.+?)\)/),
-    'Apache-2.0',
-    join(docs, 'copyright'),
-  );
+  return {
+    ...debianComponent(
+      'docker-cli',
+      versionIn(changelog, /\((.+?)\)/),
+      'Apache-2.0',
+      join(docs, 'copyright'),
+    ),
+    modules: goModulesIn(join(directory, 'usr/bin/docker')),
+  };
 }

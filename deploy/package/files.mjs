@@ -3,7 +3,13 @@ import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, w
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { bundledPackages, dockerCliComponent, haproxyComponents, nativeLibraries } from './components.mjs';
+import {
+  bundledPackages,
+  dockerCliComponent,
+  goModulesIn,
+  haproxyComponents,
+  nativeLibraries,
+} from './components.mjs';
 import { haproxyNotices } from './haproxy-build.mjs';
 import { programs } from './native-programs.mjs';
 import { writeNotices } from './notices.mjs';
@@ -56,7 +62,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
     ...node.components,
     ...haproxyComponents(haproxy),
     dockerCliComponent(dockerCli),
-    restic.component,
+    { ...restic.component, modules: goModulesIn(restic.program) },
     ...nativeLibraries(),
     ...bundledPackages(root),
   ]);

@@ -14,7 +14,7 @@ import {
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ownArchitecture } from './architectures.mjs';
-import { bundledPackages, haproxyComponents, nativeLibraries } from './components.mjs';
+import { bundledPackages, goModulesIn, haproxyComponents, nativeLibraries } from './components.mjs';
 import { buildHaproxy } from './haproxy-build.mjs';
 import { writeNotices } from './notices.mjs';
 import { provideRestic } from './restic.mjs';
@@ -68,7 +68,7 @@ function build() {
   }
   try {
     const { program, component } = provideRestic(ownArchitecture);
-    components.push(component);
+    components.push({ ...component, modules: goModulesIn(program) });
     cpSync(program, join(root, 'dist/package/restic/restic'));
   } catch (error) {
     console.error(

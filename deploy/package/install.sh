@@ -6,7 +6,7 @@ cd "$(dirname "$0")"
 
 case "${1:-}" in
   '')
-    for command in nft ip conntrack mount; do
+    for command in nft ip conntrack mount setpriv choom ionice; do
       command -v "$command" >/dev/null || { echo "$command is not installed. Enxame needs nftables, iproute2, conntrack-tools and util-linux." >&2; exit 1; }
     done
     getent group docker >/dev/null || groupadd --system docker

@@ -22,12 +22,13 @@ export function writeNotices(directory, product, components) {
     specVersion: '1.5',
     version: 1,
     metadata: { component: { type: 'application', ...product } },
-    components: distinct.map(({ name, version, license, purl }) => ({
-      type: ['nodejs', 'haproxy', 'docker-cli'].includes(name) ? 'application' : 'library',
+    components: distinct.map(({ name, version, license, purl, modules }) => ({
+      type: ['nodejs', 'haproxy', 'docker-cli', 'restic'].includes(name) ? 'application' : 'library',
       name,
       version,
       purl,
       licenses: [{ expression: license }],
+      components: modules?.map((module) => ({ type: 'library', ...module })),
     })),
   };
   writeFileSync(join(directory, 'sbom.cdx.json'), `${JSON.stringify(sbom, null, 1)}\n`, { mode: 0o644 });

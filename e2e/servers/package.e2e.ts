@@ -49,11 +49,13 @@ describe('package on a machine', function () {
     for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'restic 0.18.', 'libisal2 '])
       expect(versions).to.contain(`\n${line}`);
     const notices = await machine.sh('cat /usr/lib/enxame/NOTICES');
-    for (const name of ['nodejs', 'openssl', 'libisal2', '@grpc/grpc-js', '@nestjs/core', 'preact'])
+    for (const name of ['nodejs', 'openssl', 'libisal2', 'restic', '@nestjs/core', 'nodemailer', 'preact'])
       expect(
         new RegExp(`^${name} \\S+ \\(.+\\)\n\n[^=]{200}`, 'm').test(notices),
         `the notice of ${name}`,
       ).to.equal(true);
+    const goModules = await machine.sh(`grep -o 'pkg:golang/[^@]*' /usr/lib/enxame/sbom.cdx.json`);
+    expect(goModules).to.contain('golang/stdlib').and.contain('golang/golang.org/x/crypto');
     expect((await machine.trySh('grep -r _placehold /usr/lib/enxame/lib/libcrypto.so.3')).code).to.equal(1);
     await machine.sh('docker load -i /root/demo.tar && docker run -d --name shop -p 80:8080 enxame/demo:1');
     const startedAt = await machine.sh('docker inspect -f {{.State.StartedAt}} shop');

@@ -158,7 +158,7 @@ describe('the commands of the README', function () {
     if (!buildsArm) return;
     // Byte 18 of an ELF file names its machine; 183 is AArch64.
     const foreign = await sh(`cd build/package/arm64/files/usr/lib/enxame
-      for file in bin/node bin/docker bin/haproxy libs/*/native/build/*; do od -An -j18 -N1 -tu1 "$file"; done | sort -u`);
+      for file in bin/node bin/docker bin/haproxy bin/restic libs/*/native/build/*; do od -An -j18 -N1 -tu1 "$file"; done | sort -u`);
     expect(foreign.trim()).to.equal('183');
   });
 
