@@ -28,7 +28,10 @@ function addBackup(parent: CliCommand): CliCommand {
   return parent
     .command('backup')
     .description("Back up the cluster's state, including its keys, or manage the backup target")
-    .option('--to <destination>', 'Directory or ssh://USER@HOST/PATH in which to store backups')
+    .option(
+      '--to <destination>',
+      "Directory or ssh://USER@HOST[:PORT]/PATH in which to store backups. /~/PATH starts in the user's home",
+    )
     .option('--keep <count>', 'Number of recent backups to keep at the destination', wholeNumber, 7)
     .option('--daily', 'Repeat this backup every day. Requires --to')
     .option('--no-daily', 'Make this backup, then turn off daily backups. Requires --to')
