@@ -98,7 +98,8 @@ export function haproxyComponents(directory) {
 export function goModulesIn(program) {
   const text = readFileSync(program, 'latin1');
   const modules = new Map([['stdlib', versionIn(text, /\xff Go buildinf:[^]{19}go(\d[\d.]+)/)]]);
-  for (const [, name, version] of text.matchAll(/^dep\t(\S+)\t(v\S+)/gm)) modules.set(name, version);
+  for (const [, name = '', version = ''] of text.matchAll(/^dep\t(\S+)\t(v\S+)/gm))
+    modules.set(name, version);
   return Array.from(modules, ([name, version]) => ({
     name,
     version,
