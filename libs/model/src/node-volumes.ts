@@ -35,6 +35,7 @@ export interface NodeVolume {
 
 /** A node as the source or the target of a move. */
 export interface TransferFacts {
+  /** Without the reserve that the node keeps for its services. */
   freeBytes: number;
   /** Absent if the node has no such volume. */
   volume?: Omit<NodeVolume, 'sizeBytes'> & {

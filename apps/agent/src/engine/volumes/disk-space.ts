@@ -5,6 +5,15 @@ import { statfs } from 'node:fs/promises';
 const reserveShare = 0.05;
 const reserveBytesMax = 2e9;
 
+const reserveOf = (diskBytes: number): number =>
+  Math.min(Math.round(diskBytes * reserveShare), reserveBytesMax);
+
+/** What a copy may take without touching the reserve. */
+export async function spareBytes(directory: string): Promise<number> {
+  const { bavail, blocks, bsize } = await statfs(directory);
+  return Math.max(0, bavail * bsize - reserveOf(blocks * bsize));
+}
+
 /** Throws `resource-exhausted` unless `bytes` fit beside the reserve. `action` follows "cannot". */
 export async function requireSpace(
   directory: string,
@@ -12,7 +21,7 @@ export async function requireSpace(
   action: string,
 ): Promise<{ reserveBytes: number }> {
   const { bavail, blocks, bsize } = await statfs(directory);
-  const reserveBytes = Math.min(Math.round(blocks * bsize * reserveShare), reserveBytesMax);
+  const reserveBytes = reserveOf(blocks * bsize);
   if (bytes + reserveBytes <= bavail * bsize) return { reserveBytes };
   throw new EnxameError(
     'resource-exhausted',

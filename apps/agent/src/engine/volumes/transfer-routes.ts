@@ -15,8 +15,9 @@ import {
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { IsBoolean, IsObject, IsOptional, IsString } from 'class-validator';
 import { existsSync } from 'node:fs';
-import { readdir, statfs } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { spareBytes } from './disk-space.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -117,8 +118,7 @@ async function readFacts(
   name: string,
   signal: AbortSignal,
 ): Promise<TransferFacts> {
-  const { bfree, bsize } = await statfs(dirname(dirname(deps.volumes.stagingOf(name))));
-  const freeBytes = bfree * bsize;
+  const freeBytes = await spareBytes(dirname(dirname(deps.volumes.stagingOf(name))));
   const volume = deps.volumes.get(name);
   if (volume === undefined) return { freeBytes };
   const facts = describe(deps, volume);
