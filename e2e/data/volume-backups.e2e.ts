@@ -67,6 +67,22 @@ describe('backups of a volume', function () {
     await cluster.allRunning('db', 1, 120_000);
   });
 
+  it('does not fail the drill of a job because the job ends', async () => {
+    const options = '--mode replicated-job --constraint node.hostname==node-2 --health-cmd true';
+    const mount = '-l enxame.volumes=pinned --mount source=reports,target=/reports';
+    await cluster.docker(
+      `service create -d --no-resolve-image --name report ${options} ${mount} ${busyboxImage} touch /reports/done`.split(
+        ' ',
+      ),
+    );
+    await eventually('the end of the job', 120_000, async () =>
+      (await cluster.docker(['service', 'ps', 'report'])).includes('Complete'),
+    );
+    await db.enxame('volume backup reports');
+    expect(await db.enxame('volume drill reports')).to.contain('the service is a job');
+    await cluster.docker(['service', 'rm', 'report']);
+  });
+
   it('restores an earlier backup, and keeps the replaced data', async () => {
     const restore = `volume restore data --at ${first.at.replace(/\.\d+/, '')}`;
     expect(await db.refused(restore)).to.contain('--yes');

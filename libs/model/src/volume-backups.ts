@@ -84,6 +84,8 @@ export interface DrillJob<Access> {
   volumes: { name: string; repository: Access; target?: string }[];
   /** Absent if no service mounts the volumes. */
   revision?: Pick<RevisionItem, 'serviceName' | 'taskTemplate' | 'registryAuth'>;
+  /** A job ends by itself, so its health check cannot judge the files. */
+  isJob?: boolean;
   payloads: PayloadItem[];
 }
 

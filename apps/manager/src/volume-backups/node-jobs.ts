@@ -1,6 +1,7 @@
 /** Sends backup jobs to nodes. A job carries the keys of its own volumes and no others, and the node does not store them. */
 import {
   EnxameError,
+  isJob,
   settingsOf,
   type BackupJob,
   type BackupResult,
@@ -15,7 +16,7 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import { forEachLimited } from '#libs/concurrency';
-import { referenceTo, servicesMounting, type NodeReference } from '#libs/orchestrator';
+import { isScheduled, referenceTo, servicesMounting, type NodeReference } from '#libs/orchestrator';
 import type { RepositoryAccess } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../api/edge/self-node.js';
@@ -104,7 +105,8 @@ export class NodeJobs {
     { volumes, service = '' }: Readonly<BackupOperation>,
     signal: AbortSignal,
   ): Promise<DrillResult> {
-    const revision = view.revisions.get(view.serviceByName(service)?.revisionId ?? '');
+    const user = view.serviceByName(service);
+    const revision = view.revisions.get(user?.revisionId ?? '');
     const mounts = revision?.taskTemplate.ContainerSpec?.Mounts ?? [];
     const job: DrillJob<RepositoryAccess> = {
       volumes: volumes.map((name) => ({
@@ -113,6 +115,7 @@ export class NodeJobs {
         target: templatedTarget(mounts, name),
       })),
       revision,
+      isJob: user !== undefined && (isJob(user.spec) || isScheduled(view, user)),
       payloads: revision === undefined ? [] : payloadsOf(view, revision),
     };
     return this.#post(referenceTo(chooseNode(view, volumes)), `/${volumes[0]}/drill`, job, signal);

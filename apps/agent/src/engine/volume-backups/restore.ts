@@ -53,7 +53,7 @@ export async function stageRestore(
 
 export async function drill(
   { drills, images, staging, lowerWeight }: RestoreDependencies,
-  { volumes, revision, payloads }: DrillJob<RepositoryAccess>,
+  { volumes, revision, isJob, payloads }: DrillJob<RepositoryAccess>,
   signal: AbortSignal,
 ): Promise<DrillResult> {
   const chosen: Chosen[] = [];
@@ -66,16 +66,14 @@ export async function drill(
   }
   const spec = revision?.taskTemplate.ContainerSpec;
   const isOutput = chosen.some(({ backup }) => backup.kind === 'command');
-  if (revision === undefined || spec === undefined || isOutput) {
+  if (revision === undefined || spec === undefined || isOutput || isJob) {
     for (const each of chosen) {
       const scratch = `drill-${each.backup.id}`;
       await staging.fill(scratch, (directory) => restoreInto(directory, each, signal));
       await staging.discard(scratch);
     }
-    return {
-      result: 'restored',
-      detail: isOutput ? "the backup is a command's output" : 'no service mounts the volume',
-    };
+    if (isOutput) return { result: 'restored', detail: "the backup is a command's output" };
+    return { result: 'restored', detail: isJob ? 'the service is a job' : 'no service mounts the volume' };
   }
   const { serviceName, registryAuth, taskTemplate } = revision;
   const { id, reference = spec.Image } =
