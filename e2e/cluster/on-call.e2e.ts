@@ -195,7 +195,16 @@ describe('a cluster with many faults', function () {
     for (const command of new Set([...suggested.values()].flat())) {
       expect(command.split('#')[0], 'a placeholder').not.to.match(/\b[A-Z_]+\b/);
       // The commands that change something run in the last test.
-      if (/^(docker service (ps|logs|inspect)|enxame routes) /.test(command)) await paste(command);
+      if (!/^(docker service (ps|logs|inspect)|enxame routes) /.test(command)) continue;
+      // The docker CLI looks up the task of each log line, and gives up if a crash loop has replaced it by then.
+      for (let attempt = 1; ; attempt++) {
+        try {
+          await paste(command);
+          break;
+        } catch (error) {
+          if (attempt === 5 || !/task \w+ not found/.test(String(error))) throw error;
+        }
+      }
     }
   });
 
