@@ -139,6 +139,14 @@ describe('a restored state', () => {
     expect([runs(), stateOf('migrate')]).to.deep.equal([['failed', 'running'], 'complete on n2']);
   });
 
+  it('does not hand the new machine a job that its predecessor finished', () => {
+    deploy('migrate', undefined, job);
+    world.completeTask(tasks('migrate')[0]!);
+    expect(stateOf('migrate')).to.equal('complete on n1');
+    restore();
+    expect(stateOf('migrate')).to.match(/^complete on lost0+$/);
+  });
+
   it('lists or revokes tokens, and always ends logins', () => {
     const put = (id: string, more = {}): Change =>
       tokenTable.put({ id, name: id, hash: id, role: 'admin', ...more });
