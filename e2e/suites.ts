@@ -185,6 +185,8 @@ const expectedSkips: readonly (readonly [file: string, title: string])[] = [
   ['/launcher-cgroup-v1.system.spec.js', ''],
   ['/cgroup.system.spec.js', ''],
   ['/lifecycle.system.spec.js', 'where no process may be killed'],
+  // Our patches to HAProxy, which `npm test` does not compile
+  ['/gateway.system.spec.js', 'in flight during reloads'],
   // Only for crun, which runs the same tests for comparison
   ['/owners-and-clocks.system.spec.js', 'sets the clocks'],
 ];

@@ -70,7 +70,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
   for (const name of haproxyNotices) put(join(haproxy, name), `usr/share/doc/enxame/haproxy/${name}`);
   write(
     'usr/share/doc/enxame/haproxy/README',
-    `/${home}/bin/haproxy is HAProxy, a separate program under the GNU GPL, with Lua and PCRE2 linked in.\nIts complete source is in haproxy-source_${version}_ARCHITECTURE.tar, which is published next to this package.\n`,
+    `/${home}/bin/haproxy is HAProxy, a separate program under the GNU GPL, with Lua and PCRE2 linked in.\nEnxame has changed how it copies requests for retries and how it forwards log lines.\nIts complete source, with these patches, is in haproxy-source_${version}_ARCHITECTURE.tar, which is published next to this package.\n`,
   );
   const tell = (...words) => run(process.execPath, [join(root, 'dist/programs/enxame.js'), ...words]);
   write('usr/share/bash-completion/completions/enxame', tell('completion', 'bash'));

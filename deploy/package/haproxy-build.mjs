@@ -1,5 +1,5 @@
 /**
- * The HAProxy that packages ship: Debian 13's source with Debian's patches, compiled against Debian 12's libraries so that it
+ * The HAProxy that packages ship: Debian 13's source with Debian's patches and ours, compiled against Debian 12's libraries so that it
  * runs on every supported distribution. Lua and PCRE2 are linked statically; OpenSSL is the machine's, which keeps it updated.
  *
  * Compiling takes minutes, so all clones of a user share the result in ~/.cache/enxame. Each version of Enxame compiles
@@ -24,6 +24,11 @@ import { ownArchitecture } from './architectures.mjs';
 import { run } from './run.mjs';
 
 const ownFile = fileURLToPath(import.meta.url);
+const patchFolder = fileURLToPath(new URL('haproxy-patches', import.meta.url));
+const ownPatches = readdirSync(patchFolder)
+  .sort()
+  .map((name) => join(patchFolder, name));
+const recipeFiles = [ownFile, ...ownPatches];
 const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'enxame');
 const libraries = ['liblua5.4-dev', 'liblua5.4-0', 'libpcre2-dev', 'libpcre2-8-0', 'libssl-dev', 'libssl3'];
 
@@ -35,7 +40,8 @@ export function buildHaproxy(architecture = ownArchitecture) {
   // For a test that only checks the layout of a package: it compiles faster.
   const optimization = process.env.ENXAME_HAPROXY_UNOPTIMIZED === architecture.debian ? 'O0' : 'O2';
   const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
-  const recipe = createHash('sha256').update(readFileSync(ownFile)).digest('hex').slice(0, 12);
+  const recipeBytes = Buffer.concat(recipeFiles.map((file) => readFileSync(file)));
+  const recipe = createHash('sha256').update(recipeBytes).digest('hex').slice(0, 12);
   const result = join(cache, `haproxy-${version}-${architecture.debian}-${optimization}-${recipe}`);
   if (existsSync(result)) return result;
   mkdirSync(cache, { recursive: true });
@@ -64,6 +70,8 @@ function unpackSource(work) {
   const series = readFileSync(join(tree, 'debian/patches/series'), 'utf8');
   for (const patch of series.match(/^[^#\s]+/gm) ?? [])
     run('patch', ['-p1', '-i', `debian/patches/${patch}`], { cwd: tree });
+  // Without fuzz, so that the build fails if Debian has changed the same code.
+  for (const patch of ownPatches) run('patch', ['-p1', '--fuzz=0', '-i', patch], { cwd: tree });
   return basename(downloadedFile(source, '.dsc'), '.dsc').replace(/^.*-/, '');
 }
 
@@ -74,7 +82,7 @@ function compile(work, { triplet }, optimization, revision) {
     TARGET: 'linux-glibc',
     CC: `${triplet}-gcc`,
     IGNOREGIT: 1,
-    SUBVERS: `-${revision}`,
+    SUBVERS: `-${revision}+enxame`,
     USE_OPENSSL: 1,
     USE_PROMEX: 1,
     // The agent checks passwords.
@@ -111,7 +119,7 @@ function collect(work) {
   for (const [name, path] of Object.entries(files)) copyFileSync(join(work, path), join(result, name));
   const source = join(work, 'source');
   // The GPL counts the script that controls compilation as source.
-  copyFileSync(ownFile, join(source, basename(ownFile)));
+  for (const file of recipeFiles) copyFileSync(file, join(source, basename(file)));
   const sameBytes = ['--mtime=@0', '--owner=0', '--group=0', '--numeric-owner', '--mode=644'];
   run('tar', [...sameBytes, '-cf', join(result, 'source.tar'), ...readdirSync(source).sort()], {
     cwd: source,

@@ -47,7 +47,7 @@ export const debianKeyring = {
 
 /** For compiling HAProxy. */
 export const bundledProgramPackages = [
-  { name: 'patch', commands: ['patch'], why: "applies Debian's patches to HAProxy" },
+  { name: 'patch', commands: ['patch'], why: 'applies patches to HAProxy' },
   { name: 'xz-utils', commands: ['xz'], why: "unpacks Debian's patches" },
 ];
 

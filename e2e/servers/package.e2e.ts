@@ -42,7 +42,7 @@ describe('package on a machine', function () {
     expect(words).to.match(
       /Enxame \S+ is running on machine-1 \(10\.0\.1\.11\)\.\nThe docker command is ready to use\.\nSelf-test passed/,
     );
-    expect(await machine.sh('/usr/lib/enxame/bin/haproxy -v')).to.contain('HAProxy version 3.0.');
+    expect(await machine.sh('/usr/lib/enxame/bin/haproxy -v')).to.match(/HAProxy version 3\.0\.\S+\+enxame /);
     const versions = await machine.sh('enxame --version --verbose');
     const node = await machine.sh('/usr/lib/enxame/bin/node -p process.versions.node');
     expect(node).to.match(/^24\./);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer as createHttpServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2';
@@ -159,6 +160,62 @@ describe('traffic through a real HAProxy', () => {
     const records = await gateway.logged(2);
     expect(records[0]).to.include({ status: 200, retries: 1, isTaskFailure: false });
     expect(records[1]).to.include({ status: 502, retries: 0, isTaskFailure: true });
+  });
+
+  it('repeats a request unchanged, whatever its size and however the gateway has edited it', async () => {
+    // Only a complete request can be repeated, so HAProxy must not start sending earlier.
+    await gateway.serve({ services: { web } }, (file) =>
+      file.replace('defaults routes\n', '$&  option http-buffer-request\n'),
+    );
+    const tries: { url: string; rawHeaders: string[]; body: string }[] = [];
+    gateway.intercept = ({ url }, request, response) => {
+      void text(request).then((body) => {
+        response.removeHeader('x-seen');
+        if (tries.push({ url, rawHeaders: request.rawHeaders, body }) < 3) request.socket.destroy();
+        else response.end();
+      });
+      return true;
+    };
+    const session = connectHttp2(`https://${gateway.address}:${gateway.ports.https}`, {
+      rejectUnauthorized: false,
+      servername: 'a.test',
+    });
+    const sendHttp2 = async ({ method, headers, body }: Sent, path: string) => {
+      const stream = session.request({
+        ':authority': 'a.test',
+        ':method': method,
+        ':path': path,
+        ...headers,
+      });
+      return { status: (await once(stream.end(body).resume(), 'response'))[0][':status'] };
+    };
+    const sendChunked = (sent: Sent, path: string) =>
+      send({ ...sent, headers: { ...sent.headers, 'transfer-encoding': 'chunked' } }, path);
+    // Random, because a reused buffer still holds an earlier request.
+    const noise = (length: number): string => randomBytes(length / 2).toString('hex');
+    const sizes = [
+      { headerCount: 0, headerBytes: 0, bodyBytes: 0 },
+      { headerCount: 2, headerBytes: 10, bodyBytes: 30_000 },
+      { headerCount: 400, headerBytes: 20, bodyBytes: 2 },
+      { headerCount: 4, headerBytes: 7_000, bodyBytes: 1_000 },
+    ];
+    try {
+      for (const sender of [send, sendChunked, sendHttp2])
+        for (const { headerCount, headerBytes, bodyBytes } of sizes) {
+          // The gateway deletes every other header and rewrites this path twice, which leaves holes in the buffer.
+          const [url, body] = [`//%7e/${noise(200)}?${noise(200)}`, noise(bodyBytes)];
+          const names = Array.from(
+            { length: headerCount },
+            (_, at) => `x-${at % 2 ? 'kept' : 'forwarded'}-${at}`,
+          );
+          const headers = Object.fromEntries(names.map((name) => [name, noise(headerBytes)]));
+          expect((await sender({ method: 'PUT', headers, body }, url)).status).to.equal(200);
+          const first = { url, rawHeaders: tries[0]?.rawHeaders, body };
+          expect(tries.splice(0)).to.deep.equal([first, first, first]);
+        }
+    } finally {
+      session.destroy();
+    }
   });
 
   it('keeps a client on its task with a cookie', async () => {

@@ -1,24 +1,32 @@
 /** The whole gateway of a node with the real HAProxy, on a loopback address of its own. */
 import { eventually } from '#libs/concurrency/testing';
+import { findHaproxy } from '#libs/configuration';
 import { healthPath } from '#libs/gateway';
 import type { TrafficReport } from '#libs/model';
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { TrafficCounter } from '../traffic/traffic-counter.js';
+import type { GatewayAssignment } from './assignment.js';
 import { GatewayFolder } from './gateway-folder.js';
 import { Gateway, type GatewayOptions } from './gateway.js';
+import { Haproxy } from './haproxy.js';
 import { endpointsOf, webId } from './testing/example-items.js';
 
 describe("a node's gateway", function () {
   this.timeout(60_000);
-  const task = createServer(({ url }, response) => response.writeHead(url === '/sick' ? 500 : 200).end());
+  const unanswered: ServerResponse[] = [];
+  const task = createServer(({ url }, response) =>
+    url === '/slow' ? unanswered.push(response) : response.writeHead(url === '/sick' ? 500 : 200).end(),
+  );
+  let assignment: GatewayAssignment;
   let address: string;
   let runDir: string;
   let gateway: Gateway;
@@ -52,7 +60,7 @@ describe("a node's gateway", function () {
     const traffic = new TrafficCounter({ ...shared, publish: (report) => reports.push(report) });
     gateway = new Gateway({ ...shared, ...node, traffic, folder: new GatewayFolder(runDir) });
     gateway.start();
-    await gateway.apply({
+    assignment = {
       settings: {
         kind: 'gateway/settings',
         id: 'settings',
@@ -81,7 +89,8 @@ describe("a node's gateway", function () {
       certificates: [],
       challenges: [],
       publishers: [],
-    });
+    };
+    await gateway.apply(assignment);
     expect(gateway.status).to.deep.equal({ ports: [80] });
   });
   afterEach(async () => {
@@ -95,6 +104,36 @@ describe("a node's gateway", function () {
       await Promise.all([...Array(19).fill('/'), '/sick', healthPath].map(statusOf));
     await eventually('the reports', 20_000, () => total('requests') >= 200);
     expect([total('requests'), total('errors')]).to.deep.equal([200, 10]);
+  });
+
+  it('counts the requests that are in flight during reloads, and lets the old workers exit', async function () {
+    if (!execFileSync(findHaproxy()!, ['-v']).includes('+enxame')) this.skip();
+    const slow = ['/slow', '/slow'].map(async (path) =>
+      (await fetch(`http://${address}${path}`, { headers: { connection: 'close' } })).text(),
+    );
+    await eventually('the slow requests', 20_000, () => unanswered.length === 2);
+    unanswered[0]!.write('begun');
+    let [sent, isReloading] = [slow.length, true];
+    const clients = Array.from({ length: 4 }, async () => {
+      do {
+        expect(await statusOf('/')).to.equal(200);
+        sent++;
+      } while (isReloading);
+    });
+    for (const peer of ['192.0.2.1', '192.0.2.2'])
+      await gateway.apply({ ...assignment, settings: { ...assignment.settings, trustedPeers: [peer] } });
+    isReloading = false;
+    unanswered[0]!.end();
+    unanswered[1]!.writeHead(500).end();
+    await Promise.all([...slow, ...clients]);
+    const haproxy = new Haproxy(new GatewayFolder(runDir), findHaproxy());
+    await eventually(
+      'the old workers to exit',
+      20_000,
+      async () => (await haproxy.workers()).old.length === 0,
+    );
+    await eventually('the reports', 20_000, () => total('requests') >= sent);
+    expect([total('requests'), total('errors')]).to.deep.equal([sent, 1]);
   });
 
   it('fails the health path at a shutdown, and keeps serving while the load balancer notices', async () => {

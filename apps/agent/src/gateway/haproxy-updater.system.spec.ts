@@ -147,6 +147,12 @@ describe('updating HAProxy', function () {
     expect([await statusOf('broken.test'), await statusOf('new.test')]).to.deep.equal([404, 200]);
   });
 
+  it('lets an old worker exit although no agent reads its log', async () => {
+    expect(await statusOf('web.test')).to.equal(200);
+    await update([...web, routeOf('more', ['more.test'])]);
+    expect(await until(20_000, async () => (await haproxy.workers()).old.length === 0)).to.equal(true);
+  });
+
   it('names a certificate that it cannot load', async () => {
     const broken = { ...fallback, id: 'broken', names: ['web.test'], pem: 'no certificate' };
     const assignment = assignmentOf(web, { certificates: [fallback, broken] });
