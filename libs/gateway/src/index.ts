@@ -5,7 +5,7 @@ export { gatewayFiles, healthPath, routeOfBackend, taskOfServer } from './haprox
 export { filesOf, renderGateway } from './haproxy/render.js';
 export type { Declaration, DeclaredRoute } from './labels/declaration.js';
 export { anyHost, isOwnRoute, redirectTargetOf } from './labels/own-labels.js';
-export { publicPortOf } from './labels/traefik-entry-points.js';
+export { isMoved, privateAddress, publicPortOf } from './labels/traefik-entry-points.js';
 export { parseHtpasswd } from './labels/traefik-middlewares.js';
 export { isKeptOption, traefikSetup, widestSetup, type TraefikConfig } from './labels/traefik-setup.js';
 export { serviceNameIn } from './table/definitions.js';

@@ -170,6 +170,19 @@ describe('the gateway on a manager', function () {
       expect((await configure({ traefikLabels: true })).status).to.equal(200);
     });
 
+    it('serves an entry point named web on another port only when told to', async () => {
+      await deploy('edge', {}, tokens.admin, running({ Args: ['--entrypoints.web.address=:8080'] }));
+      await deploy('intranet', router(ownHost, { 'routers.r.entrypoints': 'web' }));
+      expect((await read()).text).to.include('--set entryPoints.web.address=:80');
+      await configure({ traefikLabels: true });
+      expect((await states()).join()).to.include('refused');
+      const set = { 'entryPoints.web.address': ':80' };
+      await api.call(tokens.admin, 'PATCH /enxame/v1/gateway/traefik', { set });
+      expect((await states()).join())
+        .to.include(ownHost)
+        .and.not.include('refused');
+    });
+
     it("takes neither a limited token's Traefik nor a second one unless it is named", async () => {
       await deploy('shop_edge', { [stackLabel]: 'shop' }, tokens.shop, running(guarded));
       expect((await read()).text).to.include('would apply to all stacks');

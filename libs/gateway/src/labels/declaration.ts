@@ -22,6 +22,8 @@ export interface Origin {
 }
 
 export interface DeclaredRoute extends Omit<Route, 'middlewares' | 'target' | 'isClosed'> {
+  /** The entry points that a Traefik router names. */
+  entryPoints?: string[];
   /** A request passes these three lists in this order. */
   steps?: Step[];
   entryPointMiddlewares?: string[];

@@ -35,13 +35,40 @@ export function publicPortOf(address: string): number | undefined {
   return port === undefined ? undefined : Number(port);
 }
 
+/** An address that no version of the gateway serves, for an entry point that only looks like a public one. */
+export function privateAddress(address: string): string {
+  return `private:${publicPortOf(address)}`;
+}
+
+/** Whether the gateway serves the entry point only because of its name, on another port than its own. */
+export function isMoved(
+  entryPoint: EntryPoint,
+): entryPoint is EntryPoint & { address: string; scheme: Scheme } {
+  const { address, scheme } = entryPoint;
+  return address !== undefined && scheme !== undefined && publicPortOf(address) !== customary[scheme].port;
+}
+
+export function portWarnings(entryPoint: EntryPoint): string[] {
+  const { name, address } = entryPoint;
+  const command = (value: string) => `enxame gateway traefik --set entryPoints.${name}.address=${value}`;
+  if (isMoved(entryPoint))
+    return [
+      `entry point ${quoted(name)} has the address ${address}, but is served on port ${customary[entryPoint.scheme].port}. If it is private, run: ${command(privateAddress(entryPoint.address))}`,
+    ];
+  if (!address?.startsWith('private:')) return [];
+  const isSecure = customary.https.names.test(name) || address.endsWith(':443');
+  return [
+    `entry point ${quoted(name)} is not served, because it was not published on port 80 or 443. If it is meant to be public, run: ${command(isSecure ? ':443' : ':80')}`,
+  ];
+}
+
 export function parseEntryPoints(options: Options): EntryPoint[] {
   const names = new Set(options.groups().map(([name]) => name.toLowerCase()));
   const all = Array.from(names, (name) => parseEntryPoint(name, options.below(name)));
   const isUnknown = all.every(({ address }) => address === undefined);
   for (const scheme of schemes) {
     const usual = customary[scheme];
-    // Traefik may listen on 8080 and 8443 behind a port mapping, and then only the names tell.
+    // Options that earlier versions stored may rely on the name alone, as in `web` on port 8080.
     const found =
       all.find(({ address = '' }) => publicPortOf(address) === usual.port) ??
       all.find((each) => !each.scheme && usual.names.test(each.name) && publicPortOf(each.address ?? ':1'));

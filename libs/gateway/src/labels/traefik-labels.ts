@@ -118,9 +118,12 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
   }
   for (const [name, options] of routers) {
     const { value, error } = read(options, () => parseRouter(name, options, context));
-    declaration.routes.push(
-      ...(value ?? [brokenRoute(`${quoted(name).slice(1, -1)}@swarm`, error as string)]),
-    );
+    if (value) declaration.routes.push(...value);
+    else
+      declaration.routes.push({
+        ...brokenRoute(`${quoted(name).slice(1, -1)}@swarm`, error as string),
+        middlewares: attempt(() => options.get('middlewares', listOf(reference))).value ?? [],
+      });
   }
   warnings.push(
     ...skipTcpAndUdp(all),
@@ -200,6 +203,7 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
       name: `${prefix}${name}@swarm`,
       rules: [{ text: text.replace(/\s+/g, ' '), match, priority }],
       ...binding,
+      ...(entryPoints && { entryPoints }),
       certificateNames: isSecure ? [...new Set([...hostsOf(match), ...more])] : [],
       middlewares,
       ...(service !== 'noop@internal' && { target: service ?? context.services[0] ?? defaultTarget }),

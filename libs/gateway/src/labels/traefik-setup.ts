@@ -3,7 +3,7 @@ import { invalidArgument } from '#libs/model';
 import { attempt, flag, quoted } from '../rules/values.js';
 import type { Declaration, Labels, Origin, Step } from './declaration.js';
 import { Options } from './options.js';
-import { parseEntryPoints, type EntryPoint } from './traefik-entry-points.js';
+import { parseEntryPoints, portWarnings, type EntryPoint } from './traefik-entry-points.js';
 import { parseMiddleware } from './traefik-middlewares.js';
 
 /** What the cluster stores. */
@@ -47,7 +47,8 @@ export function traefikSetup({ options, service }: TraefikConfig): TraefikSetup 
   const all = Options.of(options, 'Traefik option');
   const usersFiles = new Map(all.below('usersFiles').each((path, users) => [path, users]));
   const middlewares: TraefikSetup['middlewares'] = new Map();
-  const warnings: string[] = [];
+  const entryPoints = parseEntryPoints(all.below('entryPoints'));
+  const warnings = entryPoints.flatMap(portWarnings);
   for (const [name, each] of all.below('http.middlewares').groups()) {
     const parsed = attempt(() => parseMiddleware(each, usersFiles).map((step) => inProviderOf(name, step)));
     middlewares.set(name, parsed);
@@ -58,7 +59,7 @@ export function traefikSetup({ options, service }: TraefikConfig): TraefikSetup 
   const tlsOptions = all.below('tls.options').groups();
   return {
     service,
-    entryPoints: parseEntryPoints(all.below('entryPoints')),
+    entryPoints,
     middlewares,
     warnings,
     checksClients: new Map([

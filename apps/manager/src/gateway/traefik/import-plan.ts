@@ -5,12 +5,13 @@ import { invalidArgument, managersWithout, type ClusterView, type ServiceSpec } 
 import { inScope } from '../../api/routing/index.js';
 import { tokenTable } from '../../tokens/token-table.js';
 import { gatewaySettings, traefikConfig, type KeptTraefik } from '../gateway-settings.js';
-import { importedConfig, leftBehind } from './kept-config.js';
+import { importedConfig, leftBehind, withoutMovedPorts } from './kept-config.js';
 import { bypassedRouters } from './lost-guards.js';
 import type { ConfigFile } from './option-formats.js';
 import { findTraefik, mountedFiles, readSources, traefikServices } from './traefik-sources.js';
 import type { TraefikImportDto } from './traefik.dto.js';
 import { uncheckedLabels } from './unchecked-labels.js';
+import { reachRisks, reachWarnings } from './wider-reach.js';
 
 const specsIn = (view: ClusterView) => Array.from(view.services.all(), ({ spec }) => spec);
 
@@ -45,7 +46,7 @@ export function planImport(
     );
   return {
     config: spec || given.length > 0 ? { ...config, isEdited: given.length > 0 } : undefined,
-    warnings: [...messages, ...leftBehind(config, sources)],
+    warnings: [...messages, ...(spec ? reachWarnings(spec) : []), ...leftBehind(config, sources)],
   };
 }
 
@@ -63,8 +64,11 @@ export function requireTraefikRead(view: ClusterView): void {
 
 function read(view: ClusterView, spec: ServiceSpec | undefined, given: readonly ConfigFile[]) {
   const sources = readSources(spec, { mounted: spec ? mountedFiles(view, spec) : [], given });
-  const config = importedConfig(traefikConfig(view), spec, sources);
-  return { sources, config, risks: [...sources.unread, ...bypassedRouters(specsIn(view), config, sources)] };
+  const [before, specs] = [traefikConfig(view), specsIn(view)];
+  const config = importedConfig(before, spec, sources);
+  // These include the entry points that are about to be closed, because one --set opens them without another check.
+  const risks = [...sources.unread, ...bypassedRouters(specs, config, sources), ...reachRisks(specs, config)];
+  return { sources, config: withoutMovedPorts(before, config), risks };
 }
 
 /** Why a service that the admin did not name is left unread. */

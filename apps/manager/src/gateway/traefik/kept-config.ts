@@ -2,7 +2,9 @@
 import {
   declarationOf,
   isKeptOption,
+  isMoved,
   originOf,
+  privateAddress,
   publicPortOf,
   quoted,
   traefikSetup,
@@ -11,7 +13,7 @@ import {
 } from '#libs/gateway';
 import { invalidArgument, type ServiceSpec } from '#libs/model';
 import { valueIn, type Option } from './option-formats.js';
-import type { Sources } from './traefik-sources.js';
+import { isGatewayPort, publishesGatewayPort, type Sources } from './traefik-sources.js';
 
 const optionBytesMax = 500_000;
 const defaultTlsOptions = /^tls\.options\.default(?:\.|$)/i;
@@ -62,7 +64,20 @@ export function editedConfig(
     if (!isKeptOption(name))
       throw invalidArgument(`the gateway does not use the Traefik option ${quoted(name)}`);
   const left = options.filter(([name]) => !unset.some((prefix) => isBelow(name, prefix)));
-  return checked([...left, ...added], before.service);
+  return withoutMovedPorts(before, checked([...left, ...added], before.service));
+}
+
+/** A firewall may hide port 8080, so an entry point there must not move to port 80. One that is already served stays. */
+export function withoutMovedPorts(before: TraefikConfig, config: TraefikConfig): TraefikConfig {
+  const movedIn = (each: TraefikConfig) => traefikSetup(each).entryPoints.filter(isMoved);
+  const served = movedIn(before);
+  const moved = movedIn(config).find(
+    ({ name, address }) => !served.some((each) => each.name === name && each.address === address),
+  );
+  if (moved === undefined) return config;
+  const option: Option = [`entryPoints.${moved.name}.address`, privateAddress(moved.address)];
+  // Another entry point with a customary name may take its place.
+  return withoutMovedPorts(before, checked([...Object.entries(config.options), option], config.service));
 }
 
 /** Of two options whose names differ only in case, the later one counts. The names that users choose keep their case. */
@@ -100,8 +115,10 @@ function startupOptions(startup: readonly Option[], spec: ServiceSpec | undefine
     const all = ports.flatMap(
       (each) => (each.TargetPort === publicPortOf(address) && each.PublishedPort) || [],
     );
-    const port = all.find((each) => each === 80 || each === 443) ?? all[0];
-    return port === undefined ? address : `:${port}`;
+    const port = all.find(isGatewayPort) ?? all[0];
+    if (port !== undefined) return `:${port}`;
+    const isInternal = spec && publishesGatewayPort(spec) && isGatewayPort(publicPortOf(address));
+    return isInternal ? privateAddress(address) : address;
   };
   return [
     ...defaults,

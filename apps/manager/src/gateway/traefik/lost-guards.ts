@@ -49,11 +49,13 @@ export function bypassedRouters(
       hasBrokenGuard,
     } = lost;
     const guards = middlewares.filter(mayGuard);
-    if (!rule || target === 'api@internal' || (guards.length === 0 && !hasBrokenGuard)) return [];
+    // People block a path by sending it to noop@internal.
+    const mayBlock = hasBrokenGuard || (target === undefined && middlewares.length === 0);
+    if (!rule || target === 'api@internal' || (guards.length === 0 && !mayBlock)) return [];
     const heir = routes.find(
       (route) =>
         (route.mayServeHttps || route.schemes.some((scheme) => schemes.includes(scheme))) &&
-        (hasBrokenGuard || guards.some((guard) => !route.middlewares.includes(guard))) &&
+        (mayBlock || guards.some((guard) => !route.middlewares.includes(guard))) &&
         route.rules.some((each) => mayInherit(each, rule)),
     );
     if (heir === undefined) return [];
@@ -63,16 +65,23 @@ export function bypassedRouters(
   // Without Traefik's entry points, a router on one with an unusual name is not served, although it may be on port 443.
   const isGuessing = setup.entryPoints.every(({ address }) => address === undefined);
   const dropped = new Set(routes.flatMap(({ name, rules }) => (rules.length === 0 ? name : [])));
-  const unplaced = isGuessing ? declared(widestSetup).flatMap((each) => each.routes) : [];
+  const unserved = declared(widestSetup)
+    .flatMap((each) => each.routes)
+    .filter(({ name }) => dropped.has(name));
   return [
+    // Without its rule, a router cannot even be closed.
+    ...unserved
+      .filter(({ rules, middlewares }) => rules.length === 0 && middlewares.some(mayGuard))
+      .map(({ name, error }) => ({
+        message: `router ${name} may restrict access, but other routes could get its requests: ${error}`,
+        isCertain: false,
+      })),
     ...[...routersIn(config, traefik?.Labels), ...fileRouters(config, dynamic)].flatMap((each) =>
       risksOf(each, 'move the router to the labels of the service that it protects', true),
     ),
-    ...unplaced
-      .filter(({ name }) => dropped.has(name))
-      .flatMap((each) =>
-        risksOf(each, "pass the file that defines the router's entry point with --traefik-config", false),
-      ),
+    ...(isGuessing ? unserved : []).flatMap((each) =>
+      risksOf(each, "pass the file that defines the router's entry point with --traefik-config", false),
+    ),
   ];
 }
 

@@ -14,7 +14,7 @@ import {
 /** A way in which a site could lose its protection in the move. */
 export interface Risk {
   message: string;
-  /** False: nothing shows that the file or the entry point exists. */
+  /** False: nothing shows that there is a protection to lose. */
   isCertain: boolean;
 }
 
@@ -34,10 +34,14 @@ const isStartup = ([name]: Option): boolean =>
   /^(?:entryPoints|providers|certificatesResolvers|core)\./i.test(name);
 const isDynamic = ([name]: Option): boolean => /^(?:http|tcp|udp|tls)(?:\.|$)/i.test(name);
 
+export const isGatewayPort = (port: number | undefined): boolean => port === 80 || port === 443;
+
+export function publishesGatewayPort({ EndpointSpec }: ServiceSpec): boolean {
+  return EndpointSpec?.Ports?.some(({ PublishedPort }) => isGatewayPort(PublishedPort)) ?? false;
+}
+
 /** Of the services that run Traefik, those that publish the gateway's ports, or else all. */
 export function traefikServices(specs: readonly ServiceSpec[]): ServiceSpec[] {
-  const publishes = ({ EndpointSpec }: ServiceSpec) =>
-    EndpointSpec?.Ports?.some(({ PublishedPort: port }) => port === 80 || port === 443);
   const all = specs.filter((spec) => {
     const { Image = '', Command, Args, Env, Mounts } = spec.TaskTemplate.ContainerSpec ?? {};
     const words = [...(Command ?? []), ...(Args ?? []), ...(Env ?? [])];
@@ -46,10 +50,10 @@ export function traefikServices(specs: readonly ServiceSpec[]): ServiceSpec[] {
       /(?:^|\/)traefik(?:[:@][^/]*)?$/.test(Image) ||
       words.some((word) => /--entryPoints\.[\w-]+\.address|^TRAEFIK_ENTRYPOINTS_\w+_ADDRESS=/i.test(word)) ||
       // People build their own images to include the configuration.
-      (publishes(spec) && names.some((name) => /traefik/i.test(name)))
+      (publishesGatewayPort(spec) && names.some((name) => /traefik/i.test(name)))
     );
   });
-  return all.some(publishes) ? all.filter(publishes) : all;
+  return all.some(publishesGatewayPort) ? all.filter(publishesGatewayPort) : all;
 }
 
 export function findTraefik(specs: readonly ServiceSpec[]): ServiceSpec | undefined {

@@ -9,6 +9,7 @@ import { bypassedRouters } from './lost-guards.js';
 import { moveReport } from './move-report.js';
 import { optionsOfFile, optionsOfFlags } from './option-formats.js';
 import { findTraefik, readSources } from './traefik-sources.js';
+import { reachRisks, reachWarnings } from './wider-reach.js';
 
 type Texts = Record<string, string>;
 
@@ -192,6 +193,46 @@ describe('moving from Traefik', () => {
     expect(served(config, site({ 'routers.r.entrypoints': 'inner' }))).to.match(/^refused: .*:444/);
   });
 
+  it('does not serve an entry point on port 80 that Traefik left unpublished', () => {
+    const Args = ['--entrypoints.inner.address=:80', '--entrypoints.public.address=:8000'];
+    const config = read(
+      traefik({ Args }, { EndpointSpec: { Ports: [{ TargetPort: 8000, PublishedPort: 80 }] } }),
+    );
+    expect(served(config, site({ 'routers.r.entrypoints': 'inner' }))).to.match(/^refused: /);
+    expect(served(config, site({ 'routers.r.entrypoints': 'public' }))).to.equal('http');
+  });
+
+  it('moves an entry point to port 80 by its name only if an earlier version did, and says so', () => {
+    const options = { 'entryPoints.web.address': ':8080', 'entryPoints.http.address': ':8081' };
+    expect(served(editedConfig(unknown, Object.entries(options), []), site())).to.match(/^refused: /);
+    const stored = editedConfig({ options }, [['core.defaultRuleSyntax', 'v2']], []);
+    expect(served(stored, site())).to.equal('http');
+    expect(moveReport([], stored).warnings.join()).to.include(':8081, but is served on port 80');
+  });
+
+  it('says where the gateway reaches further than Traefik did', () => {
+    const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443, PublishMode: 'host' as const }] };
+    const spec = traefik({ Args: ports }, { EndpointSpec });
+    const risks = (other: ServiceSpec, config: TraefikConfig = read(spec)) =>
+      reachRisks([spec, other], config)
+        .map(({ message }) => message)
+        .join();
+    const on = (names: string) => ({
+      Name: 'web',
+      Labels: site({ 'routers.r.entrypoints': names }),
+      TaskTemplate: {},
+    });
+    expect(risks({ ...spec, Name: 'second' })).to.include('service second also runs Traefik');
+    expect(risks(on('websecure'))).to.include('has no entry point "websecure"');
+    expect(risks(on('websecure'), { ...read(spec), options: {} })).to.equal('');
+    for (const harmless of [traefik({}, { Name: 'inner' }), on('TLS,web'), on('office')])
+      expect(risks(harmless)).to.equal('');
+    const TaskTemplate = { Placement: { Constraints: ['node.labels.zone==office'] } };
+    expect(reachWarnings({ ...spec, TaskTemplate }).join()).to.include('enxame.gateway=true');
+    expect(reachWarnings(traefik({})).join()).to.include('tunnel');
+    expect(reachWarnings(spec)).to.deep.equal([]);
+  });
+
   it("reports the routers as they are without Traefik's service, and keeps its catch-all redirect", () => {
     const Labels = labelsOf({
       'routers.all.rule': 'hostregexp(`{host:.+}`)',
@@ -281,6 +322,7 @@ describe('moving from Traefik', () => {
       return risks(undefined, { 'a.yml': toYaml({ http: { middlewares, routers: { admin } } }) });
     };
     expect(inFile({})[0]?.message).to.match(/^router admin@file .* r@swarm would get/);
+    expect(inFile({ middlewares: [], service: 'noop@internal' })).to.have.length(1);
     for (const harmless of [
       { middlewares: ['gzip'] },
       { rule: 'Host(`other.test`)' },
@@ -292,6 +334,9 @@ describe('moving from Traefik', () => {
     expect(risks(traefik({ Args: ports }, { Labels: labelsOf(admin) }), {})).to.have.length(1);
     expect(risks(undefined, {}, site({ ...admin, 'routers.admin.entrypoints': 'tls' }))).to.have.length(1);
     expect(risks(undefined, {}, site(admin))).to.deep.equal([]);
+    const unsupported = { 'routers.admin.rule': 'PathRegexp(`^/admin/\\pL+`)' };
+    expect(risks(undefined, {}, site({ ...admin, ...unsupported }))).to.have.length(1);
+    expect(risks(undefined, {}, site(unsupported))).to.deep.equal([]);
   });
 
   it('keeps a default client check until a file replaces it', () => {
