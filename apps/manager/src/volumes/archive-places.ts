@@ -10,6 +10,7 @@ import {
 import {
   fixedVolumesOf,
   homeOf,
+  locationsOfVolume,
   referenceTo,
   servicesMounting,
   type NodeReference,
@@ -25,6 +26,7 @@ import {
   whyUnreachable,
 } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
+import { presentLocation } from './volumes.presenter.js';
 import { findNode } from './volumes.service.js';
 
 type Place = TransferFacts & { node: NodeReference };
@@ -58,6 +60,7 @@ export class ArchivePlaces {
   }
 
   async forExport(name: string, asked: string | undefined): Promise<NodeReference> {
+    if (asked === undefined) checkNotDisplaced(this.store.view(), name);
     const place = holderOf(name, await this.#ask(name, asked));
     if (place?.volume === undefined)
       throw new EnxameError(
@@ -93,6 +96,17 @@ export class ArchivePlaces {
       async (node) => void places.push(await ask(referenceTo(node))),
     );
     return places;
+  }
+}
+
+/** Only the user knows whether the original data is wanted, or what the task has written since it left. */
+export function checkNotDisplaced(view: ClusterView, name: string): void {
+  for (const location of locationsOfVolume(view, name)) {
+    const { service, node, standIn, isDisplaced } = presentLocation(view, location);
+    if (isDisplaced)
+      throw refuse(
+        `the original data of volume ${name} is on ${node}, but service ${service} runs on ${standIn} with a separate copy. Choose one with --node`,
+      );
   }
 }
 

@@ -8,6 +8,7 @@ import {
 } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../leader/testing/world.js';
+import { checkNotDisplaced } from './archive-places.js';
 import { checkTarget, checkVolumes, relocate, type MoveRequest } from './move-rules.js';
 import { planRemoval } from './removed-volumes.js';
 
@@ -117,6 +118,14 @@ describe('the volumes of a service on n1', () => {
     expect(places('a')).to.deep.equal(['n1 n2']);
     commit([...planRemoval(world.view, 'a', node('n1').id), ...planRemoval(world.view, 'b', node('n3').id)]);
     expect([places('a'), places('b')]).to.deep.equal([['n2 -'], ['n1 n2']]);
+  });
+
+  it('need a choice of node for an export while their task runs elsewhere', () => {
+    const check = (): void => checkNotDisplaced(world.view, 'a');
+    expect(check).to.not.throw();
+    world.patchNode(node('n1').id, { spec: { Role: 'worker', Availability: 'drain' } });
+    world.runFor(5_000);
+    expect(check).to.throw(/is on n1, but service db runs on n2.*--node/);
   });
 
   it('are found on a machine that has rejoined with another id', () => {

@@ -3,10 +3,10 @@ import { validateBody, type Route } from '#libs/docker-api';
 import { writeVolume } from '#libs/images';
 import { describeError, EnxameError, formatBytes, nodeVolumes } from '#libs/model';
 import { IsInt } from 'class-validator';
-import { chmod, chown, rename, rmdir, stat, statfs } from 'node:fs/promises';
+import { chmod, chown, rename, rmdir, stat } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { dirname, join } from 'node:path';
-import { requireSpace } from './disk-space.js';
+import { spareBytes } from './disk-space.js';
 import { slowRoute } from './slow-route.js';
 import type { Snapshots } from './snapshots.js';
 import type { TransferDependencies } from './transfer-routes.js';
@@ -62,9 +62,7 @@ export async function unpackImport(
   replaced: string,
 ): Promise<void> {
   const folder = dirname(directory);
-  const { reserveBytes } = await requireSpace(folder, 0, 'unpack the archive');
-  const { bavail, bsize } = await statfs(folder);
-  const bytesMax = Math.max(0, bavail * bsize - reserveBytes);
+  const bytesMax = await spareBytes(folder);
   const hasRoot = await writeVolume(folder, input, bytesMax).catch((error: unknown) => {
     if (!describeError(error).includes('exceeds the size limit')) throw error;
     throw new EnxameError(
