@@ -15,6 +15,7 @@ import { judgeServices } from '../../apps/cli/src/cluster/restore-data.js';
 import { chooseState } from '../../apps/cli/src/cluster/target-backups.js';
 import { dueAtMs, fingerprintOf } from '../../apps/manager/src/backup/state-schedule.js';
 import { World } from '../../apps/manager/src/leader/testing/world.js';
+import { itemsOfTask } from '../../apps/manager/src/sessions/assignment-items.js';
 import { tokenTable } from '../../apps/manager/src/tokens/token-table.js';
 import { planForgetting } from '../../apps/manager/src/volumes/home-changes.js';
 
@@ -139,12 +140,42 @@ describe('a restored state', () => {
     expect([runs(), stateOf('migrate')]).to.deep.equal([['failed', 'running'], 'complete on n2']);
   });
 
-  it('does not hand the new machine a job that its predecessor finished', () => {
+  const oneShots = {
+    job,
+    'global job': { Mode: { GlobalJob: {} } },
+    'scheduled run': { ...job, Labels: { 'enxame.cron': '@hourly' } },
+    'service that never restarts': {},
+  };
+  for (const [kind, spec] of Object.entries(oneShots))
+    for (const node of ['n1', 'n2'])
+      it(`does not repeat a ${kind} that finished on ${node}`, () => {
+        if (node === 'n2') deploy('web');
+        deploy('once', undefined, spec);
+        world.runFor(hourMs);
+        for (const task of tasks('once')) world.completeTask(task);
+        const all = () => world.view.tasksOfService('once' as ServiceId);
+        const history = (): string =>
+          all()
+            .map(({ id, status, nodeId }) => `${id} ${status.state} on ${nodeId}`)
+            .join();
+        const before = history();
+        expect(before).to.contain(`complete on ${node}`);
+        restore();
+        expect(history()).to.equal(before);
+        for (const task of all())
+          expect(itemsOfTask(world.view, task, () => task.desiredState)[0]).to.include({
+            desiredState: 'shutdown',
+          });
+      });
+
+  it('does not repeat a job that an earlier restore gave to an unknown node', () => {
     deploy('migrate', undefined, job);
-    world.completeTask(tasks('migrate')[0]!);
-    expect(stateOf('migrate')).to.equal('complete on n1');
+    const task = tasks('migrate')[0]!;
+    world.completeTask(task);
+    const nodeId = 'lost'.padEnd(25, '0') as NodeId;
+    commit([{ op: 'patch', table: 'tasks', id: task.id, fields: { nodeId } }]);
     restore();
-    expect(stateOf('migrate')).to.match(/^complete on lost0+$/);
+    expect(stateOf('migrate')).to.equal(`complete on ${nodeId}`);
   });
 
   it('lists or revokes tokens, and always ends logins', () => {

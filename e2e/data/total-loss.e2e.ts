@@ -19,7 +19,7 @@ describe('a cluster that loses every node', function () {
   let project: ProjectDirectory;
   let s3: TestTarget;
   let ca: string;
-  let migrations: string[];
+  let finished: string[];
 
   const tryEnxame = (...args: string[]): Promise<CommandResult> =>
     run(process.execPath, [enxameMain, ...args], {
@@ -41,8 +41,10 @@ describe('a cluster that loses every node', function () {
     join(project.path, keyFile),
   ];
   const docker = (line: string, on = node): Promise<string> => cluster.docker(line.split(' '), { node: on });
-  const taskIds = async (service: string): Promise<string[]> =>
-    (await cluster.tasks(service, node)).map(({ ID }) => ID);
+  const jobTasks = async (): Promise<string[]> =>
+    [...(await cluster.tasks('shop_migrate', node)), ...(await cluster.tasks('once', node))]
+      .map(({ ID, NodeID, Status }) => `${ID} ${Status.State} on ${NodeID}`)
+      .sort();
   const order = async (): Promise<void> =>
     void expect((await gateway.send(`${url}orders`, { node, ca, method: 'POST' })).status).to.equal(201);
   const orders = async (on = node): Promise<number> =>
@@ -77,11 +79,15 @@ describe('a cluster that loses every node', function () {
     await docker(
       'service create -d --name cache --no-resolve-image --mount source=cache,target=/data nginx:1.28-alpine',
     );
+    // One of its tasks is on the node whose ID the new machine takes.
+    await docker(
+      'service create -q --name once --no-resolve-image --mode global-job --entrypoint sh nginx:1.28-alpine -c :',
+    );
     await enxame('token', 'create', 'ci', '--role', 'admin');
     ca = (await cluster.ask<{ certificate: string }>(1, 'GET', '/enxame/v1/gateway/ca')).body.certificate;
     expect(await orders()).to.equal(0);
     await order();
-    migrations = await taskIds('shop_migrate');
+    finished = await jobTasks();
     await enxame('volume', 'backup', 'shop_db');
     const shown = await enxame('backup', 'target', 'show');
     expect(shown, shown)
@@ -123,13 +129,13 @@ describe('a cluster that loses every node', function () {
   it('gets the shop back with one command, and holds a service whose volume has no backup', async () => {
     const { code, stdout, stderr } = await tryEnxame(...restore());
     expect(stdout, stdout + stderr)
-      .to.match(/6 services, 1 secret, 1 config, 2 certificates, 6 images +from .* ago/)
+      .to.match(/7 services, 1 secret, 1 config, 2 certificates, 6 images +from .* ago/)
       .and.match(/volume shop_db \(.* MB\) +from .* ago/)
       .and.match(/valid again.*: ci \(admin\)/)
       .and.match(/Problems:\n {2}Volume cache was not restored: .*no backup.*enxame volume forget cache\n$/);
     expect(code).to.equal(1);
     expect(await orders()).to.equal(1);
-    expect(await taskIds('shop_migrate')).to.deep.equal(migrations);
+    expect(await jobTasks()).to.deep.equal(finished);
     const [held, ...others] = await cluster.tasks('cache', node);
     expect([held?.Status.State, others]).to.deep.equal(['pending', []]);
     expect(held?.Status.Err).to.contain('volume cache has not been restored yet');

@@ -59,7 +59,7 @@ export function compareTaskStates(a: TaskState, b: TaskState): number {
   return taskStateOrder[a] - taskStateOrder[b];
 }
 
-/** True when an observed state may follow another: only forward, never the same again. */
+/** True when an observed state may follow another: only forward, and never after the task has ended. */
 export function mayFollow(next: TaskState, current: TaskState): boolean {
-  return taskStateOrder[next] > taskStateOrder[current];
+  return !isTerminal(current) && taskStateOrder[next] > taskStateOrder[current];
 }

@@ -2,7 +2,7 @@
  * Deletes what nobody needs any more: tasks of which nothing runs beyond the history limit, tasks of removed slots and
  * nodes, tasks of deleted services once they have stopped, and task templates that nothing refers to.
  */
-import { taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
+import { isJob, taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import type { Plan } from './planning.js';
 import { restartRules } from './policy.js';
 import { isRolloutActive } from './rollout-status.js';
@@ -28,12 +28,19 @@ export function planReaping(board: ServiceBoard): void {
       const nodeIsGone = task.nodeId !== undefined && nodeAvailability(view, task.nodeId) === 'gone';
       // A task that never had a node has no story to keep: its `pending` would stand in the history for ever.
       const neverRan = !isAssigned(task) && !hasEnded(task);
-      if (task.desiredState === 'remove' || nodeIsGone || neverRan) board.deleteTask(task);
+      if (task.desiredState === 'remove' || (nodeIsGone && !outlivesNode(board, slot, task)) || neverRan)
+        board.deleteTask(task);
       else if (!isStillNeeded(board, slot, task)) expendable.push(task);
     }
     const excess = Math.max(0, slot.tasks.length - limit);
     for (const task of expendable.slice(0, excess)) board.deleteTask(task);
   }
+}
+
+/** Without this task its slot would look empty, and its work would be done again. A failed server may try another node. */
+function outlivesNode(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {
+  if (board.isGlobal || !board.isFinished(slot) || board.lastTask(slot)?.id !== task.id) return false;
+  return task.status.state === 'complete' || isJob(board.service.spec);
 }
 
 function historyLimit(board: ServiceBoard): number {

@@ -36,7 +36,7 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
 
 function retire(board: ServiceBoard, task: Readonly<Task>): void {
   const gone = task.nodeId !== undefined && nodeAvailability(board.input.view, task.nodeId) === 'gone';
-  board.desire(task, gone ? 'remove' : 'shutdown');
+  board.desire(task, gone && !hasEnded(task) ? 'remove' : 'shutdown');
 }
 
 // A global service's slot is its node: where the node cannot run it there is nothing to replace.

@@ -62,7 +62,7 @@ export function planLoss(view: ClusterView, { own, survivors }: Machines): Loss 
   if (kept.length > 0)
     loss.notes.push(`These workers still run, and keep their tasks and volumes: ${namesOf(kept)}.`);
   const node = { ...before, ...fields };
-  planServices(view, loss, { own, survivors }, [node, ...kept]);
+  planServices(view, loss, survivors, [node, ...kept]);
   planData(view, loss, survivors, referenceTo(node));
   return loss;
 }
@@ -76,13 +76,13 @@ const namesOf = (nodes: readonly Readonly<Node>[]): string =>
 function planServices(
   view: ClusterView,
   loss: Loss,
-  { own, survivors }: Machines,
+  survivors: Machines['survivors'],
   nodes: readonly Node[],
 ): void {
   for (const service of view.services.all()) {
     const { Name: name, TaskTemplate: template, Mode: mode } = service.spec;
     const tasks = view.tasksOfService(service.id).filter(({ nodeId = '' }) => !survivors.has(nodeId));
-    loss.changes.push(...planTasks(tasks, own.id));
+    loss.changes.push(...planTasks(tasks));
     if (isJob(service.spec) && tasks.some((task) => isLive(task) && task.run === undefined))
       loss.notes.push(`Job ${name} had not finished when the backup was made, so it runs again.`);
     if (tasks.length > 0 && usesAnonymousVolumes(view, service.id))
@@ -97,22 +97,13 @@ function planServices(
 
 const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
 
-/** Stands for the machine whose node ID the new one has taken. */
-const formerNodeId = 'lost'.padEnd(25, '0') as NodeId;
-
 /** A slot that was running starts over, whatever its restart policy. Finished tasks of other slots stay, so that no job is repeated. */
-function planTasks(tasks: readonly Readonly<Task>[], ownId: NodeId): Change[] {
+function planTasks(tasks: readonly Readonly<Task>[]): Change[] {
   const slotOf = ({ slot, nodeId, run }: Readonly<Task>): string => `${run} ${slot || nodeId}`;
   const running = new Set(tasks.filter(isLive).map(slotOf));
-  return tasks.flatMap((task): Change[] => {
-    const { id, nodeId } = task;
-    if (running.has(slotOf(task)) || !isTerminal(task.status.state))
-      return [{ op: 'delete', table: 'tasks', id }];
-    // The new machine has no record that the job has finished, and would run it again.
-    return nodeId === ownId && isWanted(task)
-      ? [{ op: 'patch', table: 'tasks', id, fields: { nodeId: formerNodeId } }]
-      : [];
-  });
+  return tasks
+    .filter((task) => running.has(slotOf(task)) || !isTerminal(task.status.state))
+    .map(({ id }) => ({ op: 'delete', table: 'tasks', id }));
 }
 
 function planData(

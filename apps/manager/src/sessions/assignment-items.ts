@@ -8,6 +8,8 @@ import {
   hostNetwork,
   isNodeLocal,
   isPublicAddress,
+  isTerminal,
+  isWanted,
   isWhollyEncrypted,
   remembered,
   settingsOf,
@@ -260,7 +262,8 @@ export function itemsOfTask(
     revisionId: task.revisionId,
     slot: task.slot,
     networks: task.networks,
-    desiredState: shown(task),
+    // A node that has no record of the task's end, such as a restored one, would start it again.
+    desiredState: isWanted(task) && isTerminal(task.status.state) ? 'shutdown' : shown(task),
   };
   if (task.genericResources) item.genericResources = task.genericResources;
   const guardedVolumes = guardedVolumesOf(view, task);

@@ -45,6 +45,12 @@ describe('task statuses', () => {
     });
   }
 
+  it('never replaces the way in which a task ended', () => {
+    const ended = viewOf(exampleObjects([plainTask('t1', 'a', 'complete', 'complete')]));
+    const reports = (['shutdown', 'failed', 'rejected'] as const).map((state) => report('t1', 'a', state));
+    expect(acceptReports(ended, reports)).to.deep.equal({ changes: [], unknown: [] });
+  });
+
   it('takes only states that agents own', () => {
     for (const state of ['assigned', 'orphaned', 'nonsense']) {
       const bytes = Buffer.from(JSON.stringify({ taskId: 't1', status: { state, atMs: 1, message: '' } }));

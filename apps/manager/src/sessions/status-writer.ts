@@ -1,11 +1,10 @@
 /**
  * Statuses that agents report become proposals: immediately when none is under way, else together with whatever
- * arrives meanwhile. The newest status of a task wins.
+ * arrives meanwhile. The newest status of a task wins, until the task has ended.
  */
 import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import {
-  compareTaskStates,
   hasVolumeNews,
   isEnxameError,
   managersWithout,
@@ -101,8 +100,9 @@ export class StatusWriter {
   }
 
   add(report: ReportedStatus): void {
-    const waiting = this.#pending.get(keyOf(report));
-    if (waiting !== undefined && compareTaskStates(waiting.status.state, report.status.state) > 0) return;
+    const waiting = this.#pending.get(keyOf(report))?.status.state;
+    const { state } = report.status;
+    if (waiting !== undefined && state !== waiting && !mayFollow(state, waiting)) return;
     this.#pending.set(keyOf(report), report);
     this.reconciler.kick('status reported');
   }
