@@ -30,6 +30,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/pki': { libraries: ['files', 'http'] },
   'libs/raft/src/core': { isPure: true },
   'libs/raft/src/transport': { libraries: ['rpc'] },
+  'libs/raft/src/wal': { libraries: ['files'] },
   'libs/restic': { libraries: ['configuration', 'http'] },
   'libs/runtime': { libraries: ['concurrency', 'files', 'http'] },
   'libs/scheduler': { isPure: true },

@@ -42,7 +42,7 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
     rmSync(layout.stateDir, { recursive: true, force: true });
     releaseClusterIndex(layout.index);
   }
-  await new Promise<void>((resolve) => lock.close(() => resolve()));
+  await lock.release();
   console.log(
     `cluster "${options.name}" is down${options.purge ? ', and its data was deleted' : `; its data is kept in ${layout.stateDir}`}`,
   );

@@ -9,7 +9,7 @@ export async function list({ json }: { json: boolean }): Promise<void> {
   const clusters = [];
   for (const { name, managers, workers } of listClusterRecords()) {
     const lock = await lockCluster(name);
-    lock?.close();
+    await lock?.release();
     const state = lock === undefined ? 'running' : 'stopped';
     const socket = state === 'running' ? `unix://${runRoot}/${name}/node-1.sock` : null;
     clusters.push({ name, managers, workers, state, socket });

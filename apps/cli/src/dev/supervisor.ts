@@ -1,7 +1,7 @@
 /** The process behind a local cluster: makes its machines, keeps their daemons running, and ends them in order. */
 import type { DockerNode } from '#libs/api-client';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:net';
+import { takeLock, type ProcessLock } from '#libs/files';
 import { join } from 'node:path';
 import { replaceDurablySync } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
@@ -17,30 +17,19 @@ import { createUnderlay } from './underlay.js';
 const apiTimeoutMs = 300_000;
 const joinTimeoutMs = 600_000;
 
-/** An abstract socket as a lock: the kernel lets go of it however the process ends. */
-function lockName(clusterName: string): string {
-  return `\0enxame-dev-${clusterName}`;
-}
-
-export function lockCluster(clusterName: string): Promise<Server | undefined> {
-  return new Promise((resolve, reject) => {
-    const server = createServer((socket) => socket.end(`${process.pid}\n`));
-    server.once('error', (error: NodeJS.ErrnoException) =>
-      error.code === 'EADDRINUSE' ? resolve(undefined) : reject(error),
-    );
-    server.listen(lockName(clusterName), () => resolve(server));
-  });
+export function lockCluster(clusterName: string): Promise<ProcessLock | undefined> {
+  return takeLock(`enxame-dev-${clusterName}`);
 }
 
 export class Supervisor {
   readonly #record: ClusterRecord;
-  readonly #lock: Server;
+  readonly #lock: ProcessLock;
   readonly #say: (line: string) => void;
   readonly layout: DevLayout;
   readonly #processes: NodeProcess[];
   #stopped: Promise<void> | undefined;
 
-  constructor(record: ClusterRecord, lock: Server, say: (line: string) => void) {
+  constructor(record: ClusterRecord, lock: ProcessLock, say: (line: string) => void) {
     this.#record = record;
     this.#lock = lock;
     this.#say = say;
@@ -142,7 +131,7 @@ export class Supervisor {
       await Promise.all(this.#processes.slice(managers.length).map((worker) => worker.stop()));
       await Promise.all(managers.map((manager) => manager.stop()));
       await sweep(this.layout);
-      this.#lock.close();
+      await this.#lock.release();
       this.#say(`cluster "${this.layout.name}" has stopped; its data is kept in ${this.layout.stateDir}`);
     })();
     return this.#stopped;

@@ -133,7 +133,7 @@ function prepareRecord(options: UpOptions): ClusterRecord {
 async function upDetached(options: UpOptions): Promise<void> {
   const probe = await lockCluster(options.name);
   if (!probe) throw new UserError(alreadyRunning(options.name));
-  await new Promise<void>((resolve) => probe.close(() => resolve()));
+  await probe.release();
   mkdirSync(`${stateRoot}/${options.name}`, { recursive: true });
   const logFile = supervisorLog(options.name);
   writeFileSync(logFile, '');

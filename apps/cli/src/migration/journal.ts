@@ -1,8 +1,7 @@
 /** How far a migration has come, on disk before each step that cannot be told from what the engines have. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeFolderSync, replaceDurablySync } from '#libs/files';
-import { createServer } from 'node:net';
+import { makeFolderSync, replaceDurablySync, takeLock } from '#libs/files';
 import { UserError } from '../user-error.js';
 import { kinds, type Kind } from './facts.js';
 import type { Workload } from './switch-over.js';
@@ -21,14 +20,10 @@ export interface Journal {
 
 export const nothing: Workload = { services: [], containers: [] };
 
-/** The kernel gives the name to one process, and takes it back however that ends. */
+/** The lock is held until this process exits. */
 export async function beTheOnlyOne(): Promise<void> {
-  const server = createServer((socket) => socket.destroy());
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', () => reject(new UserError('another "enxame migrate" is running on this machine')));
-    server.listen('\0enxame-migrate', resolve);
-  });
-  server.unref();
+  if (!(await takeLock('enxame-migrate')))
+    throw new UserError('another "enxame migrate" is running on this machine');
 }
 
 export class JournalFile {

@@ -1,0 +1,42 @@
+/**
+ * A lock that the kernel releases however its process ends: an abstract unix socket. It excludes the processes of one network
+ * namespace, and does not keep its own process running.
+ */
+import { createServer, type Server } from 'node:net';
+
+export interface ProcessLock {
+  release(): Promise<void>;
+}
+
+/** The size of `sun_path`. */
+const addressBytes = 108;
+
+/**
+ * Undefined if the lock is taken. Node.js 20 pads an abstract address with zeros and later versions do not, which makes two
+ * different addresses. The lock holds both, so that it also works between versions of Node.js.
+ */
+export async function takeLock(name: string): Promise<ProcessLock | undefined> {
+  const address = `\0${name}`;
+  const probe = await bind(address);
+  if (probe === undefined) return undefined;
+  await close(probe);
+  const padded = await bind(address.padEnd(addressBytes, '\0'));
+  if (padded === undefined) return undefined;
+  // Undefined on a Node.js that pads, where this is the same address.
+  const exact = await bind(address);
+  return { release: async () => void (await Promise.all([close(padded), exact && close(exact)])) };
+}
+
+function bind(address: string): Promise<Server | undefined> {
+  return new Promise((resolve, reject) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', (error: NodeJS.ErrnoException) =>
+      error.code === 'EADDRINUSE' ? resolve(undefined) : reject(error),
+    );
+    server.listen(address, () => resolve(server.unref()));
+  });
+}
+
+function close(server: Server): Promise<void> {
+  return new Promise((resolve) => server.close(() => resolve()));
+}
