@@ -55,8 +55,9 @@ function providePlugins(folder) {
 }
 
 /** Unpacks one program of a Debian package without installing it. */
-function provideUnpacked(folder, name) {
+function provideUnpacked(folder, name, aptUpdate) {
   if (existsSync(join(folder, 'bin', name))) return;
+  aptUpdate();
   const unpacked = join(folder, name);
   for (const path of [unpacked, join(folder, 'bin')]) mkdirSync(path, { recursive: true });
   run('apt-get', ['-o', 'APT::Sandbox::User=root', 'download', '-q', name], { cwd: unpacked });
@@ -100,12 +101,9 @@ async function provideNpm(folder) {
   await promisify(execFile)('npm', args, { cwd: folder, timeout: 300_000 });
 }
 
-/** `folder`: build/tools/clients. */
-export async function provideClients(folder, aptUpdate) {
+/** `folder`: build/tools/clients. Only the release tests use the SDKs, Compose 1 and Ansible. */
+export async function provideClients(folder, aptUpdate, { forRelease }) {
   const missing = {};
-  const npm = provideNpm(join(folder, 'npm')).catch((error) => {
-    missing.npm = error.message;
-  });
   const attempt = (client, provide) => {
     try {
       provide();
@@ -113,11 +111,17 @@ export async function provideClients(folder, aptUpdate) {
       missing[client] = error.message;
     }
   };
-  for (const entry of debianClients) attempt(entry.client, () => provideDebian(entry, aptUpdate));
   attempt('cli-plugins', () => providePlugins(folder));
-  for (const name of imageTools) attempt(name, () => provideUnpacked(join(folder, 'images'), name));
-  attempt('ansible', () => provideAnsible(join(folder, 'ansible'), aptUpdate));
-  await npm;
+  for (const name of imageTools)
+    attempt(name, () => provideUnpacked(join(folder, 'images'), name, aptUpdate));
+  if (forRelease) {
+    const npm = provideNpm(join(folder, 'npm')).catch((error) => {
+      missing.npm = error.message;
+    });
+    for (const entry of debianClients) attempt(entry.client, () => provideDebian(entry, aptUpdate));
+    attempt('ansible', () => provideAnsible(join(folder, 'ansible'), aptUpdate));
+    await npm;
+  }
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'missing.json'), `${JSON.stringify(missing, null, 2)}\n`);
   const names = Object.keys(missing);

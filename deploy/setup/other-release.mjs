@@ -23,6 +23,8 @@ export function aptOptionsOf(release, kind, folder, { security = false } = {}) {
     'Dir::Etc::sourceparts=/dev/null',
     `Dir::State::lists=${join(folder, 'lists')}`,
     `Dir::Cache=${join(folder, 'cache')}`,
+    // Container images turn this cache off, and each call would read the lists again.
+    'Dir::Cache::pkgcache=pkgcache.bin',
     'APT::Sandbox::User=root',
   ].flatMap((option) => ['-o', option]);
 }

@@ -127,6 +127,9 @@ function requireRoot() {
   );
 }
 
+/** Container images turn apt's cache off, and each call then spends two seconds on reading the lists. */
+const aptCache = ['-o', `Dir::Cache::pkgcache=${join(buildDir, 'apt-cache.bin')}`];
+
 let aptIsFresh = false;
 function aptUpdate() {
   if (aptIsFresh) return;
@@ -161,7 +164,7 @@ function installDebianPackages(wanted) {
 
 function firstDependency(name) {
   if (name === undefined) return [];
-  const listing = run('apt-cache', ['depends', name]);
+  const listing = run('apt-cache', [...aptCache, 'depends', name]);
   return [...listing.matchAll(/^\s*Depends: (\S+)$/gm)].slice(0, 1).map((match) => match[1]);
 }
 
@@ -199,7 +202,7 @@ function provideTool(tool) {
   const failures = [];
   for (const name of [...tool.debianPackages, ...firstDependency(tool.dependencyOf)]) {
     try {
-      run('apt-get', ['-o', 'APT::Sandbox::User=root', 'download', '-q', name], { cwd: folder });
+      run('apt-get', [...aptCache, '-o', 'APT::Sandbox::User=root', 'download', '-q', name], { cwd: folder });
     } catch (error) {
       failures.push(error.message);
     }
@@ -320,9 +323,14 @@ const steps = [
   ...(tools.length > 0 ? [['programs for tests', provideTools]] : []),
   ...(forTests
     ? [
-        ['clients for tests', () => provideClients(join(buildDir, 'tools', 'clients'), aptUpdate)],
-        ['OCI validation', () => provideOciValidation(join(buildDir, 'tools', 'oci-validation'), aptUpdate)],
+        [
+          'clients for tests',
+          () => provideClients(join(buildDir, 'tools', 'clients'), aptUpdate, { forRelease }),
+        ],
       ]
+    : []),
+  ...(forRelease
+    ? [['OCI validation', () => provideOciValidation(join(buildDir, 'tools', 'oci-validation'), aptUpdate)]]
     : []),
   ['restic', installRestic],
   ['npm packages', installNpmPackages],

@@ -109,9 +109,8 @@ async function soak(
   await sleep(10_000);
   const before = await measure(cluster);
 
-  const clients = machines.map((number) =>
-    cluster.segment.askAll(`http://${cluster.machine(number).address}:${port}/`),
-  );
+  const addresses = machines.map((number) => cluster.machine(number).address);
+  const client = cluster.segment.askAll(`http://{${addresses.join()}}:${port}/`);
   const counts = { actions: 0, kills: 0, refused: 0 };
   const untilMs = performance.now() + seconds * 1000;
   for (const { machine, command, pauseMs } of actionsOf(seed)) {
@@ -129,7 +128,7 @@ async function soak(
     () => 'converged',
     (error: unknown) => `NOT converged: ${String(error)}`,
   );
-  const results = await Promise.all(clients.map((client) => client.stop()));
+  const { sent, failures } = await client.stop();
 
   const sides = sideServices.map((side) => `side-${side}`).join(' ');
   await first.trySh(
@@ -140,11 +139,10 @@ async function soak(
   // Silence counts only if a message from each manager would have arrived.
   for (const number of machines) await cluster.machine(number).sh('enxame alert test soak');
   const alerts = receiver.notices().filter(({ type }) => type !== 'test');
-  const failures = results.flatMap((result) => result.failures);
   console.log(
     `${counts.actions} actions, ${counts.kills} of them kills, ${counts.refused} refused; ${outcome}`,
   );
-  console.log(`${failures.length} of ${results.reduce((sum, { sent }) => sum + sent, 0)} requests failed`);
+  console.log(`${failures.length} of ${sent} requests failed`);
   for (const failure of new Set(failures)) console.log(`  ${failure}`);
   console.log(`${alerts.length} alerts, and ${receiver.notices().length - alerts.length} test messages`);
   for (const { type, message, details } of alerts)

@@ -1,4 +1,5 @@
 /** Enxame as it is installed on a machine: its programs and their service. */
+import { randomUUID } from 'node:crypto';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -66,7 +67,10 @@ export async function makePackage(): Promise<string> {
   // The test runner hides these certificates from other processes, but npm may need them to download Node.js.
   const certificates = process.env['ENXAME_TEST_EXTRA_CA_CERTS'];
   const prefix = certificates ? ['env', `NODE_EXTRA_CA_CERTS=${certificates}`] : [];
-  const { code, stderr } = await run('flock', [lock, ...prefix, process.execPath, ...command], {
+  // The lock file names the test run that built the package last, so the files of one run share one build.
+  const script = 'file=$0 id=$1; shift; [ "$(cat "$file")" = "$id" ] || { "$@" && echo "$id" > "$file"; }';
+  const once = ['sh', '-c', script, lock, process.env['ENXAME_TEST_RUN'] ?? randomUUID()];
+  const { code, stderr } = await run('flock', [lock, ...once, ...prefix, process.execPath, ...command], {
     timeoutMs: 560_000,
   });
   if (code !== 0) throw new Error(`cannot build the package: ${stderr}`);

@@ -67,10 +67,12 @@ export class NetworkSegment {
     return run('ip', ['netns', 'exec', this.client, command, ...args]);
   }
 
-  /** Asks without pause until it is stopped, each time on a new connection. `url`: curl's patterns lead to several machines. */
+  /** Sends up to 100 requests a second until it is stopped, each on a new connection. Use curl's patterns in `url` for several machines. */
   askAll(url: string): { stop(): Promise<{ sent: number; failures: string[] }> } {
     const options = [
       '-sS',
+      '--rate',
+      '100/s',
       '-m',
       '20',
       '-o',

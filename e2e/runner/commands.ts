@@ -1,5 +1,6 @@
 /** Starts the programs of a test run: static checks and mocha. */
 import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -10,6 +11,8 @@ export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** With this variable, each of the thousands of Node.js processes starts 0.2 s later. Only the README's test and `makePackage` need it, for npm. */
 export const { NODE_EXTRA_CA_CERTS: extraCertificates, ...inherited } = process.env;
+
+const runId = randomUUID();
 
 export type Output = 'shown' | 'shown at the end';
 
@@ -47,6 +50,7 @@ async function runNode(
     stdio: ['ignore', stream, stream],
     env: {
       ...inherited,
+      ENXAME_TEST_RUN: runId,
       ENXAME_TEST_EXTRA_CA_CERTS: extraCertificates,
       PATH: `${join(root, 'build/tools/bin')}${delimiter}${process.env.PATH ?? ''}${delimiter}/usr/sbin:/sbin`,
       ...environment,

@@ -1,7 +1,8 @@
 /** The one way to wait for a condition in a test. */
 import { setTimeout as delay } from 'node:timers/promises';
 
-const pauseMsMax = 20;
+const shortPauseMs = 20;
+const pauseMsMax = 1_000;
 const defaultTimeoutMs = 30_000;
 
 type Probe<T> = () => T | undefined | false | Promise<T | undefined | false>;
@@ -18,8 +19,9 @@ export function eventually<T>(what: Subject, timeoutMs: number, probe: Probe<T>)
 export async function eventually<T>(...args: (Subject | number | Probe<T>)[]): Promise<T> {
   const probe = args.pop() as Probe<T>;
   const [what = String(probe), timeoutMs = defaultTimeoutMs] = args as [Subject?, number?];
-  const deadline = performance.now() + timeoutMs;
-  for (let pauseMs = 1; ; pauseMs = Math.min(pauseMs * 2, pauseMsMax)) {
+  const startedAt = performance.now();
+  for (let pauseMs = 1; ; pauseMs = Math.min(pauseMs * 2, shortPauseMs)) {
+    const probedAt = performance.now();
     let last: unknown;
     try {
       const value = await probe();
@@ -29,10 +31,12 @@ export async function eventually<T>(...args: (Subject | number | Probe<T>)[]): P
       if (error instanceof Error && error.name === 'AssertionError') throw error;
       last = error instanceof Error ? error.message : error;
     }
-    if (performance.now() > deadline) {
+    const now = performance.now();
+    if (now - startedAt > timeoutMs) {
       const subject = typeof what === 'string' ? what : what();
       throw new Error(`${subject}: not within ${timeoutMs} ms (last: ${String(last)})`);
     }
-    await delay(pauseMs);
+    // A probe that starts a program would take a whole processor from what it waits for, so it runs less often in a long wait.
+    await delay(Math.max(pauseMs, Math.min(5 * (now - probedAt), (now - startedAt) / 6, pauseMsMax)));
   }
 }
