@@ -56,7 +56,18 @@ function fromCondaForge(work, files, triplet) {
   }
   // Nine tenths of this library are debugging information.
   run(`${triplet}-strip`, ['--strip-debug', join(files, 'lib/libstdc++.so.6')]);
+  if (process.arch === 'x64') writeStartupSnapshot(files);
   return components;
+}
+
+/**
+ * Official builds of Node.js contain this snapshot, but conda-forge's does not, and so compiles its own library at every start.
+ * The seed, which official builds use too, makes the file reproducible. A process that starts from it draws new seeds.
+ */
+function writeStartupSnapshot(files) {
+  const output = ['--snapshot-blob', join(files, 'lib/node.snapshot')];
+  const args = ['--random_seed=42', ...output, '--build-snapshot', 'node:generate_default_snapshot'];
+  run(join(files, 'bin/node'), args, { env: {} });
 }
 
 function unpackCondaPackage(pin, cwd) {
