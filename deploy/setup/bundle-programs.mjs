@@ -7,6 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { packagesOf } from '../package/components.mjs';
 
@@ -78,6 +79,39 @@ const withoutUnusedCode = {
   },
 };
 
+/**
+ * Loads these modules when our code first uses one of their exports. Most runs never do. An `import` of node:http would also
+ * load Node's WebSocket client, because it reads every export.
+ * @param {RegExp} filter
+ * @returns {import('esbuild').Plugin}
+ */
+const loadedOnUse = (filter) => ({
+  name: 'loaded-on-use',
+  setup(bundle) {
+    bundle.onResolve({ filter }, ({ path, kind }) =>
+      kind === 'import-statement' ? { path, namespace: 'lazy' } : undefined,
+    );
+    bundle.onLoad({ filter, namespace: 'lazy' }, ({ path }) => ({
+      resolveDir: bundle.initialOptions.absWorkingDir,
+      contents: `let loaded;
+        for (const name of ${JSON.stringify(Object.keys(createRequire(import.meta.url)(path)))})
+          Object.defineProperty(exports, name, { enumerable: true, get: () => (loaded ??= require('${path}'))[name] });`,
+    }));
+  },
+});
+
+/**
+ * `keepNames` redefines the name of every function, and of a closure each time it is created, which costs time and memory. Only
+ * constructors need their names. The new helper is padded to the length of esbuild's, so the source map stays valid.
+ */
+function keepOnlyConstructorNames(file) {
+  const original = 'var __name=(target,value)=>__defProp(target,"name",{value,configurable:true});';
+  const cheaper = 'var __name=(f,v)=>f.name===v||!f.prototype?f:__defProp(f,"name",{value:v});';
+  const code = readFileSync(file, 'utf8');
+  if (!code.includes(original)) throw new Error(`esbuild's helper for keepNames has changed in ${file}`);
+  writeFileSync(file, code.replace(original, cheaper.padEnd(original.length)));
+}
+
 export async function bundlePrograms(root) {
   const folder = join(root, 'dist', 'programs');
   const inputsFile = join(folder, 'inputs.json');
@@ -115,7 +149,7 @@ export async function bundlePrograms(root) {
     minifyWhitespace: true,
     sourcemap: 'linked',
     sourcesContent: false,
-    plugins: [namesOfPackageFiles, withoutUnusedCode],
+    plugins: [namesOfPackageFiles, withoutUnusedCode, loadedOnUse(/^(undici|ioredis|yaml|node:http)$/)],
   };
   const manager = await build({
     ...large,
@@ -126,6 +160,7 @@ export async function bundlePrograms(root) {
     define: { 'import.meta.url': 'bundleUrl' },
     supported: { 'dynamic-import': false },
   });
+  keepOnlyConstructorNames(join(folder, 'manager-bundle.js'));
   const bundleHash = createHash('sha256')
     .update(readFileSync(join(folder, 'manager-bundle.js')))
     .digest('hex');
@@ -143,18 +178,20 @@ export async function bundlePrograms(root) {
     entryPoints: programs,
     define: { bundleHash: JSON.stringify(bundleHash) },
   });
+  keepOnlyConstructorNames(join(folder, 'agent.js'));
   // The command is split, because parsing the code of all its subcommands would take half of a short run.
   for (const name of readdirSync(folder)) if (name.startsWith('enxame-')) rmSync(join(folder, name));
   const command = await build({
     ...esm,
     entryPoints: { enxame: 'dist/apps/cli/src/main.js' },
+    plugins: [...esm.plugins, loadedOnUse(/^node:(crypto|https|tls|readline\/promises)$/)],
     splitting: true,
     chunkNames: 'enxame-[hash]',
   });
   const inputs = [small, manager, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const packages = { all: packagesIn(small, manager, modules, command), client: packagesIn(command) };
   writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));
-  const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^empty:/.test(input));
+  const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^(empty|lazy):/.test(input));
   writeFileSync(
     inputsFile,
     JSON.stringify([...own, 'package-lock.json', 'deploy/setup/bundle-programs.mjs']),

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { enxameMain, eventually, readProcessFile, run, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 import { DockerdPeer } from './dockerd.js';
 import { machineLoad, printTable, summarize, type Row } from './figures.js';
@@ -51,10 +51,13 @@ function processesOf(directory: string): Usage[] {
   return [...found];
 }
 
-async function watch(directory: string, seconds: number): Promise<{ percent: number; rssMb: number }> {
+async function watch(
+  directory: string,
+  seconds: number,
+): Promise<Record<'percent' | 'rssMb' | 'pssMb', number>> {
   const before = new Map(processesOf(directory).map(({ pid, cpuSeconds }) => [pid, cpuSeconds]));
   await delay(seconds * 1000);
-  const total = { percent: 0, rssMb: 0 };
+  const total = { percent: 0, rssMb: 0, pssMb: 0 };
   for (const { pid, command, cpuSeconds, rssMb } of processesOf(directory)) {
     const percent = (100 * (cpuSeconds - (before.get(pid) ?? 0))) / seconds;
     console.log(
@@ -62,6 +65,8 @@ async function watch(directory: string, seconds: number): Promise<{ percent: num
     );
     total.percent += percent;
     total.rssMb += rssMb;
+    const [, pssKiB = 0] = /^Pss: +(\d+)/m.exec(readProcessFile(Number(pid), 'smaps_rollup')) ?? [];
+    total.pssMb += (Number(pssKiB) * 1024) / 1e6;
   }
   return total;
 }
@@ -115,11 +120,18 @@ export async function benchIdle(isQuick: boolean): Promise<void> {
       watch(`/enxame/${cluster.name}/`, seconds),
       watch(dirname(dockerd.socket), seconds),
     ]);
-    const status = await commandCpuSeconds(cluster.socket, process.execPath, enxameMain, 'status');
+    const status = await commandCpuSeconds(
+      cluster.socket,
+      process.execPath,
+      ...process.execArgv,
+      enxameMain,
+      'status',
+    );
     const list = await commandCpuSeconds(dockerd.socket, 'docker', 'service', 'ls');
     printTable(`Idle on Node.js ${process.versions.node}, load ${machineLoad()}`, [
       row('CPU', '% of a core', ours.percent, theirs.percent, 0.5),
       row('memory (RSS)', 'MB', ours.rssMb, theirs.rssMb, 200),
+      row('memory with shared pages divided among their users (PSS)', 'MB', ours.pssMb, theirs.pssMb, 200),
       row('CPU of enxame status, and of docker service ls', 's', status, list, 0.15),
     ]);
   } finally {

@@ -116,7 +116,7 @@ const retryOptions: Readonly<Record<string, { pattern: RegExp; words: string }>>
 };
 
 function duration(): { pattern: RegExp; words: string } {
-  return { pattern: /^(0|(\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+)$/, words: 'a duration such as 1s' };
+  return { pattern: /^(0|(\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+)$/, words: 'a duration such as 1s' };
 }
 
 function count(): { pattern: RegExp; words: string } {

@@ -5,7 +5,7 @@ export {
   outsideVariables,
   proxyFor,
   sendOutside,
-  TlsAgent,
+  createTlsAgent,
   tunnelOutside,
   useProxies,
 } from './outside.js';

@@ -36,7 +36,7 @@ const socksPort = 1080;
 const trust = new Trust({ environment: process.env });
 let configured: ProxySettings | undefined;
 let rules: ProxyRules | undefined;
-let sharedAgent: TlsAgent | undefined;
+let sharedAgent: Agent | undefined;
 
 /** The agent and the manager call this as they start. Settings that the configuration lacks come from the environment. */
 export function useProxies(proxies: ProxySettings | undefined): void {
@@ -65,7 +65,7 @@ export async function sendOutside(url: URL, request: HttpRequest & Certificates)
   return send({
     ...urlToHttpOptions(url),
     ...request,
-    agent: (sharedAgent ??= new TlsAgent({ usesProxy: true })),
+    agent: (sharedAgent ??= createTlsAgent({ usesProxy: true })),
   });
 }
 
@@ -82,20 +82,15 @@ export async function tunnelOutside(server: Server, timeoutMs: number): Promise<
 
 const proxyOf = (server: Server): URL | undefined => proxyFor(new URL(`https://${authorityOf(server)}`));
 
-/** A pool of HTTPS connections that trust the machine's CAs. */
-export class TlsAgent extends Agent {
-  readonly #usesProxy: boolean;
-
-  constructor({ usesProxy }: { usesProxy: boolean }) {
-    // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
-    super({ keepAlive: true, timeout: 1_000 });
-    this.#usesProxy = usesProxy;
-  }
-
-  createConnection(server: TlsServer, done: (error: unknown, socket?: Socket) => void): void {
-    const opening = this.#usesProxy ? connectOutside(server) : openTls(server, undefined, connectTimeoutMs);
-    opening.then((socket) => done(null, socket), done);
-  }
+/** A pool of HTTPS connections that trust the machine's CAs. A subclass would load TLS for commands that use none. */
+export function createTlsAgent({ usesProxy }: { usesProxy: boolean }): Agent {
+  // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
+  return Object.assign(new Agent({ keepAlive: true, timeout: 1_000 }), {
+    createConnection(server: TlsServer, done: (error: unknown, socket?: Socket) => void): void {
+      const opening = usesProxy ? connectOutside(server) : openTls(server, undefined, connectTimeoutMs);
+      opening.then((socket) => done(null, socket), done);
+    },
+  });
 }
 
 const openTls = (server: TlsServer, proxy: URL | undefined, timeoutMs: number): Promise<TLSSocket> =>

@@ -10,6 +10,9 @@ import { fileURLToPath } from 'node:url';
 
 const framePattern = /(?:file:\/\/)?(\/[^\s()]+\.js):(\d+):(\d+)/g;
 const maps = new Map<string, SourceMap | undefined>();
+/** A parsed map takes tens of megabytes, so it is dropped once errors have stopped. */
+const keptMs = 120_000;
+let expiry: NodeJS.Timeout | undefined;
 
 /** The text of a stack with the places of emitted code replaced by those of the source it was made from. */
 export function sourcePositions(stack: string): string {
@@ -26,6 +29,8 @@ export function sourcePositions(stack: string): string {
 
 function mapOf(file: string): SourceMap | undefined {
   if (!maps.has(file)) maps.set(file, readMap(`${file}.map`));
+  clearTimeout(expiry);
+  expiry = setTimeout(() => maps.clear(), keptMs).unref();
   return maps.get(file);
 }
 

@@ -72,7 +72,8 @@ export function formatShortSpan(ms: number): string {
 
 /** Whole from 100 up, and with three digits at most below. */
 export function formatNumber(value: number): string {
-  if (Math.abs(value) >= 100) return Number(value.toFixed(0)).toLocaleString('en-US');
+  // `toLocaleString` would load ICU's data, which takes longer than the rest of a short command.
+  if (Math.abs(value) >= 100) return value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ',');
   return String(Number(value.toFixed(value >= 1 ? 1 : 2)));
 }
 

@@ -8,7 +8,7 @@ import { historyRanges, type HistoryRange, type TelemetryHealth, type UsagePoint
 import type { TelemetryLimits } from './limits.js';
 import { MemoryTelemetry } from './memory-telemetry.js';
 import { type EventRange, isInRange, type PublishedEvent } from './published.js';
-import { TlsConnector } from './tls-connector.js';
+import { tlsConnector } from './tls-connector.js';
 
 const pageEntries = 1000;
 const reconnectDelayMaxMs = 2000;
@@ -26,7 +26,7 @@ export class RedisTelemetry extends MemoryTelemetry {
     super(limits);
     this.#keyPrefix = keyPrefix;
     this.#redis = new Redis(url, {
-      ...(url.startsWith('rediss:') && { Connector: TlsConnector }),
+      ...(url.startsWith('rediss:') && { Connector: tlsConnector() }),
       lazyConnect: true,
       enableOfflineQueue: false,
       maxRetriesPerRequest: 0,

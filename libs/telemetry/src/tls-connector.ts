@@ -1,6 +1,6 @@
 /** Connects ioredis to a `rediss://` server with the machine's CAs and proxies. */
 import { connectOutside } from '#libs/http';
-import { AbstractConnector } from 'ioredis';
+import { AbstractConnector, type RedisOptions } from 'ioredis';
 import { Socket } from 'node:net';
 
 interface Options {
@@ -10,22 +10,24 @@ interface Options {
   disconnectTimeout: number;
 }
 
-export class TlsConnector extends AbstractConnector {
-  readonly #options: Options;
+/** A function, so that a manager without Redis never loads ioredis. */
+export const tlsConnector = (): RedisOptions['Connector'] =>
+  class extends AbstractConnector {
+    readonly #options: Options;
 
-  constructor(options: unknown) {
-    super((options as Options).disconnectTimeout);
-    this.#options = options as Options;
-  }
+    constructor(options: unknown) {
+      super((options as Options).disconnectTimeout);
+      this.#options = options as Options;
+    }
 
-  async connect(): Promise<Socket> {
-    const { host, port, connectTimeout } = this.#options;
-    this.connecting = true;
-    this.stream = await connectOutside({ host, port }, connectTimeout).catch((error: Error) => {
-      // After a rejection ioredis would stop for good. Given a closed socket, it reports `firstError` and tries again.
-      this.firstError = error;
-      return new Socket().destroy();
-    });
-    return this.connecting ? this.stream : this.stream.destroy();
-  }
-}
+    async connect(): Promise<Socket> {
+      const { host, port, connectTimeout } = this.#options;
+      this.connecting = true;
+      this.stream = await connectOutside({ host, port }, connectTimeout).catch((error: Error) => {
+        // After a rejection ioredis would stop for good. Given a closed socket, it reports `firstError` and tries again.
+        this.firstError = error;
+        return new Socket().destroy();
+      });
+      return this.connecting ? this.stream : this.stream.destroy();
+    }
+  };

@@ -1,5 +1,5 @@
 /** Asks another server whether a request may pass, the way Traefik's `forwardAuth` middleware does. */
-import { proxyFor, readBytes, send, sendOutside, TlsAgent, type HttpRequest } from '#libs/http';
+import { createTlsAgent, proxyFor, readBytes, send, sendOutside, type HttpRequest } from '#libs/http';
 import type { EndpointsItem, ForwardAuth, GatewayEndpoint, Question, Verdict } from '#libs/gateway';
 import { EnxameError } from '#libs/model';
 import { lookup } from 'node:dns/promises';
@@ -37,7 +37,7 @@ export class ForwardAuthClient {
   readonly #options: ForwardAuthOptions;
   // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
   readonly #http = new HttpAgent({ keepAlive: true, timeout: 1_000 });
-  readonly #https = new TlsAgent({ usesProxy: false });
+  readonly #https = createTlsAgent({ usesProxy: false });
   #turn = 0;
 
   constructor(options: ForwardAuthOptions) {

@@ -43,7 +43,13 @@ export class NodeProcess {
       // A session of its own: Ctrl-C in the terminal must reach the supervisor only, which ends nodes in order.
       detached: true,
       stdio: ['ignore', log, log],
-      env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
+      // As in enxame.service.
+      env: {
+        ...process.env,
+        UV_THREADPOOL_SIZE: '16',
+        MALLOC_MMAP_THRESHOLD_: '1048576',
+        MALLOC_ARENA_MAX: '2',
+      },
     });
     closeSync(log);
     this.#child = child;

@@ -227,7 +227,7 @@ const durationUnits: Readonly<Record<string, number>> = {
 /** `1m30s` in nanoseconds, as Go reads it. */
 function durationOf(text: string | undefined, flag: string): number {
   if (text === undefined || text === '') return 0;
-  const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g)];
+  const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ns|us|\u00b5s|ms|s|m|h)/g)];
   const isWhole = parts.length > 0 && parts.map(([part]) => part).join('') === text;
   const why = /^\d+(?:\.\d+)?$/.test(text) ? 'missing unit in' : 'invalid';
   if (!isWhole && text !== '0') throw invalidArgument(`time: ${why} duration "${text}"`);

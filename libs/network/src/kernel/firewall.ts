@@ -2,7 +2,7 @@
  * Keeps containers' way through the machine's firewall open. Whoever loads a firewall anew (`ufw reload`, `systemctl restart
  * nftables`) takes our rules with the old ones and tells nobody, so we look: one short `nft` every few seconds.
  */
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { runCommand } from './command.js';
 import {
   closedPorts,
@@ -84,12 +84,20 @@ async function listIptables(
   }
 }
 
+function legacyTableNames(family: IptablesTable['family']): string {
+  try {
+    return readFileSync(`/proc/net/${family}_tables_names`, 'utf8');
+  } catch {
+    // The kernel module is not loaded.
+    return '';
+  }
+}
+
 /** Only those that exist: iptables-legacy would create a table by listing it. */
 async function listLegacyTables(): Promise<IptablesTable[]> {
   const found = [];
   for (const family of ['ip', 'ip6'] as const) {
-    const names = await readFile(`/proc/net/${family}_tables_names`, 'utf8').catch(() => '');
-    if (names.split('\n').includes('filter'))
+    if (legacyTableNames(family).split('\n').includes('filter'))
       found.push(await listIptables({ family, backend: 'legacy', name: 'filter' }));
   }
   return found.filter((table) => table !== undefined);

@@ -1,7 +1,8 @@
 /** Kernel settings of the node's network namespace, and how they go back to what they were. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { replaceWhole } from '#libs/files';
 import { anySourceSysctls, EnxameError } from '#libs/model';
 import { mustRun } from './command.js';
@@ -13,8 +14,10 @@ const savedFiles = { ipv4: 'sysctls.json', ipv6: 'sysctls-ipv6.json' } as const;
 export type Family = keyof typeof savedFiles;
 const root = '/proc/sys/net';
 
+/** The kernel answers from memory, so the thread pool would only add five round trips. The pause lets other work run between reads. */
 async function read(name: string, family: Family = 'ipv4'): Promise<string> {
-  return (await readFile(join(root, family, name), 'utf8')).trim();
+  await nextTurn();
+  return readFileSync(join(root, family, name), 'utf8').trim();
 }
 
 async function write(name: string, value: string, family: Family = 'ipv4'): Promise<void> {
