@@ -253,10 +253,13 @@ describe('certificates of the gateway', function () {
       existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
     await create('wild', '*.shop.test,www.shop.test');
     await reported('routes', 'a wildcard certificate needs the DNS-01');
+    // Taken for a failed validation, this would delay a certificate by five minutes.
+    pebble.front!.faults = { 'finalize-order': [503] };
     await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
     const serial = await served('any.shop.test', pebble.issuerFile);
     expect(await served('www.shop.test', pebble.issuerFile)).to.equal(serial);
     await served('shop.internal', pebble.issuerFile);
+    expect(pebble.front!.faults).to.deep.equal({ 'finalize-order': [] });
     expect(pebble.log).to.not.match(/www\.shop\.test|old\.test/);
     expect(pebble.count(/There are now 2 accounts/)).to.equal(0);
     await cluster.docker(['service', 'rm', 'wild']);

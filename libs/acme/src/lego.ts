@@ -6,6 +6,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { AcmeAccount } from './acme-client.js';
+import { AcmeError } from './acme-error.js';
 
 export interface LegoOrder {
   account: AcmeAccount;
@@ -27,7 +28,7 @@ const orderTimeoutMs = 30 * 60_000;
 export const installAdvice =
   "Install a current release from https://github.com/go-acme/lego/releases on every manager (Debian's and Ubuntu's packages lack many providers)";
 
-/** Returns the chain as PEM. Works with lego 4 and 5. */
+/** Returns the chain as PEM. Works with lego 4 and 5. Rejects with an `AcmeError` only if the CA was busy. */
 export async function orderWithLego(order: LegoOrder): Promise<string> {
   const { account, dns, resolver, requestPem, folder } = order;
   const options = Object.entries({
@@ -93,9 +94,21 @@ async function runLego(
     signal,
     timeout: timeoutMs,
   }).catch((error: ExecFileException) => {
-    throw new Error(withoutCredentials(reasonOf(error, timeoutMs), dns.credentials));
+    throw errorOf(withoutCredentials(reasonOf(error, timeoutMs), dns.credentials));
   });
   return stdout;
+}
+
+/** lego has no error codes, but quotes the status and method of a request that the CA refused. A failed challenge has no method. */
+function errorOf(reason: string): Error {
+  const [, status] = /\b(429|5\d\d) :: ?(?:GET|HEAD|POST) :: /.exec(reason) ?? [];
+  if (status === undefined) return new Error(reason);
+  const [type] = /urn:ietf:params:acme:error:\w+/.exec(reason) ?? [];
+  return new AcmeError(
+    'the CA is busy',
+    { type, detail: reason },
+    { status: Number(status), retryAfterMs: undefined },
+  );
 }
 
 function reasonOf({ code, killed, stdout = '', stderr = '' }: ExecFileException, timeoutMs: number): string {

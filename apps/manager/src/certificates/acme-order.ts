@@ -166,6 +166,7 @@ export class NameOrder {
     try {
       return (await orderWithLego({ ...order, accountUrl, folder: join(folder, newId<never>()) })) + keyPem;
     } catch (error) {
+      if (error instanceof AcmeError) throw error;
       throw new ValidationFailure(`DNS-01 failed: ${describeError(error)}`);
     }
   }

@@ -98,11 +98,13 @@ describe('the queue of ACME orders', () => {
     await work('b.test');
     expect(errorOf('b.test')).to.match(/b.test does not resolve. Add a DNS record/);
     const { index } = store.view();
-    nowMs += hourMs;
-    await work('b.test');
+    for (let hour = 0; hour < 8; hour++) {
+      nowMs += hourMs;
+      await work('b.test');
+    }
     expect([requests, store.view().index]).to.deep.equal([[], index]);
     dns.names.add('b.test');
-    nowMs += hourMs;
+    nowMs += 30_000;
     await work('b.test');
     expect(orders()).to.equal(1);
   });

@@ -64,7 +64,7 @@ export function moveCheckDelayMs(failedAddresses: readonly string[]): number {
 
 /** For a name that does not resolve. Looking costs the CA nothing, and the user may be waiting. */
 export function lookupDelayMs(failures: number): number {
-  return Math.min(5_000 * 2 ** (failures - 1), 5 * minuteMs);
+  return Math.min(5_000 * 2 ** (failures - 1), 30_000);
 }
 
 /** Keeps a wrong clock or a CA that always says "now" from causing one order after another, and renews before expiry. */
