@@ -183,6 +183,43 @@ describe('the gateway on a manager', function () {
         .and.not.include('refused');
     });
 
+    const publishing = (ports: Record<number, number>) => ({
+      ...running({ Args: ['--entrypoints.web.address=:80', '--entrypoints.websecure.address=:443'] }),
+      EndpointSpec: {
+        Ports: Object.entries(ports).map(([port, TargetPort]) => ({
+          PublishedPort: Number(port),
+          TargetPort,
+        })),
+      },
+    });
+
+    it('keeps serving a port that Traefik has given up when it is read again', async () => {
+      await deploy('site', router(ownHost, { 'routers.r.entrypoints': 'web' }));
+      const steps: Record<number, number>[] = [{ 80: 80, 443: 443 }, { 443: 443 }, { 8080: 80, 8443: 443 }];
+      for (const ports of steps) {
+        expect((await deploy('edge', {}, tokens.admin, publishing(ports))).status).to.be.below(300);
+        expect((await read()).status).to.equal(200);
+        await configure({ traefikLabels: true });
+        expect((await states()).join())
+          .to.include(ownHost)
+          .and.not.include('refused');
+      }
+    });
+
+    it('reports a guard that is lost on an entry point that Traefik does not publish', async () => {
+      const guard = {
+        'traefik.enable': 'true',
+        'traefik.http.routers.admin.rule': `${ownHost} && PathPrefix(\`/admin\`)`,
+        'traefik.http.routers.admin.entrypoints': 'web',
+        'traefik.http.routers.admin.middlewares': 'office',
+        'traefik.http.middlewares.office.ipallowlist.sourcerange': '10.0.0.0/8',
+      };
+      await deploy('edge', guard, tokens.admin, publishing({ 443: 443 }));
+      await deploy('site', router(ownHost, { 'routers.r.entrypoints': 'web' }));
+      expect((await read()).text).to.match(/nothing was changed.*router admin@swarm may restrict/);
+      expect((await read({ force: true })).status).to.equal(200);
+    });
+
     it("takes neither a limited token's Traefik nor a second one unless it is named", async () => {
       await deploy('shop_edge', { [stackLabel]: 'shop' }, tokens.shop, running(guarded));
       expect((await read()).text).to.include('would apply to all stacks');

@@ -5,7 +5,13 @@ import { invalidArgument, managersWithout, type ClusterView, type ServiceSpec } 
 import { inScope } from '../../api/routing/index.js';
 import { tokenTable } from '../../tokens/token-table.js';
 import { gatewaySettings, traefikConfig, type KeptTraefik } from '../gateway-settings.js';
-import { importedConfig, leftBehind, withoutMovedPorts } from './kept-config.js';
+import {
+  importedConfig,
+  leftBehind,
+  withOpenedPorts,
+  withoutMovedPorts,
+  withServedPorts,
+} from './kept-config.js';
 import { bypassedRouters } from './lost-guards.js';
 import type { ConfigFile } from './option-formats.js';
 import { findTraefik, mountedFiles, readSources, traefikServices } from './traefik-sources.js';
@@ -65,10 +71,14 @@ export function requireTraefikRead(view: ClusterView): void {
 function read(view: ClusterView, spec: ServiceSpec | undefined, given: readonly ConfigFile[]) {
   const sources = readSources(spec, { mounted: spec ? mountedFiles(view, spec) : [], given });
   const [before, specs] = [traefikConfig(view), specsIn(view)];
-  const config = importedConfig(before, spec, sources);
-  // These include the entry points that are about to be closed, because one --set opens them without another check.
-  const risks = [...sources.unread, ...bypassedRouters(specs, config, sources), ...reachRisks(specs, config)];
-  return { sources, config: withoutMovedPorts(before, config), risks };
+  const imported = importedConfig(before, spec, sources);
+  const config = withServedPorts(before, withoutMovedPorts(before, imported));
+  // Closed entry points count too, because one --set opens them without another check.
+  const bypassed = [config, withOpenedPorts(imported)].flatMap((each) =>
+    bypassedRouters(specs, each, sources),
+  );
+  const risks = [...sources.unread, ...bypassed, ...reachRisks(specs, imported)];
+  return { sources, config, risks: [...new Map(risks.map((risk) => [risk.message, risk])).values()] };
 }
 
 /** Why a service that the admin did not name is left unread. */

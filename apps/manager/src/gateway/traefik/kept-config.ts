@@ -80,6 +80,26 @@ export function withoutMovedPorts(before: TraefikConfig, config: TraefikConfig):
   return withoutMovedPorts(before, checked([...Object.entries(config.options), option], config.service));
 }
 
+/** In a gradual move, Traefik gives up a port that the gateway then serves. Reading it again must not close that port. */
+export function withServedPorts(before: TraefikConfig, config: TraefikConfig): TraefikConfig {
+  if (before.service?.name !== config.service?.name) return config;
+  const now = traefikSetup(config).entryPoints;
+  const kept = traefikSetup(before).entryPoints.flatMap(({ name, address, scheme }): Option[] => {
+    const isClosed = now.some((each) => each.name === name && each.address?.startsWith('private:'));
+    const isFree = scheme !== undefined && now.every((each) => each.scheme !== scheme);
+    return address && isClosed && isFree ? [[`entryPoints.${name}.address`, address]] : [];
+  });
+  return checked([...Object.entries(config.options), ...kept], config.service);
+}
+
+/** The options as they would be if the admin made the unpublished entry points public. */
+export function withOpenedPorts(config: TraefikConfig): TraefikConfig {
+  const options = Object.entries(config.options).map(
+    ([name, value]): Option => [name, value.replace(/^private(?=:\d+$)/, '')],
+  );
+  return checked(options, config.service);
+}
+
 /** Of two options whose names differ only in case, the later one counts. The names that users choose keep their case. */
 function checked(all: readonly Option[], service: TraefikConfig['service']): TraefikConfig {
   const keyOf = (name: string) => `${name.toLowerCase()} ${/^(?:http|tls)\.\w+\.([^.]+)/i.exec(name)?.[1]}`;
