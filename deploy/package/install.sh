@@ -10,6 +10,8 @@ case "${1:-}" in
       command -v "$command" >/dev/null || { echo "$command is not installed. Enxame needs nftables, iproute2, conntrack-tools and util-linux." >&2; exit 1; }
     done
     getent group docker >/dev/null || groupadd --system docker
+    # It fits only the Node.js that it came with, and not every archive has one.
+    rm -f /usr/lib/enxame/lib/node.snapshot
     # Replace files instead of overwriting them: the programs may be running.
     cp -a --remove-destination usr /
     /usr/lib/enxame/bin/docker-setup install
