@@ -41,11 +41,11 @@ export const suites: Readonly<Record<string, Suite>> = {
     environment: { SEEDS: '3' },
   },
   quick: { stages: quick },
-  slow: { stages: [[['stock-server'], ['e2e-rest']]] },
+  slow: { stages: [[['stock-server'], ['system-haproxy', 'e2e-rest']]] },
   release: {
     stages: [
       ...quick,
-      [['stock-server'], ['e2e-rest']],
+      [['stock-server'], ['system-haproxy', 'e2e-rest']],
       [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']],
     ],
     environment: { ENXAME_TEST_ARM64: '1' },
@@ -186,7 +186,7 @@ const expectedSkips: readonly (readonly [file: string, title: string])[] = [
   ['/cgroup.system.spec.js', ''],
   ['/lifecycle.system.spec.js', 'where no process may be killed'],
   // Our patches to HAProxy, which `npm test` does not compile
-  ['/gateway.system.spec.js', 'in flight during reloads'],
+  ['/gateway.system.spec.js', 'with our patches'],
   // Only for crun, which runs the same tests for comparison
   ['/owners-and-clocks.system.spec.js', 'sets the clocks'],
 ];

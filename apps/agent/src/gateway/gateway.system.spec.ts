@@ -41,12 +41,9 @@ describe("a node's gateway", function () {
   const waitsAtShutdown = (): Promise<boolean> =>
     Promise.race([gateway.announceShutdown().then(() => false), nextTurn(true)]);
 
-  before(() => once(task.listen(0, '127.0.0.1'), 'listening'));
-  after(() => task.close());
-  beforeEach(async () => {
-    address = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.1`;
-    runDir = mkdtempSync(join(tmpdir(), 'enxame-gateway-'));
-    reports = [];
+  const isPatched = (): boolean => execFileSync(findHaproxy()!, ['-v']).includes('+enxame');
+
+  function startGateway(): void {
     const shared = { nowMs: () => performance.now(), log: () => undefined };
     const node = {
       config: { stateDir: runDir, gatewayAddresses: [address], network: { linkLocalGateway: '127.0.0.1' } },
@@ -60,6 +57,15 @@ describe("a node's gateway", function () {
     const traffic = new TrafficCounter({ ...shared, publish: (report) => reports.push(report) });
     gateway = new Gateway({ ...shared, ...node, traffic, folder: new GatewayFolder(runDir) });
     gateway.start();
+  }
+
+  before(() => once(task.listen(0, '127.0.0.1'), 'listening'));
+  after(() => task.close());
+  beforeEach(async () => {
+    address = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.1`;
+    runDir = mkdtempSync(join(tmpdir(), 'enxame-gateway-'));
+    reports = [];
+    startGateway();
     assignment = {
       settings: {
         kind: 'gateway/settings',
@@ -106,8 +112,20 @@ describe("a node's gateway", function () {
     expect([total('requests'), total('errors')]).to.deep.equal([200, 10]);
   });
 
-  it('counts the requests that are in flight during reloads, and lets the old workers exit', async function () {
-    if (!execFileSync(findHaproxy()!, ['-v']).includes('+enxame')) this.skip();
+  it('with our patches, counts the first request after a restart of the agent', async function () {
+    if (!isPatched()) this.skip();
+    await statusOf('/');
+    await eventually('the first report', 20_000, () => total('requests') === 1);
+    await gateway.stop();
+    startGateway();
+    await gateway.apply(assignment);
+    for (const path of ['/', '/sick']) await statusOf(path);
+    await eventually('the last request', 20_000, () => total('errors') === 1);
+    expect(total('requests')).to.equal(3);
+  });
+
+  it('with our patches, counts the requests that are in flight during reloads, and lets the old workers exit', async function () {
+    if (!isPatched()) this.skip();
     const slow = ['/slow', '/slow'].map(async (path) =>
       (await fetch(`http://${address}${path}`, { headers: { connection: 'close' } })).text(),
     );
