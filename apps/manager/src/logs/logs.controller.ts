@@ -3,15 +3,24 @@ import { type ApiRequest, type ApiResponse, findService, findTask, queryFlag } f
 import { EnxameError, type ClusterStore, type ClusterView, type Task } from '#libs/model';
 import type { Clock } from '../clock.js';
 import { EngineClient } from '../api/engine/engine-client.js';
+import { LoggedTasks } from '../tasks/logged-tasks.js';
 import { TaskLogStream } from './task-log-stream.js';
 import { Controller, Get, Inject } from '@nestjs/common';
 import { clockToken, storeToken } from '../api/edge/providers.js';
-import { Permission, Raw, requireInScope, serviceOfTask, type Access } from '../api/routing/index.js';
+import {
+  Permission,
+  Raw,
+  requireInScope,
+  serviceOfTask,
+  type Access,
+  type Named,
+} from '../api/routing/index.js';
 
 interface LogDependencies {
   store: ClusterStore;
   client: EngineClient;
   clock: Clock;
+  logged: LoggedTasks;
 }
 
 @Controller()
@@ -22,8 +31,9 @@ export class LogsController {
     @Inject(storeToken) store: ClusterStore,
     @Inject(EngineClient) client: EngineClient,
     @Inject(clockToken) clock: Clock,
+    @Inject(LoggedTasks) logged: LoggedTasks,
   ) {
-    this.#deps = { store, client, clock };
+    this.#deps = { store, client, clock, logged };
   }
 
   @Get('services/:id/logs')
@@ -33,6 +43,7 @@ export class LogsController {
     const service = findService(this.#deps.store.view(), request.params['id'] ?? '');
     requireInScope(access, 'service', service.spec);
     await streamLogs(this.#deps, request, response, {
+      service: service.spec,
       tty: service.spec.TaskTemplate.ContainerSpec?.TTY === true,
       tasks: (view) => view.tasksOfService(service.id),
     });
@@ -44,8 +55,10 @@ export class LogsController {
   async ofTask(request: ApiRequest, response: ApiResponse, access: Access): Promise<void> {
     const view = this.#deps.store.view();
     const task = findTask(view, request.params['id'] ?? '');
-    requireInScope(access, 'service', serviceOfTask(view, task));
+    const service = serviceOfTask(view, task);
+    requireInScope(access, 'service', service);
     await streamLogs(this.#deps, request, response, {
+      service,
       tty: view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.TTY === true,
       tasks: (now) => [now.tasks.get(task.id)].filter((each) => each !== undefined),
     });
@@ -53,6 +66,7 @@ export class LogsController {
 }
 
 interface Selection {
+  service: Named;
   tty: boolean;
   tasks(view: ClusterView): readonly Readonly<Task>[];
 }
@@ -87,6 +101,7 @@ async function streamLogs(
     tty: selection.tty,
     signal: request.signal,
     nowMs: () => deps.clock.nowMs(),
+    onNamed: (task) => deps.logged.add({ task, service: selection.service }),
     isKnown: (id) => deps.store.view().tasks.get(id) !== undefined,
   });
   const addAll = (): void => {

@@ -1,7 +1,8 @@
 /** Logs of services and tasks, merged from their nodes. */
 import { Module } from '@nestjs/common';
+import { TasksModule } from '../tasks/tasks.module.js';
 import { LogSearchController } from './log-search.controller.js';
 import { LogsController } from './logs.controller.js';
 
-@Module({ controllers: [LogsController, LogSearchController] })
+@Module({ imports: [TasksModule], controllers: [LogsController, LogSearchController] })
 export class LogsModule {}

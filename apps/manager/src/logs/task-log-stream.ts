@@ -57,6 +57,8 @@ export interface LogStreamOptions {
   nowMs(): number;
   /** Whether the cluster still knows the task. */
   isKnown(id: TaskId): boolean;
+  /** Called before the first line whose details name the task. */
+  onNamed(task: Readonly<Task>): void;
 }
 
 export class TaskLogStream {
@@ -64,6 +66,7 @@ export class TaskLogStream {
   readonly #output: Writable;
   readonly #options: LogStreamOptions;
   readonly #seen = new Set<TaskId>();
+  readonly #named = new WeakSet<Readonly<Task>>();
   readonly #running = new Set<Promise<void>>();
   /** A terminal's bytes have no lines with times: they go as they come. */
   readonly #merge: LineMerge<TaskLine> | undefined;
@@ -177,7 +180,11 @@ export class TaskLogStream {
   }
 
   #writeLine({ task, stream, data }: TaskLine): Promise<void> {
-    const { details, timestamps } = this.#options;
+    const { details, timestamps, onNamed } = this.#options;
+    if (details && !this.#named.has(task)) {
+      this.#named.add(task);
+      onNamed(task);
+    }
     const line = details
       ? withDetails(data, detailsOf(task), timestamps)
       : timestamps

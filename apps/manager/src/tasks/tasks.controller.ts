@@ -5,6 +5,7 @@ import { Controller, Get, Inject, Param, Query } from '@nestjs/common';
 import { SelfNode } from '../api/edge/self-node.js';
 import { listAnswer } from '../api/edge/list-answer.js';
 import { storeToken } from '../api/edge/providers.js';
+import { LoggedTasks } from './logged-tasks.js';
 import { selectTasks } from './task-filters.js';
 import { presentTask } from './task.presenter.js';
 import {
@@ -24,6 +25,7 @@ export class TasksController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     self: SelfNode,
+    @Inject(LoggedTasks) private readonly logged: LoggedTasks,
   ) {
     this.#self = self;
   }
@@ -44,8 +46,9 @@ export class TasksController {
   @Permission('viewer', { scoped: true })
   inspect(@Caller() access: Access, @Param('id') id: string): unknown {
     const view = this.store.view();
-    const task = findTask(view, id);
-    requireInScope(access, 'service', serviceOfTask(view, task));
+    const deleted = view.tasks.get(id) === undefined ? this.logged.deleted(id) : undefined;
+    const task = deleted?.task ?? findTask(view, id);
+    requireInScope(access, 'service', deleted?.service ?? serviceOfTask(view, task));
     return shownTo(access, presentTask(view, task));
   }
 }

@@ -80,6 +80,7 @@ describe('engines of other nodes', () => {
   const engines: ApiServer[] = [];
   const addresses = new Map<NodeId, { host: string; port: number }>();
   let api: TestApi;
+  let nowMs: number;
 
   beforeEach(async () => {
     const ca = await createRootCa({ nowMs: Date.now() });
@@ -111,7 +112,8 @@ describe('engines of other nodes', () => {
     }
     const tls = await certify(managerId);
     const directory: EngineDirectory = { engineAddress: (id) => addresses.get(id), tls: () => tls };
-    api = await openTestApi(await smallCluster(), directory);
+    nowMs = testTimeMs;
+    api = await openTestApi(await smallCluster(), directory, { clock: { nowMs: () => nowMs } });
     await api.store.propose([
       {
         op: 'put',
@@ -245,6 +247,16 @@ describe('engines of other nodes', () => {
     expect((await api.call('GET', '/tasks/t2/logs?stdout=1')).body).to.contain('out of node-2');
     expect((await api.call('GET', '/services/web/logs')).status).to.equal(400);
     expect((await api.call('GET', '/services/none/logs?stdout=1')).status).to.equal(404);
+  });
+
+  it('lets the docker CLI look up the task of a log line for ten minutes, even if the task is deleted', async () => {
+    await logLines('stdout=1&details=1');
+    await api.store.propose([{ op: 'delete', table: 'tasks', id: 't2' as never }]);
+    const inspect = async (id: string) => (await api.call('GET', `/tasks/${id}`)).body;
+    expect(await inspect('t2')).to.nested.include({ ID: 't2', Slot: 2, 'Status.State': 'shutdown' });
+    expect(await inspect('t1')).to.nested.include({ 'Status.State': 'running' });
+    nowMs += 10 * 60_000;
+    expect(await inspect('t2')).to.deep.equal({ message: 'task t2 not found' });
   });
 
   it('gives the logs there are when a node is away, and says which are not', async () => {
