@@ -10,11 +10,13 @@ import {
   AlertMuteDto,
   AlertTestDto,
   MuteAlertsDto,
+  QuorumAlertsDto,
 } from './alerts.dto.js';
 import { presentAlerts, presentMute } from './alerts.presenter.js';
 import { Courier } from './courier.js';
 import { parseAddress } from './destination-rules.js';
 import { secretPrefix } from './formats.js';
+import { QuorumAlarm } from './quorum-alarm.js';
 
 const destinationsMax = 50;
 
@@ -23,6 +25,7 @@ export class AlertsController {
   constructor(
     @Inject(dependenciesToken) private readonly deps: ApiDependencies,
     @Inject(Courier) private readonly courier: Courier,
+    @Inject(QuorumAlarm) private readonly alarm: QuorumAlarm,
   ) {}
 
   @Get()
@@ -30,6 +33,16 @@ export class AlertsController {
   @Operation({ summary: 'List open alerts, destinations and mutes', response: AlertListDto })
   listAlerts(@Caller() access: Access): AlertListDto {
     return presentAlerts(this.deps.store.view(), access, this.deps.clock.nowMs());
+  }
+
+  @Get('quorum')
+  @Permission('admin')
+  @Operation({
+    summary: 'Show what was sent about a lost quorum, so that another manager does not repeat it',
+    response: QuorumAlertsDto,
+  })
+  getQuorumAlerts(): QuorumAlertsDto {
+    return this.alarm.report();
   }
 
   @Post('destinations')

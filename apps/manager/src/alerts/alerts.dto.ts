@@ -87,3 +87,15 @@ export class AlertTestDto {
   @Field('boolean') delivered!: boolean;
   @Field('string', { optional: true }) error?: string;
 }
+
+export class QuorumMessageDto {
+  @Field('string') destinationId!: string;
+  @Field('boolean', { description: 'It said that the quorum is back' }) isResolved!: boolean;
+  @Field('integer', { description: 'Milliseconds since 1970' }) atMs!: number;
+}
+
+export class QuorumAlertsDto {
+  @Field('boolean', { description: 'This manager has no quorum, or has yet to report that it is back' })
+  isReporting!: boolean;
+  @Field([QuorumMessageDto], { description: 'The last messages that it knows of' }) sent!: QuorumMessageDto[];
+}

@@ -7,10 +7,11 @@ import { AlertsController } from './alerts.controller.js';
 import { Courier } from './courier.js';
 import { DeliveryLoop } from './delivery-loop.js';
 import { QuorumAlarm } from './quorum-alarm.js';
+import { QuorumPeers } from './quorum-peers.js';
 
 @Module({
   imports: [EventsModule, HealthModule],
   controllers: [AlertsController],
-  providers: [AlertLoop, Courier, DeliveryLoop, QuorumAlarm],
+  providers: [AlertLoop, Courier, DeliveryLoop, QuorumAlarm, QuorumPeers],
 })
 export class AlertsModule {}

@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { SMTPServer } from 'smtp-server';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import { TokenApi } from '../tokens/testing/token-api.js';
@@ -12,7 +13,8 @@ import { deliver } from './deliver.js';
 import { DeliveryLoop } from './delivery-loop.js';
 import type { Notice } from './notice.js';
 import { QuorumAlarm } from './quorum-alarm.js';
-import { MemoryStore } from '../api/testing/test-api.js';
+import { quorumAlertsPath } from './quorum-peers.js';
+import { MemoryStore, openTestApi, smallCluster } from '../api/testing/test-api.js';
 
 const notice: Notice = {
   id: '1',
@@ -23,6 +25,12 @@ const notice: Notice = {
   commands: [],
   sinceMs: 0,
   atMs: 0,
+};
+const lost: Problem = {
+  ...notice,
+  key: 'quorum',
+  check: 'quorum',
+  object: { type: 'cluster', name: 'cluster' },
 };
 const origin = { cluster: 'c', manager: 'node-1', nowMs: 0 };
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -185,17 +193,17 @@ describe('alerts', function () {
 
     it('report a lost quorum and its end once, even if the manager keeps restarting', async () => {
       await add('webhook');
-      const lost: Problem = {
-        ...notice,
-        key: 'quorum',
-        check: 'quorum',
-        object: { type: 'cluster', name: 'cluster' },
-      };
       const steps: string[] = [];
       for (hasQuorum of [false, false, false, false, true, true]) {
-        const alarm = new QuorumAlarm(deps, { withoutLeader: async () => [lost] }, courier, {
-          announce: () => undefined,
-        });
+        const alarm = new QuorumAlarm(
+          deps,
+          { withoutLeader: async () => [lost] },
+          courier,
+          {
+            announce: () => undefined,
+          },
+          { ask: async () => [] },
+        );
         await alarm.onModuleInit();
         await alarm.check().then(turn);
         await alarm.onModuleDestroy();
@@ -203,6 +211,64 @@ describe('alerts', function () {
         nowMs += 40_000;
       }
       expect(steps).to.deep.equal(['', '', 'problem quorum', '', 'resolved quorum', '']);
+    });
+
+    const outages: [string, { cannotSend?: string; leaves?: string; isSplit?: true }, string][] = [
+      ['reach each other', {}, 'a problem, a reminder, a resolved'],
+      ['lose the first', { leaves: 'a' }, 'a problem, b reminder, b resolved'],
+      ['cannot all reach the destination', { cannotSend: 'a' }, 'b problem, b reminder, b resolved'],
+      [
+        'are split until it is back',
+        { isSplit: true },
+        'b problem, a problem, b reminder, a reminder, a resolved',
+      ],
+    ];
+    for (const [what, { cannotSend, leaves = '', isSplit }, expected] of outages)
+      it(`report a lost quorum from two managers that ${what}`, async () => {
+        await add('webhook');
+        const alarms = new Map<string, QuorumAlarm>();
+        for (const name of ['b', 'a']) {
+          const files = { directory: join(api.local.history.files.directory, '..', what, name) };
+          const send: Courier['send'] = async (_destination, message) =>
+            name === cannotSend
+              ? { reason: 'refused', detail: '' }
+              : void sent.push(`${name} ${message?.type}`);
+          const ask = async () =>
+            [...alarms]
+              .filter(([other]) => other !== name && (hasQuorum || !isSplit))
+              .map(([other, alarm]) => ({ ...alarm.report(), isAhead: other < name }));
+          const own = { ...deps, history: { files, add: () => undefined } as never };
+          alarms.set(
+            name,
+            new QuorumAlarm(
+              own,
+              { withoutLeader: async () => [lost] },
+              { send },
+              { announce: () => undefined },
+              { ask },
+            ),
+          );
+        }
+        async function checkForFiveMinutes(): Promise<void> {
+          for (let step = 0; step < 30; step++, nowMs += 10_000)
+            for (const alarm of alarms.values()) await alarm.check().then(turn);
+        }
+        hasQuorum = false;
+        await checkForFiveMinutes();
+        alarms.delete(leaves);
+        nowMs += 86_400_000 - 300_000;
+        await checkForFiveMinutes();
+        hasQuorum = true;
+        await checkForFiveMinutes();
+        expect(sent.join(', ')).to.equal(expected);
+        for (const alarm of alarms.values()) expect(alarm.report().isReporting).to.equal(false);
+      });
+
+    it('answer another manager without a quorum, and claim their turn before the first check', async () => {
+      hasQuorum = false;
+      const alone = await openTestApi(await smallCluster(), undefined, { leadership: deps.leadership });
+      const { body } = await alone.call('GET', quorumAlertsPath).finally(() => alone.close());
+      expect(body).to.deep.equal({ isReporting: true, sent: [] });
     });
   });
 });

@@ -1,6 +1,9 @@
 /**
  * Reports a lost quorum, which no leader can. It runs on every manager, with the destinations that the manager last knew. Raft takes
  * no writes then, so a file remembers what was sent: the repair often restarts this manager.
+ *
+ * Managers that reach each other take turns, and learn from each other what was sent. So the next one steps in if the first cannot
+ * reach a destination, or is gone when the quorum is back.
  */
 import { Turns } from '#libs/concurrency';
 import { makeFolderSync, replaceDurably } from '#libs/files';
@@ -14,10 +17,14 @@ import { beginningOf, endOf } from '../events/problem-recorder.js';
 import { ProblemWatch } from '../health/problem-watch.js';
 import { rebootWaitMs } from '../sessions/node-states.js';
 import { destinations, mutedUntilMs, type Destination } from './alert-tables.js';
+import type { QuorumAlertsDto, QuorumMessageDto } from './alerts.dto.js';
 import { Courier } from './courier.js';
 import { reminderMs, subjectOf, type Notice } from './notice.js';
+import { QuorumPeers } from './quorum-peers.js';
 
 const checkIntervalMs = 10_000;
+/** Enough for the manager ahead to notice the change and deliver its message. */
+const turnMs = 60_000;
 
 interface Outage {
   problem: Problem;
@@ -27,6 +34,11 @@ interface Outage {
   sentAtMs: Record<string, number>;
 }
 
+interface Saved {
+  outage?: Outage;
+  resolvedAtMs?: Record<string, number>;
+}
+
 @Injectable()
 export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   readonly #file: string;
@@ -34,6 +46,8 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   /** By destination ID. Infinite while a delivery is under way. */
   readonly #notBeforeMs = new Map<string, number>();
   #outage: Outage | undefined;
+  /** When each destination was last told of a recovery. It outlasts the outage, for managers that come back later. */
+  #resolvedAtMs: Record<string, number> = {};
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -41,14 +55,17 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     @Inject(ProblemWatch) private readonly watch: Pick<ProblemWatch, 'withoutLeader'>,
     @Inject(Courier) private readonly courier: Pick<Courier, 'send'>,
     @Inject(HistoryExchange) private readonly exchange: Pick<HistoryExchange, 'announce'>,
+    @Inject(QuorumPeers) private readonly peers: Pick<QuorumPeers, 'ask'>,
   ) {
     this.#file = join(deps.history.files.directory, 'quorum.json');
   }
 
   async onModuleInit(): Promise<void> {
-    this.#outage = await readFile(this.#file, 'utf8')
-      .then((text) => (JSON.parse(text) as { outage?: Outage }).outage)
+    const saved = await readFile(this.#file, 'utf8')
+      .then((text) => JSON.parse(text) as Saved)
       .catch(() => undefined);
+    this.#outage = saved?.outage;
+    this.#resolvedAtMs = saved?.resolvedAtMs ?? {};
     this.#timer = setTimeout(() => {
       void this.check()
         .catch((error: unknown) => this.deps.log('warn', 'cannot check the quorum', { error }))
@@ -60,6 +77,16 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     await this.#saves.idle();
+  }
+
+  report(): QuorumAlertsDto {
+    const messages = (times: Record<string, number>, isResolved: boolean): QuorumMessageDto[] =>
+      Object.entries(times).map(([destinationId, atMs]) => ({ destinationId, isResolved, atMs }));
+    return {
+      // The manager that asks may have noticed the loss first.
+      isReporting: this.#outage !== undefined || this.deps.leadership.leaderId() === undefined,
+      sent: [...messages(this.#resolvedAtMs, true), ...messages(this.#outage?.sentAtMs ?? {}, false)],
+    };
   }
 
   async check(): Promise<void> {
@@ -74,8 +101,9 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     const outage = this.#outage;
     if (outage === undefined) return;
     const all = [...destinations.rows(store.view()).all()].filter(({ kind }) => kind !== 'heartbeat');
+    const waitMs = all.length === 0 ? 0 : await this.#askPeers(outage);
     for (const destination of all) {
-      const type = this.#dueFor(destination, outage);
+      const type = this.#dueFor(destination, outage, waitMs);
       if (type !== undefined) void this.#send(destination, outage, type);
     }
     const isOwed = ({ id }: Destination): boolean =>
@@ -83,6 +111,30 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     if (outage.endedAtMs === undefined || all.some(isOwed)) return;
     this.#outage = undefined;
     await this.#save();
+  }
+
+  /** Returns how long this manager leaves a message to those ahead of it. */
+  async #askPeers(outage: Outage): Promise<number> {
+    const peers = await this.peers.ask();
+    for (const message of peers.flatMap(({ sent }) => sent)) {
+      const { destinationId: id, atMs, isResolved } = message;
+      if (atMs <= this.#lastSentAtMs(outage, id)) continue;
+      // The quorum has probably come back since this check began.
+      if (isResolved && id in outage.sentAtMs)
+        this.#notBeforeMs.set(id, Math.max(this.#notBeforeMs.get(id) ?? 0, this.deps.clock.nowMs() + turnMs));
+      await this.#noteSent(outage, message);
+    }
+    return peers.filter(({ isAhead, isReporting }) => isAhead && isReporting).length * turnMs;
+  }
+
+  #lastSentAtMs({ sentAtMs }: Outage, id: string): number {
+    return sentAtMs[id] ?? this.#resolvedAtMs[id] ?? 0;
+  }
+
+  #noteSent({ sentAtMs }: Outage, { destinationId, isResolved, atMs }: QuorumMessageDto): Promise<void> {
+    delete sentAtMs[destinationId];
+    (isResolved ? this.#resolvedAtMs : sentAtMs)[destinationId] = atMs;
+    return this.#save();
   }
 
   async #noteLoss(atMs: number): Promise<void> {
@@ -107,14 +159,21 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   }
 
   /** A lost quorum concerns every stack, so a destination's stacks do not matter. */
-  #dueFor({ id, name, afterMs }: Readonly<Destination>, outage: Outage): Notice['type'] | undefined {
+  #dueFor(
+    { id, name, afterMs }: Readonly<Destination>,
+    outage: Outage,
+    waitMs: number,
+  ): Notice['type'] | undefined {
     const [view, nowMs, lastMs] = [this.deps.store.view(), this.deps.clock.nowMs(), outage.sentAtMs[id]];
     if (nowMs < (this.#notBeforeMs.get(id) ?? 0)) return undefined;
-    if (outage.endedAtMs !== undefined) return lastMs === undefined ? undefined : 'resolved';
+    if (outage.endedAtMs !== undefined)
+      return lastMs === undefined || Math.abs(nowMs - outage.endedAtMs) < waitMs ? undefined : 'resolved';
     if (mutedUntilMs(view, subjectOf(outage.problem), name) > nowMs) return undefined;
-    if (lastMs !== undefined) return nowMs - lastMs >= reminderMs ? 'reminder' : undefined;
+    if (lastMs !== undefined) return nowMs - lastMs >= reminderMs + waitMs ? 'reminder' : undefined;
     const isPlanned = view.managers().some(({ status }) => status.stopping === 'reboot');
-    return nowMs - outage.sinceMs >= Math.max(afterMs, isPlanned ? rebootWaitMs : 0) ? 'problem' : undefined;
+    return nowMs - outage.sinceMs >= Math.max(afterMs, isPlanned ? rebootWaitMs : 0) + waitMs
+      ? 'problem'
+      : undefined;
   }
 
   async #send(destination: Readonly<Destination>, outage: Outage, type: Notice['type']): Promise<void> {
@@ -140,9 +199,12 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
         destination: name,
         reason: failure.reason,
       });
-    if (type === 'resolved') delete sentAtMs[id];
-    else sentAtMs[id] = atMs;
-    await this.#save();
+    await this.#noteSent(outage, {
+      destinationId: id,
+      isResolved: type === 'resolved',
+      // The previous message may be from a manager with a faster clock.
+      atMs: Math.max(atMs, this.#lastSentAtMs(outage, id) + 1),
+    });
   }
 
   /** Never rejects, because a full disk must not silence the alarm. */
@@ -150,7 +212,10 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     return this.#saves
       .take(async () => {
         makeFolderSync(this.deps.history.files.directory);
-        await replaceDurably(this.#file, JSON.stringify({ outage: this.#outage }));
+        await replaceDurably(
+          this.#file,
+          JSON.stringify({ outage: this.#outage, resolvedAtMs: this.#resolvedAtMs } satisfies Saved),
+        );
       })
       .catch((error: unknown) =>
         this.deps.log('warn', 'cannot store the state of the quorum alert', { error }),

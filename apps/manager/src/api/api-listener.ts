@@ -6,6 +6,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { NestFactory } from '@nestjs/core';
 import type { FastifyReply } from 'fastify';
 import { createServer } from 'node:http';
+import { quorumAlertsPath } from '../alerts/quorum-peers.js';
 import { AppModule } from '../app.module.js';
 import type { Duty } from '../leader-duties.js';
 import { CoreModule } from './core.module.js';
@@ -41,7 +42,7 @@ export async function createApiListener(deps: ApiDependencies, routes: Route[] =
     ...(deps.faults === undefined ? {} : { faults: deps.faults }),
     before: async ({ path }) => {
       // Linearizable reads: wait until this store shows every acknowledged write.
-      if (!path.startsWith(privatePrefix)) await deps.leadership.current();
+      if (!path.startsWith(privatePrefix) && path !== quorumAlertsPath) await deps.leadership.current();
       return false;
     },
     fallback: async (exchange) => (await router.answer(exchange, rootAccess())) || engines.answer(exchange),

@@ -709,6 +709,21 @@ export interface PlannedPayload {
   Labels?: Record<string, string>;
 }
 
+export interface QuorumAlerts {
+  /** This manager has no quorum, or has yet to report that it is back */
+  isReporting: boolean;
+  /** The last messages that it knows of */
+  sent: Array<QuorumMessage>;
+}
+
+export interface QuorumMessage {
+  destinationId: string;
+  /** It said that the quorum is back */
+  isResolved: boolean;
+  /** Milliseconds since 1970 */
+  atMs: number;
+}
+
 export interface RatesPoint {
   requestsPerSecond: number;
   /** The number of requests per second that got a 5xx status or no response */
@@ -1419,6 +1434,11 @@ export interface Operations {
       body: MuteAlerts;
     };
     response: AlertMute;
+  };
+  /** Show what was sent about a lost quorum, so that another manager does not repeat it */
+  getQuorumAlerts: {
+    request: object;
+    response: QuorumAlerts;
   };
   /** List open alerts, destinations and mutes */
   listAlerts: {
@@ -2173,6 +2193,7 @@ export const routes = {
   removeAlertDestination: ['DELETE', '/enxame/v1/alerts/destinations/{name}'],
   addAlertDestination: ['POST', '/enxame/v1/alerts/destinations'],
   muteAlerts: ['POST', '/enxame/v1/alerts/mute'],
+  getQuorumAlerts: ['GET', '/enxame/v1/alerts/quorum'],
   listAlerts: ['GET', '/enxame/v1/alerts'],
   listAudit: ['GET', '/enxame/v1/audit'],
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
