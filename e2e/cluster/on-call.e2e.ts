@@ -195,17 +195,17 @@ describe('a cluster with many faults', function () {
     for (const command of new Set([...suggested.values()].flat())) {
       expect(command.split('#')[0], 'a placeholder').not.to.match(/\b[A-Z_]+\b/);
       // The commands that change something run in the last test.
-      if (!/^(docker service (ps|logs|inspect)|enxame routes) /.test(command)) continue;
-      // The docker CLI looks up the task of each log line, and gives up if a crash loop has replaced it by then.
-      for (let attempt = 1; ; attempt++) {
-        try {
-          await paste(command);
-          break;
-        } catch (error) {
-          if (attempt === 5 || !/task \w+ not found/.test(String(error))) throw error;
-        }
-      }
+      if (/^(docker service (ps|inspect)|enxame routes) /.test(command)) await paste(command);
+      if (!command.startsWith('enxame logs ')) continue;
+      // It exits 1 because the dead node may have logs too.
+      const output = await paste(`${command} 2>&1`, 1);
+      expect(output.replace(/^\S+Z \S+@node-\d \|.*\n/gm, '')).to.match(
+        /^.*logs from node-4 are missing.*\n$/,
+      );
+      if (command.includes(' crash ')) expect(output).to.match(/Z crash\.1\./);
     }
+    expect(suggested.get('crash')).to.include('enxame logs crash --tail 20');
+    await paste('docker service logs --tail 20 crash');
   });
 
   it('sends one alert for each fault', () => until('the alerts', 60_000, () => expectMessages('problem')));

@@ -55,7 +55,7 @@ export async function runJob(
   const client = apiClient();
   let run = await client.call('runCronJob', { params: { service } });
   if (!json)
-    console.log(`Started run ${run.number} of ${service}. To see its output: docker service logs ${service}`);
+    console.log(`Started run ${run.number} of ${service}. To see its output: enxame logs ${service}`);
   if (wait) {
     run = await untilEnded(client, service, run);
     if (run.state !== 'succeeded') process.exitCode = 1;

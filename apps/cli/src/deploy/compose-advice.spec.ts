@@ -15,7 +15,7 @@ describe('advice during a deployment', () => {
       ['docker service update --with-registry-auth a_web', 'enxame deploy --with-registry-auth'],
       ['Set --reserve-memory', 'Set deploy.resources.reservations.memory'],
       ['docker node update --label-add KEY=VALUE NODE'],
-      ['docker service logs --tail 50 a_web'],
+      ['enxame logs a_web --tail 50'],
     ])
       expect(inComposeTerms(advice!)).to.equal(expected);
   });

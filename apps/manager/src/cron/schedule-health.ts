@@ -25,7 +25,7 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
       kind: 'stuck',
       text: stuck,
       fixes: [
-        { purpose: 'See what it is doing', command: `docker service logs --tail 20 ${name}` },
+        { purpose: 'See what it is doing', command: `enxame logs ${name} --tail 20` },
         cron('Stop the run', 'cancel'),
       ],
     });

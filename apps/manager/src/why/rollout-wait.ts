@@ -18,7 +18,7 @@ export function rolloutWaitCause(name: string, { awaits, figures }: RolloutWait)
     {
       details,
       suggestions: [
-        suggest('Look for the cause of the errors', `docker service logs --tail 20 ${name}`),
+        suggest('Look for the cause of the errors', `enxame logs ${name} --tail 20`),
         suggest('Send more requests: the update continues or rolls back once the versions can be compared'),
         abort,
         promote,

@@ -162,7 +162,7 @@ function notStarted(facts: Case): CauseDto {
 }
 
 function readLogs(service: string): SuggestionDto {
-  return suggest('Read more of the service logs', `docker service logs --tail 50 ${service}`);
+  return suggest('Read more of the service logs', `enxame logs ${service} --tail 50`);
 }
 
 function listTasks(service: string): SuggestionDto {

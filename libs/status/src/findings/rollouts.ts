@@ -13,7 +13,7 @@ export function waitingRollouts({ services }: ClusterFacts): Identified[] {
         ? problem(`The update of service ${name} is waiting for you to promote it.`, promote, abort)
         : problem(
             `The update of service ${name} is waiting: the new version has errors or hangs, and there is no verdict on it yet.`,
-            `docker service logs --tail 20 ${name}`,
+            `enxame logs ${name} --tail 20`,
             abort,
             promote,
           );

@@ -102,7 +102,7 @@ function commandsFor(service: ServiceFacts): string[] {
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
   return [
     `docker service ps --no-trunc ${name}`,
-    ...(hasLogs ? [`docker service logs --tail 20 ${name}`] : []),
+    ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
     ...(service.updateState === 'paused' ? [`docker service rollback ${name}`] : []),
     ...(health?.abandoned || service.updateState === 'rollback_paused'
       ? [`${runAgain} ${name}   # run the failed tasks again`]

@@ -110,7 +110,7 @@ export class Crashes {
           ? `Service ${name} ran out of memory ${when}.`
           : `Service ${name} crashed ${when}${memory}.`,
         ...(outOfMemory > 0 ? [memoryCommand(view, service)] : []),
-        `docker service logs --tail 20 ${name}`,
+        `enxame logs ${name} --tail 20`,
       );
       const isPast = nowMs >= loopsUntilMs;
       return aboutService('tasks', name, { ...found, isPast });

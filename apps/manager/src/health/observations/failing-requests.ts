@@ -104,7 +104,7 @@ export class FailingRequests {
         )
         .sort((a, b) => b.errors - a.errors);
       const { Name: name } = service.spec;
-      const logs = `docker service logs --tail 20 ${name}`;
+      const logs = `enxame logs ${name} --tail 20`;
       if (isSuspect && judged.length === 0) {
         const what = `Requests to service ${name} were failing, and none has arrived since to show that it works again.`;
         found.push(

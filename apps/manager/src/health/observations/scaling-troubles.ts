@@ -67,7 +67,7 @@ function troubleOf(spec: ServiceSpec, { replicas, readings }: Verdict): Found | 
   if (unread !== undefined)
     return problem(
       `The autoscaler of service ${name} cannot read its metric: ${unread.missing}`,
-      `docker service logs --tail 20 ${name}`,
+      `enxame logs ${name} --tail 20`,
     );
   const high = readings.find((reading) => reading.replicas > max);
   // A range such as 0..1 asks for sleep, not for more replicas under load.
