@@ -52,6 +52,25 @@ describe('LinkCheck', () => {
     ]);
   });
 
+  it('reads the connection table only if a link is closed or was not tested', async () => {
+    const answers = [];
+    for (const [how, length] of [
+      ['open', 2],
+      ['silent', 2],
+      ['open', 33],
+    ] as const) {
+      const check = new LinkCheck({
+        ...options,
+        links: () => Array.from({ length }, (_, number) => link(number)),
+        trials: { port: async () => 'open', overlay: async () => how },
+        heard: async () => ['n1' as NodeId],
+      });
+      await check.look(true);
+      answers.push(await check.heard());
+    }
+    expect(answers).to.deep.equal([[], ['n1'], ['n1']]);
+  });
+
   it('names one port alone where an encrypted link carries the others', async () => {
     const check = new LinkCheck({
       ...options,

@@ -13,6 +13,7 @@ export interface LinkCheckOptions {
   enginePort: number;
   /** Replaced by tests; absent: the node's own. */
   trials?: { port(host: string, port: number): Promise<PortAnswer>; overlay: typeof tryOverlay };
+  heard?: typeof heardByOverlay;
   fraction?(): number;
   /** Shortened by tests; absent: as long as conntrack needs. */
   settleMs?: number;
@@ -66,8 +67,11 @@ export class LinkCheck {
 
   /** Nodes whose packets have come since this one was asked to try, or began by itself: all are asked at once. */
   async heard(): Promise<NodeId[]> {
+    const { links, heard = heardByOverlay } = this.#options;
+    // The answer costs a process and a pass over all connections. It matters only for a closed overlay, which both ends notice.
+    if (this.#report?.faults.length === 0 && this.#report.tried >= links().length) return [];
     const ageMs = performance.now() - this.#heardSinceMs;
-    return Number.isFinite(ageMs) ? heardByOverlay(this.#options.links(), ageMs) : [];
+    return Number.isFinite(ageMs) ? heard(links(), ageMs) : [];
   }
 
   /** Warnings for `docker info`. */
