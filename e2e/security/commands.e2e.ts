@@ -150,6 +150,14 @@ describe('exec, run, forward and private ports', function () {
       ).to.include('31 97\r\nafter\r\nend');
     });
 
+  it("tells the stack's token that it may not see the cluster's status, and reports no broken manager", () =>
+    fails(
+      shop,
+      'enxame status',
+      1,
+      'limited to stack shop, and this command covers the whole cluster. To check',
+    ));
+
   it("mounts the service's data read-only unless asked", async () => {
     await fails(shop, 'enxame run db -- touch /data/db/note', 1, 'Read-only file system');
     await shell(shop, 'enxame run --write db -- touch /data/db/note && enxame exec db -- rm /data/db/note');

@@ -1,4 +1,5 @@
 /** Asks a node, and through it the cluster, for all that `enxame status` judges. */
+import { messageOf } from '#libs/api-client';
 import { nodeSocket, productName } from '#libs/configuration';
 import { clusterHealth, nodeHealth, type ClusterHealth, type NodeHealth } from '#libs/model';
 import { readCluster, type Facts, type Info, type NoNodeFacts } from '#libs/status';
@@ -101,6 +102,10 @@ async function read<T>(endpoint: Endpoint, path: string): Promise<T> {
 /** Undefined if the node cannot answer now, and null if its version lacks the route. */
 async function tryRead<T>(endpoint: Endpoint, path: string): Promise<T | undefined | null> {
   const { status, body } = await callEndpoint(endpoint, { method: 'GET', path, timeoutMs: answerWaitMs });
+  if (status === 403 && path.startsWith(clusterHealth))
+    throw new UserError(
+      `${messageOf(body).replace(/GET \S+/, 'this command')}. To check a service: enxame why SERVICE`,
+    );
   if (status === 404) return null;
   return status === 200 ? (JSON.parse(body) as T) : undefined;
 }
