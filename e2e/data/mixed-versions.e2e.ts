@@ -43,6 +43,13 @@ describe(`a cluster with managers of ${lastWithoutFeatures}`, function () {
       env: cluster.dockerEnvironment(2),
     });
 
+  it('says that a command needs an upgrade', async () => {
+    const { stderr } = await run(process.execPath, [enxameMain, 'logs', 'web'], {
+      env: cluster.dockerEnvironment(),
+    });
+    expect(stderr).to.contain('this command needs a newer Enxame on the cluster');
+  });
+
   it('refuses a token and names the manager that is behind, while services with volumes still run', async () => {
     await upgrade(2);
     await upgrade(3);

@@ -13,7 +13,9 @@ try {
   if (wantsVersions) console.log(verboseVersion());
   else await program.parseAsync();
 } catch (error) {
-  if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
+  if (error instanceof ApiError && error.status === 404 && error.message === 'page not found')
+    console.error('enxame: this command needs a newer Enxame on the cluster. Run "enxame upgrade"');
+  else if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
     console.error(`enxame: ${error.message}`);
   else {
     const { sourcePositions } = await import('#libs/log');
