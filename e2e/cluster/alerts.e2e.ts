@@ -148,6 +148,7 @@ describe('alerts and events', function () {
     await recorded(1, /^Resolved: Service stuck/);
     await allDelivered(cluster);
     const history = await enxame('events');
+    expect(history).to.match(/Service report was removed[^]*Node node-\d became the leader\./);
     expect(history).to.contain('The update of web failed and was rolled back');
     expect(history.match(/Problem: Service stuck.*/g)?.join())
       .to.be.a('string')

@@ -13,6 +13,7 @@ const steadyMs = 5_000;
 
 @Injectable()
 export class ProblemRecorder extends LeaderLoop {
+  #termBeganAtMs = 0;
   #open: Map<string, EventRecord> | undefined;
   /** Since when a problem's presence has differed from `#open`. */
   #changedAtMs = new Map<string, number>();
@@ -26,6 +27,7 @@ export class ProblemRecorder extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
+    this.#termBeganAtMs = this.deps.clock.nowMs();
     this.#open = undefined;
     this.#changedAtMs.clear();
     return [this.watch.subscribe(() => this.reconciler.kick('problems were checked'))];
@@ -33,6 +35,7 @@ export class ProblemRecorder extends LeaderLoop {
 
   protected async run(): Promise<void> {
     if (this.watch.current() === undefined) return;
+    if (this.#open === undefined) this.#recordTerm();
     const open = (this.#open ??= await this.#readOpen());
     // Rollbacks, failed runs and reboots are events already.
     const problems = this.watch
@@ -56,6 +59,22 @@ export class ProblemRecorder extends LeaderLoop {
       this.deps.history.add(record);
       this.exchange.announce();
     }
+  }
+
+  /** A restart of the managers may leave no other trace. */
+  #recordTerm(): void {
+    const [name, atMs] = [this.deps.config.nodeName, this.#termBeganAtMs];
+    const message = `Node ${name} became the leader.`;
+    this.deps.history.add({
+      id: `${atMs}-leader`,
+      atMs,
+      kind: 'node',
+      name,
+      node: name,
+      level: 'info',
+      message,
+    });
+    this.exchange.announce();
   }
 
   async #readOpen(): Promise<Map<string, EventRecord>> {
