@@ -17,6 +17,7 @@ import {
 import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { failuresInRow, isCancelled } from '../cron/schedule-health.js';
+import { crashOf } from '../health/observations/crashes.js';
 import { describeVolumeWork } from './describe-volume-work.js';
 import { shortened, type EventRecord } from './event-record.js';
 
@@ -159,7 +160,18 @@ function ofTask({ before, after }: RowChange<Task>, view: ClusterView): Describe
   };
   const message = `A task of ${name}${node ? ` on ${node}` : ''} ${endings[failure.kind] ?? `failed${reason}`}`;
   const labels = view.services.get(after.serviceId)?.spec.Labels ?? serviceLabels;
-  return [{ kind: 'task', name, service: name, stack: labels[stackLabel], node, ...bad(message) }];
+  const crash = crashOf(view, after);
+  return [
+    {
+      kind: 'task',
+      name,
+      service: name,
+      stack: labels[stackLabel],
+      node,
+      ...bad(message),
+      ...(crash && { crash }),
+    },
+  ];
 }
 
 function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): Described[] {

@@ -1,4 +1,5 @@
 /** An entry of the cluster's history, as the managers store it. */
+import type { FailureKind } from '#libs/model';
 
 export const eventLevels = ['info', 'problem', 'resolved'] as const;
 
@@ -19,6 +20,8 @@ export interface EventRecord {
   node?: string;
   /** The key of the problem that began or ended. */
   problemKey?: string;
+  /** Set if a replica crashed, so that a new leader can go on counting. */
+  crash?: FailureKind;
 }
 
 export function isEventRecord(value: unknown): value is EventRecord {

@@ -23,6 +23,7 @@ import {
 } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
+import { openAlerts } from '../alerts/alert-tables.js';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import { LeaderClient } from '../api/engine/leader-client.js';
@@ -34,7 +35,7 @@ import { requireCluster } from '../swarm/swarm.presenter.js';
 import { VolumeHomesService } from '../volumes/volume-homes.service.js';
 import { clusterSettings, gatherNodes } from './cluster-health.js';
 import { NodePoll, storedMachineFacts } from './node-poll.js';
-import { Crashes, killedProcesses } from './observations/crashes.js';
+import { Crashes, crashesKeptMs, killedProcesses } from './observations/crashes.js';
 import { endingCertificates } from './observations/ending-certificates.js';
 import { FailingRequests } from './observations/failing-requests.js';
 import { ScalingTroubles } from './observations/scaling-troubles.js';
@@ -203,11 +204,18 @@ export class ProblemWatch extends LeaderLoop {
 
   async #inherit(term: Term): Promise<void> {
     const { store, history } = this.deps;
-    for (const [key, { atMs, service: name = '' }] of await openProblems(history)) {
+    // A restored cluster has its alerts, but no history.
+    const alerts = Array.from(
+      openAlerts.rows(store.view()).all(),
+      ({ id, sinceMs, subject }) => [id, { atMs: sinceMs, service: subject.service }] as const,
+    );
+    for (const [key, { atMs, service: name = '' }] of [...alerts, ...(await openProblems(history))]) {
       term.beganAtMs.set(key, atMs);
       const service = store.view().serviceByName(name);
       if (service && key.startsWith('requests/')) term.requests.suspect(service.id);
     }
+    const sinceMs = term.startedAtMs - crashesKeptMs;
+    await term.crashes.inherit(store.view(), history.read({ sinceMs, containing: '"crash":' }));
   }
 
   #note(term: Term, change: AppliedChange): void {

@@ -49,7 +49,7 @@ export class ObservationDto extends FindingFieldsDto {
 export class RestartsDto {
   @Field('string') service!: string;
   @Field('integer', {
-    description: 'The tasks that crashed in the last 24 hours. A new leader counts from the task history',
+    description: 'The tasks that crashed in the last 24 hours',
   })
   count!: number;
   @Field('integer', { description: 'How many of them ran out of memory' }) outOfMemory!: number;

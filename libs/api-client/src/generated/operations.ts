@@ -762,7 +762,7 @@ export interface Refusal {
 
 export interface Restarts {
   service: string;
-  /** The tasks that crashed in the last 24 hours. A new leader counts from the task history */
+  /** The tasks that crashed in the last 24 hours */
   count: number;
   /** How many of them ran out of memory */
   outOfMemory: number;

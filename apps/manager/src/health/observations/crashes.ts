@@ -13,11 +13,12 @@ import {
   type Task,
 } from '#libs/model';
 import { aboutService, problem, type Identified } from '#libs/status';
+import type { EventRecord } from '../../events/event-record.js';
 import { moreMemory } from '../memory-advice.js';
 import type { RestartsDto } from '../status.dto.js';
 
 const hourMs = 3_600_000;
-const hoursKept = 24;
+export const crashesKeptMs = 24 * hourMs;
 /** A replica is in a crash loop after this many crashes within an hour. */
 const loopCrashes = 3;
 const recoveryMsMin = 60_000;
@@ -57,23 +58,18 @@ export class Crashes {
   /** Call once for each task that fails. */
   note(view: ClusterView, task: Readonly<Task>, atMs: number): void {
     const service = view.services.get(task.serviceId);
-    const kind = failureOf(task.status)?.kind;
-    if (service === undefined || isJob(service.spec) || task.run !== undefined || !crashKinds.includes(kind))
-      return;
+    const kind = crashOf(view, task);
+    if (service === undefined || kind === undefined) return;
     const history: History = this.#services.get(service.id) ?? { hours: new Map(), lastAtMs: atMs };
     this.#services.set(service.id, history);
     const hour = Math.floor(atMs / hourMs);
-    const add = ({ count = 0, outOfMemory = 0 }: Partial<Counts> = {}): Counts => ({
-      count: count + 1,
-      outOfMemory: outOfMemory + Number(kind === 'out-of-memory'),
-    });
-    history.hours.set(hour, add(history.hours.get(hour)));
+    history.hours.set(hour, withCrash(kind, history.hours.get(hour)));
     if (atMs - history.lastAtMs > hourMs || history.series?.revisionId !== service.revisionId)
       delete history.series;
     history.lastAtMs = atMs;
     if (task.revisionId !== service.revisionId) return;
     const series = (history.series ??= newSeries(task.revisionId, atMs));
-    Object.assign(series, add(series));
+    Object.assign(series, withCrash(kind, series));
     if (kind === 'out-of-memory') series.lacksMemoryUntilMs = atMs + hourMs;
     const slot = task.slot || task.nodeId;
     const times = [...(series.slots.get(slot) ?? []), atMs].slice(-loopCrashes);
@@ -82,6 +78,23 @@ export class Crashes {
     // The loop is over only when a replica has lived twice as long as it used to. Otherwise a slow loop would come and go.
     if (times.length === loopCrashes && spanMs <= hourMs)
       series.loopsUntilMs = atMs + Math.max(recoveryMsMin, spanMs);
+  }
+
+  /** Takes over the counts of earlier leaders from the events. */
+  async inherit(view: ClusterView, hours: AsyncIterable<EventRecord[]>): Promise<void> {
+    for await (const ofHour of hours) {
+      const counted = new Map<ServiceId, Counts>();
+      for (const { name, crash, atMs } of ofHour) {
+        const service = view.serviceByName(name);
+        if (crash === undefined || service === undefined || atMs < service.createdAtMs) continue;
+        const history: History = this.#services.get(service.id) ?? { hours: new Map(), lastAtMs: atMs };
+        this.#services.set(service.id, history);
+        const [hour, counts] = [Math.floor(atMs / hourMs), withCrash(crash, counted.get(service.id))];
+        counted.set(service.id, counts);
+        // The crashes that are noted already are among the events too.
+        if (counts.count > (history.hours.get(hour)?.count ?? 0)) history.hours.set(hour, counts);
+      }
+    }
   }
 
   restarts(view: ClusterView, nowMs: number): RestartsDto[] {
@@ -122,12 +135,23 @@ export class Crashes {
     for (const [id, history] of this.#services) {
       const service = view.services.get(id);
       for (const hour of history.hours.keys())
-        if (hour < nowMs / hourMs - hoursKept) history.hours.delete(hour);
+        if (hour * hourMs < nowMs - crashesKeptMs) history.hours.delete(hour);
       if (service === undefined || history.hours.size === 0) this.#services.delete(id);
       else recent.push([service, history]);
     }
     return recent;
   }
+}
+
+/** Undefined for the tasks of jobs, and for failures that the program did not cause. */
+export function crashOf(view: ClusterView, task: Readonly<Task>): FailureKind | undefined {
+  const [service, kind] = [view.services.get(task.serviceId), failureOf(task.status)?.kind];
+  const isReplica = service !== undefined && !isJob(service.spec) && task.run === undefined;
+  return isReplica && crashKinds.includes(kind) ? kind : undefined;
+}
+
+function withCrash(kind: FailureKind, { count = 0, outOfMemory = 0 }: Partial<Counts> = {}): Counts {
+  return { count: count + 1, outOfMemory: outOfMemory + Number(kind === 'out-of-memory') };
 }
 
 /** The kernel may kill a worker process and leave the task running, which only the task's node sees. */
