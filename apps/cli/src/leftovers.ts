@@ -49,13 +49,16 @@ function processesOf({ places }: Traces): number[] {
     .filter((pid) => {
       if (pid === process.pid) return false;
       const line = readProcessFile(pid, 'cmdline');
-      const ours =
-        line.includes('enxame-') ||
-        line.includes('/gateway/haproxy.cfg') ||
-        line.includes('/programs/agent.js') ||
-        line.includes('/programs/manager.js');
-      return ours && places.some((place) => line.includes(place));
+      return isOwnProgram(line.split('\0')) && places.some((place) => line.includes(place));
     });
+}
+
+/** A shell or an editor may have our paths among its arguments too. Launchers and shims put their whole title into the first one. */
+export function isOwnProgram([program = '', ...args]: readonly string[]): boolean {
+  if (/^enxame-|\/enxame-[a-z]+$|(?:^|\/)haproxy$/.test(program)) return true;
+  return args.some(
+    (each, at) => /\/programs\/(?:agent|manager)\.js$/.test(each) && args[at + 1] === '--config',
+  );
 }
 
 function readProcessFile(pid: number, file: string): string {
