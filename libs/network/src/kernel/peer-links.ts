@@ -56,7 +56,6 @@ export async function tryOverlay(link: PeerLink): Promise<'open' | 'narrow' | 's
 
 /** Nodes whose probes arrived here within `ageMsMax`, whether the answer found its way or not. */
 export async function heardByOverlay(links: readonly PeerLink[], ageMsMax: number): Promise<NodeId[]> {
-  if (links.length === 0) return [];
   const { stdout } = await runCommand('conntrack', ['-L', '-p', 'icmp']).catch(() => ({ stdout: '' }));
   const timeoutSeconds = Number(await readFile(timeoutFile, 'utf8').catch(() => timeoutSecondsDefault));
   return heardIn(stdout, links, timeoutSeconds - ageMsMax / 1000);
