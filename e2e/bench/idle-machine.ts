@@ -8,18 +8,21 @@ const waitMsMax = 60_000;
 /** Resolves once the processors have had next to nothing to do for a moment; says so when they do not come to rest. */
 export async function machineIsIdle(busyShareMax = 0.05): Promise<void> {
   const deadline = performance.now() + waitMsMax;
-  let before = processorTimes();
   for (;;) {
-    await delay(lookMs);
-    const now = processorTimes();
-    const busyShare = 1 - (now.idle - before.idle) / (now.all - before.all);
+    const busyShare = await busyShareDuring(lookMs);
     if (busyShare <= busyShareMax) return;
     if (performance.now() > deadline) {
       console.log(`the machine does not come to rest: busy at ${(busyShare * 100).toFixed(0)} %`);
       return;
     }
-    before = now;
   }
+}
+
+export async function busyShareDuring(ms: number): Promise<number> {
+  const before = processorTimes();
+  await delay(ms);
+  const now = processorTimes();
+  return 1 - (now.idle - before.idle) / (now.all - before.all);
 }
 
 function processorTimes(): { idle: number; all: number } {

@@ -1,9 +1,12 @@
 /** Runs end-to-end files, each in its own process, several at a time. */
+import { busyShareDuring } from '../bench/idle-machine.js';
 import { aloneFiles, filesToRepeat, findEndToEndFiles, longFiles } from '../suites.js';
 import { extraCertificates, mocha, type Output, type Results } from './commands.js';
 
 /** A cluster waits as well as works: three keep two processors busy. */
 const filesInParallel = 3;
+/** Some files mostly wait for timers. One more file starts whenever the processors are less busy than this. */
+const busyShareMax = 0.75;
 
 export const endToEndFiles = findEndToEndFiles();
 
@@ -33,12 +36,13 @@ export async function endToEnd(
   const together = [...new Set([...longFiles, ...names])].filter(
     (name) => names.includes(name) && !aloneFiles.includes(name),
   );
-  await Promise.all(
-    Array.from({ length: filesInParallel }, async (_, place) => {
-      if (place === filesInParallel - 1) await earlierLanes;
-      await take(together, names.length === 1 ? output : 'shown at the end');
-    }),
-  );
+  const lanes = Array.from({ length: filesInParallel }, async (_, place) => {
+    if (place === filesInParallel - 1) await earlierLanes;
+    await take(together, names.length === 1 ? output : 'shown at the end');
+  });
+  while (together.length > 0)
+    if ((await busyShareDuring(3_000)) < busyShareMax) await take(together.splice(0, 1), 'shown at the end');
+  await Promise.all(lanes);
   await take(
     names.filter((name) => aloneFiles.includes(name)),
     output,
