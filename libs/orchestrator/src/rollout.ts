@@ -20,7 +20,7 @@ import { rolloutSettings } from './rollouts/settings.js';
 import { isUntried, mayHaveSlept } from './rollouts/sleeping.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { holdsExclusiveVolumes } from './volumes/pins.js';
-import { endedByItself, hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
+import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from './task-predicates.js';
 
 export function planRollout(board: ServiceBoard): void {
   if (!isRolloutActive(board.service) && !begin(board)) return;
@@ -156,17 +156,34 @@ function isBusy(task: Readonly<Task>, rules: UpdateRules, nowMs: number): boolea
   return task.runningAtMs === undefined || task.runningAtMs + rules.delayMs > nowMs;
 }
 
+/** A replacement that does not run yet. Any change of the spec, even of the replicas, starts a new rollout that inherits it. */
+function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (task.cause !== 'update' && task.cause !== 'drain') return false;
+  // One that finds no node must not hold up a rollback.
+  return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
+}
+
 function beginSlots(board: ServiceBoard, rules: UpdateRules): void {
   const { nowMs } = board.input;
-  const busy = rolloutTasks(board).filter((task) => isBusy(task, rules, nowMs));
+  const busy = board
+    .tasks()
+    .filter((task) =>
+      isOfRollout(board, task)
+        ? isBusy(task, rules, nowMs)
+        : board.isCurrent(task) && isUnderWay(board, task),
+    );
   const dirty = board.sortedSlots().filter((slot) => isDirty(board, slot));
   if (dirty.length === 0) return;
   for (const { runningAtMs } of busy) {
     if (runningAtMs !== undefined) board.wakeAt(runningAtMs + rules.delayMs);
   }
-  // Slots without a running task go first: replacing them costs nothing and may mend them.
+  // Slots without a running task go first: replacing them costs nothing and may fix them. Next are those about to lose theirs.
   const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
-  const ordered = [...dirty.filter((slot) => !serves(slot)), ...dirty.filter(serves)];
+  const isBegun = (slot: Slot) =>
+    slot.tasks.some((task) => task.cause === 'update' && isUnderWay(board, task));
+  const ordered = [
+    ...new Set([...dirty.filter((slot) => !serves(slot)), ...dirty.filter(isBegun), ...dirty]),
+  ];
   const room = Math.max(0, rules.parallelism - busy.length);
   for (const slot of ordered.slice(0, room)) beginSlot(board, slot, rules);
 }

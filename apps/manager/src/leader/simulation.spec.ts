@@ -255,6 +255,35 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
+  it('keeps one of two replicas serving when updates, scaling and drains interrupt an update', function () {
+    this.timeout(120_000);
+    for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+      const random = new SeededRandom(seed);
+      const world = worldFor(random, 3);
+      const drawMode = () => ({ Replicated: { Replicas: 2 + random.below(3) } });
+      const TaskTemplate = { ContainerSpec: { Image: 'demo:1' } };
+      const id = world.createService({ Name: 'web', Mode: drawMode(), TaskTemplate });
+      world.runFor(20_000);
+      world.checkers.push((_, view) => void expect(serving(view, id), `seed ${seed}`).to.be.above(0));
+      for (let version = 2; version < 40; version++) {
+        const { spec } = world.service(id);
+        const nodes = [...world.view.nodes.all()];
+        const drained = nodes.find((each) => each.spec.Availability === 'drain');
+        const node = drained ?? random.pick(nodes);
+        if (random.chance(0.2))
+          world.patchNode(node.id, { spec: { ...node.spec, Availability: drained ? 'active' : 'drain' } });
+        else
+          world.updateService(
+            id,
+            random.pick([withImage(spec, `demo:${version}`), { ...spec, Mode: drawMode() }]),
+          );
+        world.runFor(random.below(5000));
+      }
+      world.runFor(120_000);
+      expectConverged(world);
+    }
+  });
+
   it('never runs two writers, by whichever path one task follows another', function () {
     this.timeout(120_000);
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {
