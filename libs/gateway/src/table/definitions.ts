@@ -174,7 +174,10 @@ function withService(auth: ForwardAuth, owner: Omit<Origin, 'name'>, others: Oth
   const keys = [
     ...(owner.stack === undefined ? [] : [`host ${owner.stack.toLowerCase()}_${name}`]),
     `host ${name}`,
-    ...owner.networks.map(({ id }) => `alias ${id} ${name}`),
+    // Traefik looks a name up on its own networks, which the service that defines the middleware need not share.
+    ...[...owner.networks, ...(others.traefik.service?.networks ?? [])].map(
+      ({ id }) => `alias ${id} ${name}`,
+    ),
   ];
   for (const key of keys) {
     const [first, second] = others.offering(key);

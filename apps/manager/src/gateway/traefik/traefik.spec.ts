@@ -193,6 +193,23 @@ describe('moving from Traefik', () => {
     expect(served(config, site({ 'routers.r.entrypoints': 'inner' }))).to.match(/^refused: .*:444/);
   });
 
+  it("finds a forward auth server by its alias on Traefik's network", () => {
+    const edge = traefik({ Args: ports });
+    const config = read({ ...edge, TaskTemplate: { ...edge.TaskTemplate, Networks: [{ Target: 'auth' }] } });
+    const Labels = site({
+      'routers.r.middlewares': 'm',
+      'middlewares.m.forwardauth.address': 'http://login',
+    });
+    const table = new RouteTable({ readsTraefikLabels: true, traefik: traefikSetup(config) });
+    for (const spec of [
+      { Name: 'web', Labels, TaskTemplate: {} },
+      { Name: 'sso', TaskTemplate: { Networks: [{ Target: 'auth', Aliases: ['login'] }] } },
+    ])
+      table.set(spec.Name as ServiceId, serviceOf(spec));
+    table.settle();
+    expect(table.get('web')?.routes[0]?.middlewares[0]).to.include({ serviceId: 'sso' });
+  });
+
   it('does not serve an entry point on port 80 that Traefik left unpublished', () => {
     const Args = ['--entrypoints.inner.address=:80', '--entrypoints.public.address=:8000'];
     const config = read(
