@@ -112,11 +112,13 @@ async function soak(
   const addresses = machines.map((number) => cluster.machine(number).address);
   const client = cluster.segment.askAll(`http://{${addresses.join()}}:${port}/`);
   const counts = { actions: 0, kills: 0, refused: 0 };
+  const actions: string[] = [];
   const untilMs = performance.now() + seconds * 1000;
   for (const { machine, command, pauseMs } of actionsOf(seed)) {
     if (performance.now() > untilMs) break;
     const { code } = await cluster.machine(machine).trySh(command, 60_000);
     counts.actions++;
+    actions.push(`${new Date().toISOString().slice(11, 19)} machine ${machine}: ${command}`);
     if (command.includes('kill -9')) counts.kills++;
     if (code !== 0) counts.refused++;
     await sleep(pauseMs);
@@ -143,7 +145,7 @@ async function soak(
     `${counts.actions} actions, ${counts.kills} of them kills, ${counts.refused} refused; ${outcome}`,
   );
   console.log(`${failures.length} of ${sent} requests failed`);
-  for (const failure of new Set(failures)) console.log(`  ${failure}`);
+  if (failures.length > 0) console.log([...actions, ...new Set(failures)].sort().join('\n'));
   console.log(`${alerts.length} alerts, and ${receiver.notices().length - alerts.length} test messages`);
   for (const { type, message, details } of alerts)
     console.log(`  ${type}: ${[message, ...details].join(' ')}`);

@@ -70,7 +70,7 @@ export class NetworkSegment {
   /** Sends up to 100 requests a second until it is stopped, each on a new connection. Use curl's patterns in `url` for several machines. */
   askAll(url: string): { stop(): Promise<{ sent: number; failures: string[] }> } {
     const options = [
-      '-sS',
+      '-s',
       '--rate',
       '100/s',
       '-m',
@@ -80,7 +80,7 @@ export class NetworkSegment {
       '-H',
       'Connection: close',
       '-w',
-      '%{http_code}\\n',
+      '%{http_code}%{errormsg}\\n',
     ];
     const ask = ['exec', this.client, 'curl', ...options, `${url}?[1-10]`];
     let isOver = false;
@@ -88,7 +88,9 @@ export class NetworkSegment {
     const asking = (async () => {
       while (!isOver) {
         const { stdout, stderr } = await run('ip', ['netns', ...ask]);
-        said.push(...`${stdout}${stderr}`.trim().split('\n'));
+        const time = new Date().toISOString().slice(11, 19);
+        for (const line of (stdout || stderr).trim().split('\n'))
+          said.push(line === '200' ? line : `${time} ${line}`);
       }
     })();
     return {
