@@ -8,6 +8,7 @@ import { request, type RequestOptions } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Role } from '../../api/routing/index.js';
 import { openTestApi, smallCluster, type TestApi } from '../../api/testing/test-api.js';
 import type { CreatedTokenDto } from '../token.dto.js';
@@ -34,6 +35,7 @@ export class TokenApi {
   clockAheadMs = 0;
   hasQuorum = true;
   #count = 0;
+  #tls: { ca: string | undefined; secureContext: SecureContext } | undefined;
 
   async start(publicApi: NodeConfig['publicApi'] = {}): Promise<this> {
     const apiSocket = join(this.#directory, 'agent.sock');
@@ -93,12 +95,16 @@ export class TokenApi {
   ): Promise<IncomingMessage> {
     const [method, path] = line.split(' ');
     const ca = this.local.store.view().cluster?.rootCa.certificatePem;
+    // Thousands of requests each have a handshake, and this curve is the cheapest.
+    if (this.#tls === undefined || this.#tls.ca !== ca)
+      this.#tls = { ca, secureContext: createSecureContext({ ca, ecdhCurve: 'X25519' }) };
+    const tls = 'ca' in more ? {} : this.#tls;
     const headers = {
       'content-type': 'application/json',
       ...(token && { authorization: `Bearer ${token}` }),
     };
     return new Promise((resolve, reject) => {
-      request(this.url, { method, path, headers, ca, agent: false, ...more }, resolve)
+      request(this.url, { method, path, headers, ...tls, agent: false, ...more }, resolve)
         .on('error', reject)
         .end(body === undefined ? undefined : JSON.stringify(body));
     });
