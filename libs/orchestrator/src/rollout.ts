@@ -185,7 +185,17 @@ function beginSlots(board: ServiceBoard, rules: UpdateRules): void {
     ...new Set([...dirty.filter((slot) => !serves(slot)), ...dirty.filter(isBegun), ...dirty]),
   ];
   const room = Math.max(0, rules.parallelism - busy.length);
-  for (const slot of ordered.slice(0, room)) beginSlot(board, slot, rules);
+  const sparesLast =
+    rules.order === 'stop-first' &&
+    board.sortedSlots().filter(serves).length === 1 &&
+    board.tasks().some((task) => isStartingReplica(board, task));
+  for (const slot of ordered.slice(0, room)) if (!sparesLast || !serves(slot)) beginSlot(board, slot, rules);
+}
+
+/** An added replica that waits for nothing. Once it runs, the only task that serves can be replaced without an outage. */
+function isStartingReplica(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (task.cause !== 'scale' || task.desiredState !== 'running') return false;
+  return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
 function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): void {
