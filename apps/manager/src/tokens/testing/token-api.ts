@@ -98,7 +98,7 @@ export class TokenApi {
     // Thousands of requests each have a handshake, and this curve is the cheapest.
     if (this.#tls === undefined || this.#tls.ca !== ca)
       this.#tls = { ca, secureContext: createSecureContext({ ca, ecdhCurve: 'X25519' }) };
-    const tls = 'ca' in more ? {} : this.#tls;
+    const tls = Object.keys(more).length > 0 ? { ca } : this.#tls;
     const headers = {
       'content-type': 'application/json',
       ...(token && { authorization: `Bearer ${token}` }),
