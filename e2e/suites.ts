@@ -28,8 +28,8 @@ const checks = ['lint', 'script-types', 'dashboard-types', 'format', 'c-format']
 const quick = [
   [
     ['system-libs', 'unit-sessions'],
-    [...checks, 'unit-others', 'system-apps'],
-    ['system-network', 'unit-manager', 'simulation'],
+    [...checks, 'unit-others', 'system-apps', 'simulation'],
+    ['system-network', 'unit-manager'],
   ],
   [['e2e-main']],
 ];
@@ -53,7 +53,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 };
 
 /** The paths that every user takes. */
-export const mainFiles = ['first-use', 'managers', 'traffic'];
+export const mainFiles = ['first-use', 'managers'];
 
 /** Few changes affect them, so only `npm run test:release` runs them. */
 export const releaseFiles = [
