@@ -253,8 +253,8 @@ describe('certificates of the gateway', function () {
       existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
     await create('wild', '*.shop.test,www.shop.test');
     await reported('routes', 'a wildcard certificate needs the DNS-01');
-    // Taken for a failed validation, this would delay a certificate by five minutes.
-    pebble.front!.faults = { 'finalize-order': [503] };
+    // One for each order. Taken for a failed validation, it would cost five minutes, and an order for www.shop.test.
+    pebble.front!.faults = { 'finalize-order': [503, 503] };
     await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
     const serial = await served('any.shop.test', pebble.issuerFile);
     expect(await served('www.shop.test', pebble.issuerFile)).to.equal(serial);

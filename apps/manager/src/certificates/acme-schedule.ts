@@ -7,6 +7,7 @@ import {
   type AcmeSettings,
   type Certificate,
   type ChallengeType,
+  type Order,
 } from './certificate-tables.js';
 import { suitsDirectory } from './known-cas.js';
 
@@ -52,6 +53,11 @@ export function retryDelayMs(
     ? Math.min(15_000 * growth, 15 * minuteMs)
     : Math.min(5 * minuteMs * growth, 6 * hourMs, Math.max(Math.round(remainingMs / 4), sustainableDelayMs));
   return Math.max(delayMs, Math.min(retryAfterMs, 7 * dayMs));
+}
+
+/** False during the first retries at a busy CA, which the names below a wildcard wait for instead of sending it more orders. */
+export function isStalled({ retryAtMs = 0, updatedAtMs }: Pick<Order, 'retryAtMs' | 'updatedAtMs'>): boolean {
+  return retryAtMs - updatedAtMs > 2 * minuteMs;
 }
 
 /** A CDN may give other addresses at every lookup. An order for each of them would use up the CA's limits. */

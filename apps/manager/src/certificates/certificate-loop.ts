@@ -18,6 +18,7 @@ import type { Clock } from '../clock.js';
 import { settingsTable, traefikTable } from '../gateway/gateway-settings.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { AcmeQueue } from './acme-queue.js';
+import { isStalled } from './acme-schedule.js';
 import { legoFolderOf } from './acme-settings.js';
 import { planCertificates, type CertificatePlan } from './certificate-plan.js';
 import {
@@ -113,7 +114,7 @@ export class CertificateLoop extends LeaderLoop {
         hasDns: settings.dns !== undefined,
         hasFailed: (name) => {
           const order = orderTable.rows(view).get(name);
-          return order?.settingsVersion === settings.version && order.failures !== undefined;
+          return order?.settingsVersion === settings.version && isStalled(order);
         },
       },
       nowMs: clock.nowMs(),

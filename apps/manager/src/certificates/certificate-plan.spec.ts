@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { boundedRenewal, challengeTypesFor, renewalIn, retryDelayMs } from './acme-schedule.js';
+import { boundedRenewal, challengeTypesFor, isStalled, renewalIn, retryDelayMs } from './acme-schedule.js';
 import { planCertificates, type CertificatePlan, type PlanInput } from './certificate-plan.js';
 import type { Certificate } from './certificate-tables.js';
 import { namesAtRisk } from './known-cas.js';
@@ -198,6 +198,13 @@ describe('the schedule of ACME', () => {
     ]).to.deep.equal([dayMs, 7 * dayMs]);
     const sooner = [{ isOutage: true }, { remainingMs: dayMs / 6 }, { remainingMs: 1 }];
     expect(sooner.map((failure) => retryDelayMs(9, failure) / 60_000)).to.deep.equal([15, 60, 30]);
+  });
+
+  it('counts an order as stalled after a failed validation or a long outage, but not after a short one', () => {
+    const stalls = (failures: number, isOutage: boolean): boolean =>
+      isStalled({ updatedAtMs: dayMs, retryAtMs: dayMs + retryDelayMs(failures, { isOutage }) });
+    expect([1, 2, 3].map((failures) => stalls(failures, true))).to.deep.equal([false, false, true]);
+    expect([stalls(1, false), isStalled({ updatedAtMs: dayMs })]).to.deep.equal([true, false]);
   });
 
   it("renews within the CA's window, but neither at once nor too late", () => {
