@@ -10,6 +10,20 @@ import { eventually, run, TestCluster } from '../harness/cluster.js';
 
 const folder = fileURLToPath(new URL('../../../e2e/formats', import.meta.url));
 
+/** A node gains images and tags when tasks start on it, which depends on the order in which the nodes return. It must lose none. */
+function withImagesById(seen: Record<string, unknown>): object {
+  const nodes = seen['images'] as { Id: string; RepoTags: string[]; Size: number }[][];
+  const images = nodes.map((ofNode) =>
+    Object.fromEntries(
+      ofNode.map(({ Id, RepoTags, Size }) => [
+        Id,
+        { Size, tags: Object.fromEntries(RepoTags.map((tag) => [tag, true])) },
+      ]),
+    ),
+  );
+  return { ...seen, images };
+}
+
 describe('the state of', function () {
   this.timeout(120_000);
   const cluster = new TestCluster(storedCluster, 0, storedManagers);
@@ -30,10 +44,21 @@ describe('the state of', function () {
       mkdirSync(cluster.stateDir, { recursive: true });
       claimIndex();
       await unpack(join(folder, `format-${format}.tar.br`), cluster.stateDir);
-      const stored = JSON.parse(readFileSync(join(cluster.stateDir, 'seen.json'), 'utf8')) as unknown;
+      const stored = JSON.parse(readFileSync(join(cluster.stateDir, 'seen.json'), 'utf8')) as Record<
+        string,
+        unknown
+      >;
       await cluster.start();
       await cluster.allReachable([1, 2, 3], 3);
-      expect(lostMembers(stored, await look(cluster))).to.deep.equal([]);
+      await eventually('the container on the overlay network', 60_000, async () => {
+        const { body } = await cluster.ask<{ State: { Status: string } }>(
+          1,
+          'GET',
+          '/containers/attached/json',
+        );
+        return body.State.Status === 'running';
+      });
+      expect(lostMembers(withImagesById(stored), withImagesById(await look(cluster)))).to.deep.equal([]);
       await eventually('the service answers', 20_000, async () => {
         const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);
         return answer.stdout.includes('version 2');
