@@ -4,7 +4,16 @@
  */
 const { writeFileSync } = require('node:fs');
 const { relative } = require('node:path');
+const { inspect } = require('node:util');
 const Mocha = require('mocha');
+
+/** Chai shortens values to "[ Array(1) ]", which explains nothing when only the end of a log is kept. */
+function summaryOf(error) {
+  const [message] = String(error?.message ?? error).split('\n');
+  if (error?.actual === undefined) return message;
+  const actual = typeof error.actual === 'string' ? error.actual : inspect(error.actual, { depth: 4 });
+  return `${message} (actual: ${actual.replace(/\s+/g, ' ').slice(0, 400)})`;
+}
 
 module.exports = class CountReporter extends Mocha.reporters.Spec {
   constructor(runner, options) {
@@ -27,7 +36,7 @@ module.exports = class CountReporter extends Mocha.reporters.Spec {
       const counts = countsOf(test);
       counts.failures += 1;
       if (error?.name === 'AssertionError') counts.hasFailedAssertion = true;
-      counts.firstFailure ??= `${test.fullTitle()}: ${String(error?.message ?? error).split('\n')[0]}`;
+      counts.firstFailure ??= `${test.fullTitle()}: ${summaryOf(error)}`;
     });
     runner.once('end', () => writeFileSync(process.env.ENXAME_TEST_TOTALS, JSON.stringify(files)));
   }
