@@ -46,7 +46,8 @@ describe('the dashboard', function () {
       (request) => request.url().startsWith(new URL(url).origin) || faults.push(request.url()),
     );
     opened.on('websocket', () => sockets++);
-    await opened.goto(url);
+    // Chromium cancels a request when another test's cluster changes the machine's addresses.
+    await eventually('the page', () => opened.goto(url));
     return opened;
   }
 
