@@ -156,7 +156,7 @@ function isBusy(task: Readonly<Task>, rules: UpdateRules, nowMs: number): boolea
   return task.runningAtMs === undefined || task.runningAtMs + rules.delayMs > nowMs;
 }
 
-/** A replacement that does not run yet. Any change of the spec, even of the replicas, starts a new rollout that inherits it. */
+/** A replacement that does not run yet. A rollout inherits those of the update or rollback that it interrupts. */
 function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (task.cause !== 'update' && task.cause !== 'drain') return false;
   // One that finds no node must not hold up a rollback.

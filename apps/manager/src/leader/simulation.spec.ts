@@ -284,6 +284,32 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
+  for (const [FailureAction, state, image] of [
+    ['rollback', 'rollback_completed', 'demo:1'],
+    ['pause', 'paused', 'demo:bad'],
+  ] as const) {
+    it(`ends a bad update as ${state}, although the service is scaled and labelled during it`, () => {
+      for (const Replicas of [1, 3]) {
+        const world = worldFor(new SeededRandom(firstSeed), 3);
+        const id = world.createService({
+          Name: 'web',
+          Mode: { Replicated: { Replicas } },
+          TaskTemplate: { ContainerSpec: { Image: 'demo:1' } },
+          UpdateConfig: { Parallelism: 1, FailureAction },
+        });
+        world.runFor(20_000);
+        const bad = withImage(world.service(id).spec, 'demo:bad');
+        const scaled = { ...bad, Mode: { Replicated: { Replicas: 4 } } };
+        for (const spec of [bad, scaled, { ...scaled, Labels: { team: 'blue' } }])
+          world.updateService(id, spec);
+        world.runFor(120_000);
+        const { updateStatus, spec, previousSpec = spec } = world.service(id);
+        expect([updateStatus?.state, spec.TaskTemplate.ContainerSpec?.Image]).to.deep.equal([state, image]);
+        expect(previousSpec).to.deep.equal(withImage(scaled, 'demo:1'));
+      }
+    });
+  }
+
   it('never runs two writers, by whichever path one task follows another', function () {
     this.timeout(120_000);
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {

@@ -2,6 +2,7 @@
 import { canScaleToZero, type Change, type ClusterView, type RevisionId, type Service } from '#libs/model';
 import { isRolloutActive, rolloutStates } from '../rollout-status.js';
 import { outcomeOf, recordSpecChange, type SpecChange } from './history.js';
+import { withScaleOf } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 
 export function specUpdate(
@@ -16,8 +17,9 @@ export function specUpdate(
 }
 
 /**
- * In Swarm every update restarts the rollout and becomes the target of the next rollback. With a rollout strategy, and for a service
- * that can sleep, scaling or a new label leaves a rollout running, and the target stays the last spec that was fully rolled out.
+ * In Swarm every update restarts the rollout and becomes the target of the next rollback, so scaling during a bad update hides its
+ * failure. Here, scaling or a new label leaves an update running. With a rollout strategy, and for a service that can sleep, the target
+ * also stays the last spec that was fully rolled out.
  */
 function rolloutFields(
   view: ClusterView,
@@ -30,6 +32,10 @@ function rolloutFields(
     const isRollback = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
     if (previousSpec !== undefined && !isRollback && outcomeOf(view, service) !== 'succeeded')
       return { updateStatus: undefined };
+  }
+  if (revisionId === service.revisionId && updateStatus?.state === 'updating') {
+    const isScaled = spec.Mode?.Replicated?.Replicas !== service.spec.Mode?.Replicated?.Replicas;
+    return isScaled && previousSpec !== undefined ? { previousSpec: withScaleOf(spec, previousSpec) } : {};
   }
   return { previousSpec: service.spec, previousRevisionId: service.revisionId, updateStatus: undefined };
 }
