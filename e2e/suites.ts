@@ -48,26 +48,37 @@ export const suites: Readonly<Record<string, Suite>> = {
       [['stock-server'], ['system-haproxy', 'e2e-rest']],
       [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']],
     ],
-    environment: { ENXAME_TEST_ARM64: '1' },
+    environment: { ENXAME_TEST_ARM64: '1', ENXAME_TEST_RELEASE: '1' },
   },
 };
 
 /** The paths that every user takes. */
 export const mainFiles = ['first-use', 'managers'];
 
-/** Few changes affect them, so only `npm run test:release` runs them. */
+/** Few changes affect them, or a quicker file tests the same promise, so only `npm run test:release` runs them. */
 export const releaseFiles = [
   'api-versions',
   'backup-restores',
+  'backup-targets',
   'build-sources',
+  'buildkit',
+  'certificates',
   'clients',
+  'container-options',
+  'example-shop',
   'generic-resources',
   'host-settings',
+  'image-cleanup',
   'journal',
+  'large-requests',
+  'leftovers',
   'manager-loss',
+  'metrics',
   'migrate',
   'network-drivers',
   'oci-validation',
+  'on-call',
+  'package',
   'plugins',
   'podman',
   'quorum-alerts',
@@ -75,6 +86,8 @@ export const releaseFiles = [
   'reboot-alerts',
   'self-test',
   'take-over',
+  'telemetry',
+  'user-namespaces',
 ];
 
 /** Each boots an emulated machine and is a part of its own. */

@@ -1,4 +1,5 @@
 /** ~/.cache/enxame: results that take minutes to build or download, shared by all clones of a user. */
+import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -16,6 +17,8 @@ export function cachedDirectory(name, inputs, fill) {
   try {
     chmodSync(unfinished, 0o755);
     fill(unfinished);
+    // Otherwise a power cut could leave a result with empty files, which would never be built again.
+    spawnSync('sync', ['-f', unfinished]);
     // Another clone may have finished first.
     if (!existsSync(result)) renameSync(unfinished, result);
     return result;

@@ -147,6 +147,55 @@ export const machinePackages = [
  */
 export const testTools = [
   {
+    command: 'docker',
+    preferPath: true,
+    debianPackages: ['docker-cli', 'docker.io'],
+    programs: ['usr/bin/docker'],
+  },
+  {
+    command: 'docker-registry',
+    preferPath: true,
+    debianPackages: ['docker-registry'],
+    programs: ['usr/bin/docker-registry'],
+  },
+  {
+    command: 'redis-server',
+    preferPath: true,
+    debianPackages: ['redis-server', 'redis-tools'],
+    programs: ['usr/bin/redis-server', 'usr/bin/redis-check-rdb'],
+  },
+  {
+    command: 'apparmor_parser',
+    // Tests also use the package's /etc/apparmor.d.
+    preferPath: false,
+    debianPackages: ['apparmor'],
+    programs: ['sbin/apparmor_parser', 'usr/sbin/apparmor_parser'],
+  },
+  {
+    command: 'crun',
+    preferPath: false,
+    ownLibraries: true,
+    debianPackages: ['crun', 'libyajl2'],
+    programs: ['usr/bin/crun'],
+  },
+  {
+    command: 'runc',
+    preferPath: false,
+    debianPackages: ['runc'],
+    programs: ['usr/sbin/runc'],
+  },
+  {
+    command: 'cfssl',
+    preferPath: true,
+    ownLibraries: true,
+    debianPackages: ['golang-cfssl', 'libsqlite3-0'],
+    programs: ['usr/bin/cfssl'],
+  },
+];
+
+/** The same, for the slow tests only. */
+export const slowTestTools = [
+  {
     // SeaweedFS, an S3 server to back up to.
     command: 'weed',
     conda: {
@@ -167,24 +216,6 @@ export const testTools = [
     },
     debianPackages: [],
     programs: ['usr/sbin/sshd'],
-  },
-  {
-    command: 'docker',
-    preferPath: true,
-    debianPackages: ['docker-cli', 'docker.io'],
-    programs: ['usr/bin/docker'],
-  },
-  {
-    command: 'docker-registry',
-    preferPath: true,
-    debianPackages: ['docker-registry'],
-    programs: ['usr/bin/docker-registry'],
-  },
-  {
-    command: 'redis-server',
-    preferPath: true,
-    debianPackages: ['redis-server', 'redis-tools'],
-    programs: ['usr/bin/redis-server', 'usr/bin/redis-check-rdb'],
   },
   {
     // With the server, of which e2e/harness/postgres.ts makes an image. A release has one version of each package.
@@ -225,32 +256,18 @@ export const testTools = [
     programs: ['boot/vmlinuz-*'],
   },
   {
-    command: 'apparmor_parser',
-    // Tests also use the package's /etc/apparmor.d.
+    // An ACME CA for tests. Debian 12's version lacks renewal information (ARI).
+    command: 'pebble',
     preferPath: false,
-    debianPackages: ['apparmor'],
-    programs: ['sbin/apparmor_parser', 'usr/sbin/apparmor_parser'],
+    otherRelease: { name: 'trixie', packages: ['pebble'] },
+    debianPackages: [],
+    programs: ['usr/bin/pebble'],
   },
-  {
-    command: 'crun',
-    preferPath: false,
-    ownLibraries: true,
-    debianPackages: ['crun', 'libyajl2'],
-    programs: ['usr/bin/crun'],
-  },
-  {
-    command: 'runc',
-    preferPath: false,
-    debianPackages: ['runc'],
-    programs: ['usr/sbin/runc'],
-  },
-  {
-    command: 'cfssl',
-    preferPath: true,
-    ownLibraries: true,
-    debianPackages: ['golang-cfssl', 'libsqlite3-0'],
-    programs: ['usr/bin/cfssl'],
-  },
+  { command: 'lego', preferPath: false, debianPackages: ['lego'], programs: ['usr/bin/lego'] },
+];
+
+/** The same, for the release tests only. */
+export const releaseTestTools = [
   {
     command: 'prometheus',
     preferPath: true,
@@ -273,19 +290,6 @@ export const testTools = [
     ],
     programs: ['usr/bin/podman'],
   },
-];
-
-/** The same, for the slow tests only. */
-export const slowTestTools = [
-  {
-    // An ACME CA for tests. Debian 12's version lacks renewal information (ARI).
-    command: 'pebble',
-    preferPath: false,
-    otherRelease: { name: 'trixie', packages: ['pebble'] },
-    debianPackages: [],
-    programs: ['usr/bin/pebble'],
-  },
-  { command: 'lego', preferPath: false, debianPackages: ['lego'], programs: ['usr/bin/lego'] },
 ];
 
 /** Peers of `npm run bench`, unpacked with their libraries and never installed. */

@@ -30,7 +30,6 @@ import { provideRestic } from '../package/restic.mjs';
 import { cachedDirectory } from './cache.mjs';
 import { provideClients } from './clients.mjs';
 import { unpackConda } from './conda.mjs';
-import { provideMachineRoot } from './machine-root.mjs';
 import { provideOciValidation } from './oci-validation.mjs';
 import { aptOptionsOf } from './other-release.mjs';
 import {
@@ -41,6 +40,7 @@ import {
   debianKeyring,
   bundledProgramPackages,
   packagingPackages,
+  releaseTestTools,
   runtimePackages,
   slowTestTools,
   testPackages,
@@ -69,6 +69,7 @@ const packages = [
 const tools = [
   ...(forQuickTests ? testTools : []),
   ...(forTests ? slowTestTools : []),
+  ...(forRelease ? releaseTestTools : []),
   ...(forBench ? benchTools : []),
 ];
 /** @type {[major: number, minor: number]} */
@@ -162,6 +163,11 @@ function installDebianPackages(wanted) {
   return `installed ${missing.map((entry) => entry.name).join(', ')}`;
 }
 
+/** A tool lists its packages' names in all supported releases. */
+function isAvailable(name) {
+  return run('apt-cache', [...aptCache, 'madison', name]).includes(' Packages');
+}
+
 function firstDependency(name) {
   if (name === undefined) return [];
   const listing = run('apt-cache', [...aptCache, 'depends', name]);
@@ -199,14 +205,11 @@ function provideTool(tool) {
   const folder = join(buildDir, 'tools', tool.command);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  const failures = [];
-  for (const name of [...tool.debianPackages, ...firstDependency(tool.dependencyOf)]) {
-    try {
-      run('apt-get', [...aptCache, '-o', 'APT::Sandbox::User=root', 'download', '-q', name], { cwd: folder });
-    } catch (error) {
-      failures.push(error.message);
-    }
-  }
+  const names = [...tool.debianPackages, ...firstDependency(tool.dependencyOf)].filter(isAvailable);
+  if (names.length > 0)
+    run('apt-get', [...aptCache, '-o', 'APT::Sandbox::User=root', 'download', '-q', ...names], {
+      cwd: folder,
+    });
   if (tool.otherRelease) {
     const options = aptOptionsOf(tool.otherRelease.name, 'deb', join(folder, 'apt'));
     run('apt-get', [...options, 'update', '-q']);
@@ -218,10 +221,7 @@ function provideTool(tool) {
     rmSync(join(folder, file));
   }
   const program = tool.programs.flatMap((path) => filesLike(folder, path))[0];
-  if (!program)
-    fail(
-      `cannot find ${tool.command} in the Debian package ${tool.debianPackages.join(' or ')}\n${failures.join('\n')}`,
-    );
+  if (!program) fail(`cannot find ${tool.command} in the Debian package ${tool.debianPackages.join(' or ')}`);
   rmSync(link, { force: true });
   if (tool.ownLibraries) writeFileSync(link, wrapperOf(program, folder), { mode: 0o755 });
   else symlinkSync(program, link);
@@ -300,17 +300,16 @@ function buildDemoImage() {
   return 'built';
 }
 
-/** In a process of its own, so that it runs during the other steps. */
-async function provideHaproxy() {
-  const args = [
-    join(root, 'deploy/setup/haproxy.mjs'),
-    dirname(toolsBin),
-    ...(forTests ? ['--compile'] : []),
-  ];
-  const running = promisify(execFile)(process.execPath, args);
+/** In a process of its own, so that it runs during the other steps. Resolves with its output. */
+async function runScript(name, ...args) {
+  const running = promisify(execFile)(process.execPath, [join(root, 'deploy/setup', name), ...args]);
   process.once('exit', () => running.child.kill());
+  return (await running).stdout.trim();
+}
+
+async function provideHaproxy() {
   try {
-    return (await running).stdout.trim();
+    return await runScript('haproxy.mjs', dirname(toolsBin), ...(forTests ? ['--compile'] : []));
   } catch (error) {
     if (forQuickTests) throw error;
     appendFileSync(logFile, `${error.message}\n`);
@@ -342,7 +341,9 @@ const steps = [
 /** These start after the first step and run concurrently with the others. */
 const longSteps = [
   ['HAProxy', provideHaproxy],
-  ...(forTests ? [['machine for tests', () => provideMachineRoot(join(buildDir, 'tools', 'machine'))]] : []),
+  ...(forTests
+    ? [['machine for tests', () => runScript('machine-root.mjs', join(buildDir, 'tools', 'machine'))]]
+    : []),
 ];
 
 /** Checked before anything is written: nothing else works without these. */

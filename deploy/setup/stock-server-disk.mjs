@@ -1,16 +1,13 @@
 #!/usr/bin/env node
 /**
  * `node deploy/setup/stock-server-disk.mjs 12|13`: makes the disk of a Debian server as a provider delivers it, for
- * e2e/stock-server. Nothing on it is prepared for Enxame. The result is cached in build/tools/stock-server.
+ * e2e/stock-server. Nothing on it is prepared for Enxame. Prints the cached directory that contains it.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
-  closeSync,
   copyFileSync,
-  existsSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -19,6 +16,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { run as runCommand } from '../package/run.mjs';
+import { cachedDirectory } from './cache.mjs';
 import { aptOptionsOf } from './other-release.mjs';
 
 const key = '/usr/share/keyrings/debian-archive-keyring.gpg';
@@ -76,6 +75,11 @@ const commonFiles = {
   '/etc/apt/sources.list': `deb [trusted=yes] file:${repository} ./\n`,
 };
 
+/** @param {string} command @param {string[]} args */
+function run(command, ...args) {
+  runCommand(command, args, { env: { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` } });
+}
+
 /** @param {string} file @param {string} content */
 function write(file, content) {
   mkdirSync(dirname(file), { recursive: true });
@@ -97,9 +101,8 @@ function indexPackages(folder) {
 /**
  * @param {(typeof releases)[12 | 13]} release
  * @param {string} folder Gets `disk`, `kernel`, `initrd` and root's ssh `key`.
- * @param {(command: string, ...args: string[]) => void} run
  */
-function makeDisk({ codename, installed, services, files }, folder, run) {
+function makeDisk({ codename, installed, services, files }, folder) {
   const root = join(folder, 'root');
   const apt = join(folder, 'apt');
   run(
@@ -156,29 +159,8 @@ function makeDisk({ codename, installed, services, files }, folder, run) {
 
 /** @param {'12' | '13'} version */
 function provideDisk(version) {
-  const folder = fileURLToPath(new URL(`../../build/tools/stock-server/${version}`, import.meta.url));
-  const recipe = JSON.stringify([releases[version], commonFiles, availablePackages]);
-  const stamp = join(folder, 'recipe.json');
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === recipe) return folder;
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
-  const logFile = `${folder}.log`;
-  const log = openSync(logFile, 'w');
-  const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };
-  try {
-    makeDisk(releases[version], folder, (command, ...args) => {
-      execFileSync(command, args, { env, stdio: ['ignore', log, log] });
-    });
-  } catch (error) {
-    const lastLines = readFileSync(logFile, 'utf8').trimEnd().split('\n').slice(-15).join('\n');
-    throw new Error(`cannot make the disk of Debian ${version} (see ${logFile}):\n${lastLines}`, {
-      cause: error,
-    });
-  } finally {
-    closeSync(log);
-  }
-  writeFileSync(stamp, recipe);
-  return folder;
+  const recipe = readFileSync(fileURLToPath(import.meta.url), 'utf8');
+  return cachedDirectory(`stock-server-${version}`, recipe, (folder) => makeDisk(releases[version], folder));
 }
 
 const [version] = process.argv.slice(2);

@@ -79,7 +79,7 @@ export const parts: Readonly<Record<string, Part>> = {
   'system-apps': specs(systemSpecs, ['dist/libs/**']),
   'system-libs': specs('dist/libs/**/*.system.spec.js', [networkSpecs]),
   'system-network': specs(networkSpecs, []),
-  'system-haproxy': specs(haproxySpecs, []),
+  'system-haproxy': specs(haproxySpecs, [], ['--forbid-pending']),
   simulation: ({ output }) =>
     mocha({ files: [raftSimulation], timeoutMs: 20_000, output, environment: freshWorlds() }),
   'e2e-main': files(mainFiles),

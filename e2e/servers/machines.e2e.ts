@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { busyboxArchive, busyboxImage } from '../harness/busybox-image.js';
 import { demoImages, eventually } from '../harness/cluster.js';
+import { itForRelease } from '../harness/release-only.js';
 import { MachineCluster } from '../machines/cluster.js';
 import { gatewayAddress } from '../machines/network-segment.js';
 import { dockerd, networkd, resolver } from '../machines/other-programs.js';
@@ -181,14 +182,14 @@ describe('machines as people have them', function () {
     ).to.equal('');
   });
 
-  it('recovers after its machines reboot one by one', async () => {
+  itForRelease('recovers after its machines reboot one by one', async () => {
     for (const number of [1, 2]) {
       await cluster.machine(number).reboot();
       await allIsThere();
     }
   });
 
-  it('waits for an address that comes late, and goes along with another one', async () => {
+  itForRelease('waits for an address that comes late, and goes along with another one', async () => {
     const [third, address] = [cluster.machine(3), '10.0.1.33'];
     await third.reboot({ hasAddress: false });
     await third.until(`docker info 2>&1 | grep "waiting for this node's address 10.0.1.13"`, 60_000);
@@ -216,7 +217,7 @@ describe('machines as people have them', function () {
     );
   });
 
-  it('says what is wrong in the cluster, and how to fix it', async () => {
+  itForRelease('says what is wrong in the cluster, and how to fix it', async () => {
     const first = cluster.machine(1);
     await first.until('enxame status', 90_000);
     await cluster.machine(3).sh('systemctl stop enxame');
@@ -228,22 +229,25 @@ describe('machines as people have them', function () {
     await first.until('enxame status', 90_000);
   });
 
-  it('finds the port that a firewall closes between nodes, and the side that closes it', async () => {
-    const first = cluster.machine(1);
-    await eventually('open ways', 90_000, () => first.sh('enxame check'));
-    await cluster.machine(2).sh('ufw delete allow 4789/udp');
-    const { code, stdout } = await first.trySh('enxame check');
-    expect(code, stdout).to.equal(1);
-    expect(stdout, stdout).to.contain(
-      'Port 4789/udp on machine-2 is blocked for traffic from machine-1 and machine-3.',
-    );
-    const [, mending = ''] = /ssh root@10\.0\.1\.12 (ufw [^#\n]*)/.exec(stdout) ?? [];
-    expect(await first.sh('docker info -f "{{.Warnings}}"')).to.contain(
-      'machine-2 does not answer this node',
-    );
-    await cluster.machine(2).sh(mending);
-    expect(await first.sh('enxame check')).to.contain('All paths are open, and the clocks agree.');
-  });
+  itForRelease(
+    'finds the port that a firewall closes between nodes, and the side that closes it',
+    async () => {
+      const first = cluster.machine(1);
+      await eventually('open ways', 90_000, () => first.sh('enxame check'));
+      await cluster.machine(2).sh('ufw delete allow 4789/udp');
+      const { code, stdout } = await first.trySh('enxame check');
+      expect(code, stdout).to.equal(1);
+      expect(stdout, stdout).to.contain(
+        'Port 4789/udp on machine-2 is blocked for traffic from machine-1 and machine-3.',
+      );
+      const [, mending = ''] = /ssh root@10\.0\.1\.12 (ufw [^#\n]*)/.exec(stdout) ?? [];
+      expect(await first.sh('docker info -f "{{.Warnings}}"')).to.contain(
+        'machine-2 does not answer this node',
+      );
+      await cluster.machine(2).sh(mending);
+      expect(await first.sh('enxame check')).to.contain('All paths are open, and the clocks agree.');
+    },
+  );
 
   it('shows on the leader what its loops did last', async () => {
     const loops = await Promise.all(

@@ -6,6 +6,7 @@ import { expect } from 'chai';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { demoImages, eventually } from '../harness/cluster.js';
+import { itForRelease } from '../harness/release-only.js';
 import { MachineCluster } from '../machines/cluster.js';
 import { clientPackageBeside, makePackage, relabelPackage } from '../machines/installation.js';
 import { Laptop } from '../machines/laptop.js';
@@ -67,7 +68,7 @@ describe('machines over ssh', function () {
     expect(await laptop.sh(elsewhere('--help'))).to.contain('upgrade');
   });
 
-  it('says why it cannot log in, and what to do', async () => {
+  itForRelease('says why it cannot log in, and what to do', async () => {
     // ufw drops packets to this port.
     const silent = await failureOf('enxame up --yes ssh://root@10.0.1.12:2222');
     expect(silent).to.match(/^Connecting to .*\n.*Connection timed out/);
@@ -76,7 +77,7 @@ describe('machines over ssh', function () {
     expect(await failureOf('enxame up --yes root@10.0.1.77')).to.contain('Check that the machine is running');
   });
 
-  it('asks for the sudo password at a terminal, and explains it elsewhere', async () => {
+  itForRelease('asks for the sudo password at a terminal, and explains it elsewhere', async () => {
     await laptop.authorize(cluster.machine(1), 'bob');
     await cluster.machine(1).sh('echo "bob:it\'s secret" | chpasswd && usermod -aG sudo bob');
     expect(await failureOf('enxame up bob@10.0.1.11')).to.contain('sudo needs a password, but stdin is not');
@@ -126,7 +127,7 @@ describe('machines over ssh', function () {
       );
   });
 
-  it('follows the current Docker context, DOCKER_CONTEXT and DOCKER_HOST', async () => {
+  itForRelease('follows the current Docker context, DOCKER_CONTEXT and DOCKER_HOST', async () => {
     expect(await laptop.sh('enxame status')).to.contain('3 nodes, 3 managers');
     expect(await laptop.sh('DOCKER_HOST=ssh://root@10.0.1.13 enxame status')).to.contain(
       '3 nodes, 3 managers',
@@ -162,22 +163,25 @@ describe('machines over ssh', function () {
     expect(await running()).to.equal(before);
   });
 
-  it("names other managers when the context's is dead, removes it, and keeps the context selected", async () => {
-    await laptop.sh('docker swarm update --dispatcher-heartbeat 3s');
-    expect(await failureOf('enxame machine rm --yes nobody@10.0.1.12')).to.contain(
-      'still sees 10.0.1.12 as running',
-    );
-    await cluster.machine(1).pullPlug();
-    expect(await failureOf('enxame status')).to.contain(
-      'docker context update prod --docker host=ssh://root@10.0.1.12',
-    );
-    await cluster.machine(2).until('docker node ls | grep machine-1 | grep Unreachable', 180_000);
-    const output = await laptop.sh('enxame machine rm --yes ana@10.0.1.11');
-    expect(output).to.contain('Docker context "prod" now points to ssh://root@10.0.1.12.');
-    expect(await nodes('{{.Status}}')).to.deep.equal(['machine-2 Ready', 'machine-3 Ready']);
-  });
+  itForRelease(
+    "names other managers when the context's is dead, removes it, and keeps the context selected",
+    async () => {
+      await laptop.sh('docker swarm update --dispatcher-heartbeat 3s');
+      expect(await failureOf('enxame machine rm --yes nobody@10.0.1.12')).to.contain(
+        'still sees 10.0.1.12 as running',
+      );
+      await cluster.machine(1).pullPlug();
+      expect(await failureOf('enxame status')).to.contain(
+        'docker context update prod --docker host=ssh://root@10.0.1.12',
+      );
+      await cluster.machine(2).until('docker node ls | grep machine-1 | grep Unreachable', 180_000);
+      const output = await laptop.sh('enxame machine rm --yes ana@10.0.1.11');
+      expect(output).to.contain('Docker context "prod" now points to ssh://root@10.0.1.12.');
+      expect(await nodes('{{.Status}}')).to.deep.equal(['machine-2 Ready', 'machine-3 Ready']);
+    },
+  );
 
-  it('removes a running machine, drained and demoted, without a trace', async () => {
+  itForRelease('removes a running machine, drained and demoted, without a trace', async () => {
     const output = await laptop.sh('enxame machine rm --yes --purge root@10.0.1.12');
     expect(output).to.contain('machine-2: remove from the list of nodes: done');
     expect(output).to.contain('now points to ssh://root@10.0.1.13.').and.contain('A login script on');
