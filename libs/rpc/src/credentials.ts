@@ -55,7 +55,8 @@ export function channelCredentials(tls: ClientTls): {
       };
     case 'unverified':
       return {
-        credentials: ChannelCredentials.createSsl(null, null, null, { rejectUnauthorized: false }),
+        // Without a list of roots, gRPC would parse all of the machine's for nothing.
+        credentials: ChannelCredentials.createSsl(Buffer.alloc(0), null, null, { rejectUnauthorized: false }),
         // Names go unchecked here; without one the host's address would be sent, which RFC 6066 forbids.
         options: { 'grpc.ssl_target_name_override': 'swarm-manager' },
       };
