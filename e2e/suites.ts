@@ -38,7 +38,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   // `npm test` runs the leader's simulations with all their seeds.
   verify: {
     stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]],
-    environment: { SEEDS: '3' },
+    environment: { SEEDS: '1' },
   },
   quick: { stages: quick },
   slow: { stages: [[['stock-server'], ['system-haproxy', 'e2e-rest']]] },

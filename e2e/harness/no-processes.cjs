@@ -18,6 +18,10 @@ for (const name of ['exec', 'execFile', 'execFileSync', 'execSync', 'fork', 'spa
 syncBuiltinESMExports();
 
 exports.mochaHooks = {
+  beforeAll() {
+    // Mocha removes the limit, and the tests of parsers create many thousands of errors.
+    Error.stackTraceLimit = 10;
+  },
   afterAll() {
     if (refusal) throw refusal;
   },
