@@ -310,6 +310,23 @@ describe('the control plane in a seeded simulation', () => {
     });
   }
 
+  it('keeps a site closed that was closed during an update that then fails', () => {
+    const world = worldFor(new SeededRandom(firstSeed), 3);
+    const id = world.createService({
+      Name: 'web',
+      Labels: { 'enxame.http': 'example.com' },
+      Mode: { Replicated: { Replicas: 1 } },
+      TaskTemplate: { ContainerSpec: { Image: 'demo:1' } },
+      UpdateConfig: { Parallelism: 1, FailureAction: 'rollback' },
+    });
+    world.runFor(20_000);
+    const { spec } = world.service(id);
+    const Labels = { ...spec.Labels, 'enxame.http.allow': '10.0.0.0/8', 'enxame.http.auth': 'users' };
+    for (const each of [spec, { ...spec, Labels }]) world.updateService(id, withImage(each, 'demo:bad'));
+    world.runFor(120_000);
+    expect(world.service(id).spec).to.deep.equal({ ...spec, Labels });
+  });
+
   it('never runs two writers, by whichever path one task follows another', function () {
     this.timeout(120_000);
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {

@@ -18,6 +18,20 @@ export function withScaleOf(current: Readonly<ServiceSpec>, earlier: Readonly<Se
   return current.Mode?.Replicated === undefined ? earlier : { ...earlier, Mode: current.Mode };
 }
 
+/** An earlier spec with the login and the allowed clients that a change sets. The failure of an unrelated update must not open the site. */
+export function withNewGuards(
+  before: Readonly<ServiceSpec>,
+  after: Readonly<ServiceSpec>,
+  earlier: Readonly<ServiceSpec>,
+): ServiceSpec {
+  const { sites, auth, allow } = serviceLabels.http;
+  const guards = Object.entries(after.Labels ?? {}).filter(
+    ([name, text]) => (name === auth.name || name === allow.name) && text !== before.Labels?.[name],
+  );
+  if (guards.length === 0 || !sites.isSetOn(earlier)) return earlier;
+  return { ...earlier, Labels: { ...earlier.Labels, ...Object.fromEntries(guards) } };
+}
+
 export function withKeptLabelsOf(
   current: Readonly<ServiceSpec>,
   earlier: Readonly<ServiceSpec>,

@@ -2,7 +2,7 @@
 import { canScaleToZero, type Change, type ClusterView, type RevisionId, type Service } from '#libs/model';
 import { isRolloutActive, rolloutStates } from '../rollout-status.js';
 import { outcomeOf, recordSpecChange, type SpecChange } from './history.js';
-import { withScaleOf } from './restored-spec.js';
+import { withNewGuards, withScaleOf } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 
 export function specUpdate(
@@ -27,15 +27,16 @@ function rolloutFields(
   { spec, revisionId }: SpecChange & { revisionId: RevisionId },
 ): Partial<Service> {
   const { updateStatus, previousSpec, rollout } = service;
+  const guarded = previousSpec && withNewGuards(service.spec, spec, previousSpec);
   if (rolloutSettings(spec).strategy !== undefined || rollout !== undefined || canScaleToZero(spec)) {
-    if (revisionId === service.revisionId && isRolloutActive(service)) return {};
+    if (revisionId === service.revisionId && isRolloutActive(service)) return { previousSpec: guarded };
     const isRollback = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
     if (previousSpec !== undefined && !isRollback && outcomeOf(view, service) !== 'succeeded')
       return { updateStatus: undefined };
   }
   if (revisionId === service.revisionId && updateStatus?.state === 'updating') {
     const isScaled = spec.Mode?.Replicated?.Replicas !== service.spec.Mode?.Replicated?.Replicas;
-    return isScaled && previousSpec !== undefined ? { previousSpec: withScaleOf(spec, previousSpec) } : {};
+    return { previousSpec: guarded && isScaled ? withScaleOf(spec, guarded) : guarded };
   }
   return { previousSpec: service.spec, previousRevisionId: service.revisionId, updateStatus: undefined };
 }
