@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { busyboxArchive } from '../harness/busybox-image.js';
-import { itForRelease } from '../harness/release-only.js';
 import { makePackage } from '../machines/installation.js';
 import { clientAddress, serverAddress, StockServer } from './server.js';
 
@@ -143,7 +142,7 @@ describe(`a stock Debian ${release} server`, function () {
     expect(said, said).to.match(/paused for (?!0s)\d/);
   });
 
-  itForRelease('loses all its data, and gets the stack back with one command', async () => {
+  it('loses all its data, and gets the stack back with one command', async () => {
     await server.sh('enxame sweep; systemctl stop enxame; find /var/lib/enxame -mindepth 1 -delete');
     const said = await server.sh('enxame restore --from /srv/backups --key-file recovery.key');
     expect(said).to.contain('1 service, 1 secret').and.contain('volume shop_data (');
