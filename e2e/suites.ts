@@ -101,6 +101,12 @@ export const separateFiles = {
 /** They measure time or look at the whole machine, so nothing runs beside them. */
 export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
 
+/**
+ * They run one at a time. The first nodes of all local clusters share the machine's network, and the one that turns on IPv6
+ * forwarding drops forwarded packets that are not its own.
+ */
+export const ipv6Files = ['fuzz', 'local-networks', 'network-drivers', 'overlay-networks'];
+
 /** They take minutes and start first, so that none of them is the last one running. */
 export const longFiles = [
   'readme',

@@ -1,6 +1,7 @@
 /** Runs end-to-end files, each in its own process, several at a time. */
+import { Turns } from '#libs/concurrency';
 import { busyShareDuring } from '../bench/idle-machine.js';
-import { aloneFiles, filesToRepeat, findEndToEndFiles, longFiles } from '../suites.js';
+import { aloneFiles, filesToRepeat, findEndToEndFiles, ipv6Files, longFiles } from '../suites.js';
 import { extraCertificates, mocha, type Output, type Results } from './commands.js';
 
 /** A cluster waits as well as works: three keep two processors busy. */
@@ -15,11 +16,14 @@ export const repeated: string[] = [];
 
 const pathOf = (name: string): string => `dist/e2e/${endToEndFiles.get(name)}`;
 
+const ipv6Turns = new Turns();
+
 function runFile(name: string, output: Output): Promise<Results> {
   const environment: Record<string, string> = {};
   if (name === 'readme' && extraCertificates !== undefined)
     environment['NODE_EXTRA_CA_CERTS'] = extraCertificates;
-  return mocha({ files: [pathOf(name)], timeoutMs: 120_000, output, environment });
+  const run = () => mocha({ files: [pathOf(name)], timeoutMs: 120_000, output, environment });
+  return ipv6Files.includes(name) ? ipv6Turns.take(run) : run();
 }
 
 /** Until `earlierLanes` have finished, one file fewer runs at a time, because they take a processor. */
