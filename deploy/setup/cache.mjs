@@ -1,11 +1,31 @@
 /** ~/.cache/enxame: results that take minutes to build or download, shared by all clones of a user. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
 const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'enxame');
+
+const abandonedAfterMs = 24 * 3_600_000;
+
+/** A killed build leaves its directory behind. A younger one may belong to another clone's running build. */
+function removeAbandoned() {
+  for (const name of readdirSync(cache).filter((each) => each.startsWith('unfinished-'))) {
+    const changedAtMs = statSync(join(cache, name), { throwIfNoEntry: false })?.ctimeMs ?? 0;
+    if (Date.now() - changedAtMs > abandonedAfterMs)
+      rmSync(join(cache, name), { recursive: true, force: true });
+  }
+}
 
 /** Returns the directory for these inputs. If there is none yet, `fill` writes its contents. */
 export function cachedDirectory(name, inputs, fill) {
@@ -13,6 +33,7 @@ export function cachedDirectory(name, inputs, fill) {
   const result = join(cache, `${name}-${hash}`);
   if (existsSync(result)) return result;
   mkdirSync(cache, { recursive: true });
+  removeAbandoned();
   const unfinished = mkdtempSync(join(cache, 'unfinished-'));
   try {
     chmodSync(unfinished, 0o755);
