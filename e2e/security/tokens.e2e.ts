@@ -292,6 +292,9 @@ describe('API tokens', function () {
       .to.include('PASSWORD')
       .and.not.include('hunter2');
     expect(await operator.docker('ps', '-q', '--no-trunc')).to.equal(container);
+    // During an update, the rollback would undo that update instead of the scaling.
+    const state = ['service', 'inspect', 'shop_web'];
+    await eventually('no update', async () => !(await cluster.docker(state)).includes('"updating"'));
     await operator.docker('service', 'scale', '-d', 'shop_web=2');
     await operator.docker('service', 'rollback', '-d', 'shop_web');
     await operator.docker('service', 'update', '-d', '--force', 'shop_web');
