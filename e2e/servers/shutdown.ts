@@ -77,7 +77,8 @@ export function testShutdown(cluster: MachineCluster): void {
 
   it('fails no request through the other machine when there is no quorum', async () => {
     // Machine 1 becomes a worker, and of the two managers one loses its power.
-    await cluster.machine(2).sh('docker node demote machine-1');
+    // The demotion is refused until the manager that has just rebooted is back.
+    await cluster.machine(2).until('docker node demote machine-1', 60_000);
     await cluster
       .machine(2)
       .until('docker node inspect machine-1 -f "{{.ManagerStatus}}" | grep nil', 60_000);
