@@ -26,12 +26,9 @@ export interface Suite {
 const checks = ['lint', 'script-types', 'dashboard-types', 'format', 'c-format'];
 
 const quick = [
-  [
-    ['system-libs', 'unit-sessions'],
-    [...checks, 'unit-others', 'system-apps', 'simulation'],
-    ['system-network', 'unit-manager'],
-  ],
-  [['e2e-main']],
+  ['system-libs', 'system-apps', 'e2e-main'],
+  [...checks, 'unit-manager', 'simulation'],
+  ['system-network', 'unit-others', 'unit-sessions'],
 ];
 
 export const suites: Readonly<Record<string, Suite>> = {
@@ -40,11 +37,11 @@ export const suites: Readonly<Record<string, Suite>> = {
     stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]],
     environment: { SEEDS: '1' },
   },
-  quick: { stages: quick },
+  quick: { stages: [quick] },
   slow: { stages: [[['stock-server'], ['system-haproxy', 'e2e-rest']]] },
   release: {
     stages: [
-      ...quick,
+      quick,
       [['stock-server'], ['system-haproxy', 'e2e-rest']],
       [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']],
     ],
