@@ -78,10 +78,12 @@ function translated(code: ErrorCode, text: string): EnxameError {
   const [, reason] =
     /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/s.exec(words) ?? [];
   if (reason === undefined || reason === 'null') return new EnxameError(code, words);
-  if (/^certificate (is not yet valid|has expired)/.test(reason))
+  // Newer versions of OpenSSL add their own hint about the clock.
+  const [outdated] = /^certificate (is not yet valid|has expired)/.exec(reason) ?? [];
+  if (outdated !== undefined)
     return new ClockError(
       code,
-      `the manager's ${reason.trim()} by this machine's clock: check the clocks of both machines`,
+      `the manager's ${outdated} by this machine's clock: check the clocks of both machines`,
     );
   const [, alert] = /SSL routines:[^:]*:([^:]+):/.exec(reason) ?? [];
   return alert === undefined
