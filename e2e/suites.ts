@@ -27,16 +27,12 @@ const checks = ['lint', 'script-types', 'dashboard-types', 'format', 'c-format']
 
 const quick = [
   ['system-libs', 'system-apps', 'e2e-main'],
-  [...checks, 'unit-manager', 'simulation'],
+  [...checks, 'unit-manager', 'leader-simulations', 'simulation'],
   ['system-network', 'unit-others', 'unit-sessions'],
 ];
 
 export const suites: Readonly<Record<string, Suite>> = {
-  // `npm test` runs the leader's simulations with all their seeds.
-  verify: {
-    stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]],
-    environment: { SEEDS: '1' },
-  },
+  verify: { stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]] },
   quick: { stages: [quick] },
   slow: { stages: [[['stock-server'], ['system-haproxy', 'e2e-rest']]] },
   release: {

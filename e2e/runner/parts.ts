@@ -23,6 +23,7 @@ const checks = {
 };
 
 const managerSpecs = 'dist/apps/manager/**/*.spec.js';
+const leaderSimulations = 'dist/apps/manager/**/*simulation.spec.js';
 /** They mostly wait for real timers. */
 const sessionSpecs = 'dist/e2e/sessions/*.spec.js';
 const systemSpecs = 'dist/**/*.system.spec.js';
@@ -69,7 +70,8 @@ export const parts: Readonly<Record<string, Part>> = {
       ({ output }) => check(name, args, output),
     ]),
   ),
-  'unit-manager': specs(managerSpecs, [systemSpecs], withoutProcesses),
+  'unit-manager': specs(managerSpecs, [leaderSimulations, systemSpecs], withoutProcesses),
+  'leader-simulations': specs(leaderSimulations, [], withoutProcesses),
   'unit-others': specs(
     'dist/**/*.spec.js',
     [managerSpecs, sessionSpecs, systemSpecs, raftSimulation],

@@ -1,15 +1,13 @@
 import { expect } from 'chai';
 import { runCanary, type TrialTraffic } from './testing/canary-trial.js';
 
-const runsMax = 20 * Number(process.env['SEEDS'] ?? Infinity);
-
 describe('a canary under random traffic', function () {
   this.timeout(120_000);
   const outcomes = (runs: number, traffic: TrialTraffic) => [
-    ...new Set(Array.from({ length: Math.min(runs, runsMax) }, (_, seed) => runCanary(seed + 1, traffic))),
+    ...new Set(Array.from({ length: runs }, (_, seed) => runCanary(seed + 1, traffic))),
   ];
 
-  it('is never rolled back with 0.5% background errors', () => {
+  it('is never rolled back in 100 runs with 0.5% background errors', () => {
     const errors = { old: 0.005, new: 0.005 };
     expect(outcomes(100, { requestsPerSecond: 100, errors })).to.deep.equal([undefined]);
   });
