@@ -4,7 +4,6 @@
  */
 import { build } from 'esbuild';
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -14,7 +13,7 @@ import { packagesOf } from '../package/components.mjs';
 /** Entry points by bundle name. The bundles find each other in dist/programs. */
 const programs = {
   agent: 'dist/apps/agent/src/main.js',
-  manager: 'dist/apps/manager/src/loader/main.js',
+  manager: 'dist/apps/manager/src/main.js',
   // The manager's thread that writes the Raft log.
   'storage-worker': 'dist/libs/raft/src/wal/storage-worker.js',
   // The agent's thread that checks passwords for the gateway.
@@ -22,9 +21,6 @@ const programs = {
   // The agent's thread that searches and compresses logs.
   'history-worker': 'dist/apps/agent/src/log-history/history-worker.js',
 };
-
-/** A script whose value is a function, which `manager.js` calls. */
-const managerBundle = { 'manager-bundle': 'dist/apps/manager/src/main.js' };
 
 /** The part of enxame-runtime that is not C. It is started for each container, so it is what Node starts quickest: a script. */
 const scripts = { 'runtime-translator': 'dist/libs/runtime/src/oci/main.js' };
@@ -125,6 +121,7 @@ export async function bundlePrograms(root) {
     outdir: folder,
     bundle: true,
     platform: 'node',
+    // The client, and a node that npm has installed, run on the machine's own Node.js.
     target: 'node20',
     legalComments: 'none',
     metafile: true,
@@ -138,8 +135,13 @@ export async function bundlePrograms(root) {
     minify: true,
   });
   /** @satisfies {import('esbuild').BuildOptions} */
-  const large = {
+  const esm = {
     ...common,
+    format: 'esm',
+    // Packages written for require() ask for Node's own modules with it.
+    banner: {
+      js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
+    },
     external: absent,
     // The CommonJS build of jsonc-parser resolves its files at run time, so take the ESM one.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
@@ -151,34 +153,8 @@ export async function bundlePrograms(root) {
     sourcesContent: false,
     plugins: [namesOfPackageFiles, withoutUnusedCode, loadedOnUse(/^(undici|ioredis|yaml|node:http)$/)],
   };
-  const manager = await build({
-    ...large,
-    entryPoints: managerBundle,
-    format: 'cjs',
-    banner: { js: '(function (require, bundleUrl) {' },
-    footer: { js: '})' },
-    define: { 'import.meta.url': 'bundleUrl' },
-    supported: { 'dynamic-import': false },
-  });
-  keepOnlyConstructorNames(join(folder, 'manager-bundle.js'));
-  const bundleHash = createHash('sha256')
-    .update(readFileSync(join(folder, 'manager-bundle.js')))
-    .digest('hex');
-  /** @satisfies {import('esbuild').BuildOptions} */
-  const esm = {
-    ...large,
-    format: 'esm',
-    // Packages written for require() ask for Node's own modules with it.
-    banner: {
-      js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
-    },
-  };
-  const modules = await build({
-    ...esm,
-    entryPoints: programs,
-    define: { bundleHash: JSON.stringify(bundleHash) },
-  });
-  keepOnlyConstructorNames(join(folder, 'agent.js'));
+  const modules = await build({ ...esm, entryPoints: programs });
+  for (const name of ['agent.js', 'manager.js']) keepOnlyConstructorNames(join(folder, name));
   // The command is split, because parsing the code of all its subcommands would take half of a short run.
   for (const name of readdirSync(folder)) if (name.startsWith('enxame-')) rmSync(join(folder, name));
   const command = await build({
@@ -188,8 +164,8 @@ export async function bundlePrograms(root) {
     splitting: true,
     chunkNames: 'enxame-[hash]',
   });
-  const inputs = [small, manager, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
-  const packages = { all: packagesIn(small, manager, modules, command), client: packagesIn(command) };
+  const inputs = [small, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const packages = { all: packagesIn(small, modules, command), client: packagesIn(command) };
   writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));
   const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^(empty|lazy):/.test(input));
   writeFileSync(

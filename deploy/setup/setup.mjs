@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Makes a fresh clone ready to run: Debian packages, HAProxy, npm packages, the C programs, the TypeScript build and the
- * demo image. Plain JavaScript without dependencies, because it runs before anything is installed.
+ * Makes a fresh clone ready to run: Debian packages, Node.js, HAProxy, npm packages, the C programs, the TypeScript build and
+ * the demo image. Plain JavaScript without dependencies, because it runs before anything is installed, also on Node.js 20.
  *
  * A step that finds its work done does nothing, so a second run takes about a second. All output of the commands
  * goes to `build/setup.log`; a failure names the step, its last lines and that file.
@@ -10,7 +10,9 @@ import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   appendFileSync,
+  chmodSync,
   copyFileSync,
+  cpSync,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -26,6 +28,7 @@ import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { ownArchitecture } from '../package/architectures.mjs';
+import { provideNode } from '../package/node-runtime.mjs';
 import { provideRestic } from '../package/restic.mjs';
 import { cachedDirectory } from './cache.mjs';
 import { provideClients } from './clients.mjs';
@@ -51,6 +54,8 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const buildDir = join(root, 'build');
 const logFile = join(buildDir, 'setup.log');
 const toolsBin = join(buildDir, 'tools', 'bin');
+/** Set-up links it into node_modules/.bin, which npm's scripts and npx search first. */
+const ownNode = join(buildDir, 'tools', 'node', 'bin', 'node');
 const forBench = process.argv.includes('--for-bench');
 const forPackage = process.argv.includes('--for-package');
 const forRelease = process.argv.includes('--for-release-tests');
@@ -76,6 +81,7 @@ const tools = [
 const nodeVersionMin = [20, 19];
 /** @type {[name: string, program: string][]} */
 const ownCommands = [
+  ['node', 'build/tools/node/bin/node'],
   ['enxame', 'dist/programs/enxame.js'],
   ['enxame-runtime', 'libs/runtime/native/build/enxame-runtime'],
 ];
@@ -247,6 +253,29 @@ function installRestic() {
   }
 }
 
+/** Copies the packages' Node.js into the clone, because other users cannot read root's cache. */
+function installNode() {
+  const directory = dirname(dirname(ownNode));
+  const stampFile = join(directory, 'source');
+  try {
+    const { files } = provideNode(ownArchitecture);
+    if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === files) return 'present';
+    rmSync(directory, { recursive: true, force: true });
+    cpSync(files, directory, { recursive: true });
+    chmodSync(ownNode, 0o755);
+    const version = run(ownNode, ['--version']).trim();
+    writeFileSync(stampFile, files);
+    return `unpacked ${version}`;
+  } catch (error) {
+    if (forQuickTests) throw error;
+    appendFileSync(logFile, `${error.message}\n`);
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(dirname(ownNode), { recursive: true });
+    symlinkSync(process.execPath, ownNode);
+    return `not available, so this machine's ${process.version} is used: see ${logFile}`;
+  }
+}
+
 /** For a program whose libraries were unpacked beside it, and are not where the system looks. */
 function wrapperOf(program, folder) {
   const libraries = ['usr/lib', 'lib'].map((path) => join(folder, path, 'x86_64-linux-gnu')).join(':');
@@ -263,7 +292,6 @@ function installNpmPackages() {
   const stampFile = join(root, 'node_modules', '.enxame-lock-sha256');
   const hash = createHash('sha256')
     .update(readFileSync(join(root, 'package-lock.json')))
-    .update(process.versions.node)
     .digest('hex');
   const present = existsSync(stampFile) && readFileSync(stampFile, 'utf8') === hash;
   if (!present) run('npm', ['ci', '--include=dev', '--no-audit', '--no-fund']);
@@ -291,12 +319,12 @@ function buildNative() {
 }
 
 function buildTypeScript() {
-  run(process.execPath, ['deploy/setup/build-typescript.mjs']);
+  run(ownNode, ['deploy/setup/build-typescript.mjs']);
   return 'built';
 }
 
 function buildDemoImage() {
-  run(process.execPath, ['deploy/demo/build-image.mjs']);
+  run(ownNode, ['deploy/demo/build-image.mjs']);
   return 'built';
 }
 
@@ -331,6 +359,7 @@ const steps = [
   ...(forRelease
     ? [['OCI validation', () => provideOciValidation(join(buildDir, 'tools', 'oci-validation'), aptUpdate)]]
     : []),
+  ['Node.js', installNode],
   ['restic', installRestic],
   ['npm packages', installNpmPackages],
   ['C programs', buildNative],

@@ -1,5 +1,5 @@
 /** Agents and managers die; containers, state and logs do not. */
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'chai';
@@ -170,9 +170,13 @@ describe('survival of kill -9', function () {
   });
 
   it('of the manager, which starts without its cache of compiled code if that is damaged', async () => {
-    const file = `/run/enxame/${cluster.name}/node-1/manager.code-cache`;
-    const saved = await eventually('the cache', 30_000, async () => readFileSync(file));
-    const damaged = saved.fill(0xff, 1_000);
+    const directory = `/run/enxame/${cluster.name}/node-1/compile-cache`;
+    const file = await eventually('the cache', 30_000, async () =>
+      readdirSync(directory, { recursive: true, encoding: 'utf8' })
+        .map((name) => `${directory}/${name}`)
+        .find((path) => statSync(path).size > 200_000),
+    );
+    const damaged = readFileSync(file).fill(0xff, 1_000);
     writeFileSync(file, damaged);
     for (const pid of managers()) process.kill(pid, 'SIGKILL');
     await eventually('a new cache', 60_000, async () => !readFileSync(file).equals(damaged));

@@ -7,6 +7,8 @@ import { run } from '../harness/cluster.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const target = '/usr/lib/enxame';
+/** The Node.js that set-up has fetched, with its shared libraries. */
+export const nodeDirectory = join(repository, 'build/tools/node');
 const programs = [
   'package.json',
   'dist/programs',
@@ -29,7 +31,8 @@ export function layOutPrograms(layer: string, source = repository): string {
     mkdirSync(dirname(join(layer, path)), { recursive: true });
     return join(layer, path);
   };
-  copyFileSync(process.execPath, file('/usr/bin/node'));
+  cpSync(nodeDirectory, file('/opt/node'), { recursive: true });
+  symlinkSync('/opt/node/bin/node', file('/usr/bin/node'));
   copyFileSync(join(repository, 'build/tools/bin/haproxy'), file(`${target}/bin/haproxy`));
   copyFileSync(join(repository, 'build/tools/bin/restic'), file(`${target}/bin/restic`));
   // As the package does it: dpkg replaces the link on a machine that installs docker.io.

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { demoImages, eventually } from '../harness/cluster.js';
 import { itForRelease } from '../harness/release-only.js';
 import { MachineCluster } from '../machines/cluster.js';
-import { clientPackageBeside, makePackage, relabelPackage } from '../machines/installation.js';
+import { clientPackageBeside, makePackage, nodeDirectory, relabelPackage } from '../machines/installation.js';
 import { Laptop } from '../machines/laptop.js';
 
 /** Until there is a file `end`. */
@@ -60,9 +60,11 @@ describe('machines over ssh', function () {
 
   it('has a client that needs neither root nor Linux, and says which commands need a node', async () => {
     const hide = 'mount -t tmpfs none /proc && mount -t tmpfs none /sys && mount -t tmpfs none /run';
+    // Without /proc, the dynamic loader cannot find the libraries beside the program.
+    const node = 'env LD_LIBRARY_PATH=/run/node/lib /run/node/bin/node';
     const user = 'setpriv --reuid 65534 --regid 65534 --clear-groups';
     const elsewhere = (command: string): string =>
-      `chmod 755 . && unshare --mount sh -c '${hide} && cp ${process.execPath} /run && ${user} /run/node bin/enxame ${command}'`;
+      `chmod 755 . && unshare --mount sh -c '${hide} && cp -r ${nodeDirectory} /run && ${user} ${node} bin/enxame ${command}'`;
     expect(await failureOf(elsewhere('status'))).to.contain('no Docker context is selected');
     expect(await failureOf(elsewhere('daemon'))).to.contain('only the client is installed here');
     expect(await laptop.sh(elsewhere('--help'))).to.contain('upgrade');

@@ -14,6 +14,7 @@ import {
   type NodeConfig,
 } from '#libs/model';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import nodeModule from 'node:module';
 import { parseArgs } from 'node:util';
 import { mayBegin } from './backup/apart.js';
 import { openStorageKeys } from './lock/index.js';
@@ -74,6 +75,8 @@ async function main(): Promise<void> {
   process.once('SIGINT', () => stop('SIGINT'));
   await manager.start().catch(fail);
   rmSync(managerFailureFile(config), { force: true });
+  // Node.js would write its compile cache only at exit, which a killed manager never reaches. Node.js 20 has no such cache.
+  (nodeModule as { flushCompileCache?: () => void }).flushCompileCache?.();
 }
 
 main().catch((error: unknown) => {

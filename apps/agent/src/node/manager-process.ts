@@ -137,7 +137,8 @@ export class ManagerProcess {
       env: {
         ...managerAllocatorVariables,
         ...process.env,
-        ENXAME_CODE_CACHE: join(config.runDir, 'manager.code-cache'),
+        // Node.js keeps the compiled bundle there, which shortens the next start.
+        NODE_COMPILE_CACHE: join(config.runDir, 'compile-cache'),
       },
     });
     if (output !== 1) closeSync(output);
