@@ -1,8 +1,56 @@
 #!/bin/sh
 # Installs Enxame from its tarball: ./install.sh. Uninstall with --remove, or with --purge to delete its data too.
+# --repair gives back to root the system directories that the script of version 0.6 or older took from it.
 set -eu
+umask 022
 cd "$(dirname "$0")"
 [ "$(id -u)" = 0 ] || { echo "This script must run as root. Run: sudo ./install.sh $*" >&2; exit 1; }
+own_directories='/usr/lib/enxame /usr/share/doc/enxame'
+
+# Prints the archive's entries that match the arguments of find, as the paths at which they are installed.
+# No name in the archive contains a space or a wildcard.
+entries() {
+  find . \( -path ./usr -o -path './usr/*' -o -path './etc/*' \) "$@" | cut -c2-
+}
+
+# Gives files the SELinux labels of the machine's policy.
+relabel() {
+  if command -v restorecon >/dev/null; then restorecon -iF "$@"; fi
+}
+
+# The unpacked files have the owner, umask and SELinux label of whoever unpacked them, so none of these is copied.
+install_files() {
+  for directory in $(entries -type d); do
+    if [ ! -d "$directory" ]; then mkdir "$directory"; relabel "$directory"; fi
+  done
+  # Files are replaced by renaming, because the programs may be running.
+  for file in $(entries -type f -perm -u+x); do install -m 755 ".$file" "$file.new"; mv -f "$file.new" "$file"; done
+  for file in $(entries -type f ! -perm -u+x); do install -m 644 ".$file" "$file.new"; mv -f "$file.new" "$file"; done
+  for link in $(entries -type l); do ln -sfn "$(readlink ".$link")" "$link"; done
+  repair_own_files
+}
+
+repair_own_files() {
+  for path in $own_directories $(entries ! -type d ! -path './usr/lib/enxame/*'); do
+    [ -e "$path" ] || [ -L "$path" ] || continue
+    chown -hR 0:0 "$path"
+    [ -L "$path" ] || chmod -R go-w,a+rX "$path"
+    relabel -R "$path"
+  done
+}
+
+# The system's directories that Enxame installs into. Earlier versions had nothing in /etc.
+shared_directories() {
+  for directory in $(entries -type d ! -path './etc/*' ! -path '*/enxame' ! -path '*/enxame/*'); do
+    if [ -d "$directory" ]; then echo "$directory"; fi
+  done
+}
+
+damaged_directories() {
+  for directory in $(shared_directories); do
+    find -H "$directory" -maxdepth 0 \( ! -uid 0 -o ! -gid 0 -o ! -perm -555 \)
+  done
+}
 
 case "${1:-}" in
   '')
@@ -12,9 +60,14 @@ case "${1:-}" in
     getent group docker >/dev/null || groupadd --system docker
     # It fits only the Node.js that it came with, and not every archive has one.
     rm -f /usr/lib/enxame/lib/node.snapshot
-    # Replace files instead of overwriting them: the programs may be running.
-    cp -a --remove-destination usr /
+    install_files
     /usr/lib/enxame/bin/docker-setup install
+    damaged=$(damaged_directories)
+    if [ -n "$damaged" ]; then
+      echo 'Warning: these directories do not belong to root, or other users cannot read them:' $damaged >&2
+      echo 'The install.sh of Enxame 0.6 and older could cause this. To fix it, run: sudo ./install.sh --repair' >&2
+    fi
+    command -v wg >/dev/null || echo 'Warning: wg is not installed. Install wireguard-tools before this node joins a cluster that encrypts its traffic.' >&2
     if [ -d /run/systemd/system ]; then
       systemctl daemon-reload
       systemctl enable --quiet enxame.service
@@ -24,12 +77,22 @@ case "${1:-}" in
       echo 'Enxame is installed. systemd is not running; to start the node without it, run "enxame daemon".'
     fi
     ;;
+  --repair)
+    for directory in $(damaged_directories); do
+      chown 0:0 "$directory"
+      chmod 755 "$directory"
+      echo "Repaired $directory"
+    done
+    relabel $(shared_directories)
+    repair_own_files
+    echo 'The directories that Enxame installs into belong to root, and every user can read them.'
+    ;;
   --remove | --purge)
     if [ -x /usr/bin/enxame ]; then enxame sweep; fi
     usr/lib/enxame/bin/docker-setup remove
     if [ -d /run/systemd/system ]; then systemctl disable --quiet enxame.service || true; fi
-    find usr ! -type d | while read -r file; do rm -f "/$file"; done
-    rm -rf /usr/lib/enxame /usr/share/doc/enxame
+    rm -f $(entries ! -type d)
+    rm -rf $own_directories
     if [ "$1" = --purge ]; then
       rm -rf /etc/enxame
       # The directory may be a mount point.
@@ -38,7 +101,7 @@ case "${1:-}" in
     fi
     ;;
   *)
-    echo "usage: ./install.sh [--remove | --purge]" >&2
+    echo "usage: ./install.sh [--remove | --purge | --repair]" >&2
     exit 2
     ;;
 esac

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdtempSync, rmdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const script = fileURLToPath(new URL('../../../deploy/package/install.sh', import.meta.url));
@@ -20,7 +20,101 @@ function installWith(programs: readonly string[]): { status: number | null; stde
   }
 }
 
-describe('install.sh', () => {
+/** A tarball with the real scripts and small files in place of the programs, unpacked by user 4321 under umask 027. */
+const unpack = `
+mkdir -p /tmp/tree /tmp/home; cd /tmp/tree
+mkdir -p usr/bin usr/lib/enxame/bin usr/lib/systemd/system usr/share/doc/enxame usr/share/new/completions etc/new/conf.d
+cp /tmp/package/install.sh .; cp /tmp/package/docker-setup usr/lib/enxame/bin
+printf '#!/bin/sh\\necho "enxame $*"\\n' > usr/bin/enxame; chmod 755 install.sh usr/bin/enxame usr/lib/enxame/bin/*
+touch usr/lib/systemd/system/enxame.service usr/lib/enxame/NOTICES usr/share/new/completions/enxame etc/new/conf.d/enxame.conf
+ln -s ../../../lib/enxame/NOTICES usr/share/doc/enxame/NOTICES
+tar -cf /tmp/enxame.tar .; chown 4321 /tmp/home; cd /tmp/home; umask 027
+setpriv --reuid 4321 --regid 4321 --clear-groups tar -xf /tmp/enxame.tar
+show() { stat -c '%n %u:%g %a' "$@"; }
+as_other() { setpriv --reuid 4322 --regid 4322 --clear-groups sh -c "$1" 2>&1 || true; }
+`;
+
+/**
+ * Runs a script as root in a throwaway copy of this machine: an overlay in a private mount namespace, whose changes go to
+ * memory. It has an empty /run, so install.sh finds no systemd and no node.
+ */
+function inCopyOfMachine(commands: string): string[] {
+  const place = mkdtempSync(join(tmpdir(), 'enxame-install-'));
+  const enter = `umask 022; mount -t tmpfs none "$0"; cd "$0"; mkdir upper work root
+    mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
+    for empty in tmp run dev; do mount -t tmpfs none root/$empty; done
+    mknod -m 666 root/dev/null c 1 3; cp -r "$1" root/tmp/package
+    exec chroot root sh -ec "$2"`;
+  try {
+    const args = ['--mount', '--propagation', 'private', 'sh', '-ec', enter, place, dirname(script)];
+    const { status, stdout, stderr } = spawnSync('unshare', [...args, unpack + commands], {
+      encoding: 'utf8',
+      env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
+    });
+    expect(status, stderr).to.equal(0);
+    return stdout.trim().split('\n');
+  } finally {
+    rmdirSync(place);
+  }
+}
+
+describe('install.sh', function () {
+  this.timeout(60_000);
+
+  it("leaves the system's directories as they are, whoever unpacked it", () => {
+    const lines = inCopyOfMachine(`chmod 555 /usr/bin; ./install.sh > /dev/null 2> /tmp/errors
+      show /usr /usr/bin /usr/lib /usr/share; as_other 'enxame runs'; grep -c repair /tmp/errors || true`);
+    expect(lines).to.deep.equal([
+      '/usr 0:0 755',
+      '/usr/bin 0:0 555',
+      '/usr/lib 0:0 755',
+      '/usr/share 0:0 755',
+      'enxame runs',
+      '0',
+    ]);
+  });
+
+  it('installs files that belong to root and that everyone can read, and removes them again', () => {
+    const lines = inCopyOfMachine(`./install.sh > /dev/null; ./install.sh > /dev/null
+      show /usr/share/new /usr/lib/enxame /usr/lib/enxame/bin/docker-setup /usr/lib/systemd/system/enxame.service
+      show /etc/new/conf.d/enxame.conf /usr/share/doc/enxame/NOTICES; readlink -f /usr/share/doc/enxame/NOTICES
+      ./install.sh --remove; for path in $(find usr etc -name '*enxame*'); do [ ! -e "/$path" ] || echo "left $path"; done`);
+    expect(lines).to.deep.equal([
+      '/usr/share/new 0:0 755',
+      '/usr/lib/enxame 0:0 755',
+      '/usr/lib/enxame/bin/docker-setup 0:0 755',
+      '/usr/lib/systemd/system/enxame.service 0:0 644',
+      '/etc/new/conf.d/enxame.conf 0:0 644',
+      '/usr/share/doc/enxame/NOTICES 0:0 777',
+      '/usr/lib/enxame/NOTICES',
+      'enxame sweep',
+    ]);
+  });
+
+  /** As version 0.6 installed, with a file that later versions no longer have. */
+  const damage = `touch usr/lib/enxame/old; chown 4321 usr/lib/enxame/old
+    cp -a --remove-destination usr /; rm usr/lib/enxame/old`;
+  const notRoots = `find /usr/lib/enxame /usr/share/doc/enxame $(find usr | sed 's,^,/,') -maxdepth 1 -uid 4321`;
+
+  it('reports what an earlier version has damaged, and the command that it suggests repairs it', () => {
+    const lines = inCopyOfMachine(`${damage}; show /usr
+      ./install.sh 2>&1 | sed -n 's/.*To fix it, run: sudo //p' | sh > /dev/null
+      show /usr /usr/bin /usr/lib/systemd/system; as_other 'enxame runs'; ${notRoots}`);
+    expect(lines).to.deep.equal([
+      '/usr 4321:4321 750',
+      '/usr 0:0 755',
+      '/usr/bin 0:0 755',
+      '/usr/lib/systemd/system 0:0 755',
+      'enxame runs',
+    ]);
+  });
+
+  it('repairs an earlier installation without upgrading it', () => {
+    const lines = inCopyOfMachine(`${damage}; echo 'echo new' >> usr/bin/enxame
+      ./install.sh --repair > /dev/null; as_other 'enxame runs'; ${notRoots}`);
+    expect(lines).to.deep.equal(['enxame runs']);
+  });
+
   it('names a missing program before it changes anything', () => {
     for (const missing of needed) {
       const { status, stderr } = installWith(needed.filter((name) => name !== missing));
