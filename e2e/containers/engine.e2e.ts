@@ -343,7 +343,8 @@ function casesOf(runtime: string): void {
     expect(await docker('volume', 'prune', '-f')).to.match(/Deleted Volumes:\n[0-9a-f]{64}\n/);
     expect(await docker('volume', 'prune', '-a', '-f'))
       .to.contain('plain')
-      .and.contain('small');
+      .and.not.contain('small');
+    await docker('volume', 'rm', 'small');
     expect((await cluster.tryDocker(['volume', 'inspect', 'plain'])).stderr).to.contain('no such volume');
   });
 

@@ -26,8 +26,8 @@ export interface LeaderSession extends ClusterImages {
   findNetwork(reference: string): Promise<FoundNetwork | undefined>;
   /** `references`: the names of a private image. Undefined when no leader can be asked. */
   imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined>;
-  /** Ids of the images that the cluster can do without on this node. None when no leader answers. */
-  removableImages(images: session.UnusedImage[]): Promise<string[]>;
+  /** Asks which of these images and volumes the cluster still needs. Undefined when no leader answers. */
+  askCleanup(images: session.UnusedImage[], volumes: string[]): Promise<session.ImageCleanup | undefined>;
   /** Other containers than before are to be on networks of the cluster. */
   claimsChanged(): void;
   /** Sends JSON to the leader's `NodeReports`. It is dropped while there is no session. */
@@ -36,6 +36,12 @@ export interface LeaderSession extends ClusterImages {
   leaderIs(address: string, history?: ClusterHistory): void;
   /** Tells the leader that this agent is restarted. */
   restarting(): Promise<void>;
+}
+
+interface ClusterTasks {
+  startRun(container: string, clientGone: AbortSignal): Promise<TaskStatus>;
+  /** Whether the container's task has yet to start, or to record how it ended. */
+  isUnfinished(container: string): boolean;
 }
 
 export class ClusterAccess
@@ -49,7 +55,7 @@ export class ClusterAccess
   identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;
 
   /** Set and cleared together with `session`. */
-  runs?: { startRun(container: string, clientGone: AbortSignal): Promise<TaskStatus> } | undefined;
+  runs?: ClusterTasks | undefined;
 
   async findNetwork(reference: string): Promise<FoundNetwork | undefined> {
     return this.session?.findNetwork(reference);
@@ -63,8 +69,31 @@ export class ClusterAccess
     return this.session?.imageAccess(nodeId, references);
   }
 
+  /** Ids of the images that the cluster can do without on this node. None when no leader answers. */
   async removableImages(images: session.UnusedImage[]): Promise<string[]> {
-    return (await this.session?.removableImages(images)) ?? [];
+    return (await this.session?.askCleanup(images, []))?.removableIds ?? [];
+  }
+
+  /** Ids of the images that a service names in any of its revisions. Undefined when no leader answers. */
+  async neededImages(images: readonly Image[]): Promise<Set<string> | undefined> {
+    if (this.session === undefined || images.length === 0) return new Set();
+    // For an image that can be pulled again, the leader checks only whether a service names it.
+    const asked = images.map(({ id, tags, repoDigests, manifestDigest }) => ({
+      id,
+      references: [...tags, ...repoDigests, manifestDigest],
+      isInRegistry: true,
+    }));
+    const answer = await this.session.askCleanup(asked, []);
+    if (answer === undefined) return undefined;
+    const needed = new Set<string>(images.map(({ id }) => id));
+    for (const id of answer.removableIds) needed.delete(id);
+    return needed;
+  }
+
+  /** The volumes that a service mounts in any of its revisions. Undefined when no leader answers. */
+  async neededVolumes(names: string[]): Promise<string[] | undefined> {
+    if (this.session === undefined || names.length === 0) return [];
+    return (await this.session.askCleanup([], names))?.neededVolumes;
   }
 
   claimsChanged(): void {

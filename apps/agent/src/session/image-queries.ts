@@ -73,12 +73,11 @@ export class ImageQueries {
     return access;
   }
 
-  async removable(images: session.UnusedImage[]): Promise<string[]> {
-    const answer = await this.#ask<session.ImageCleanup>((queryId) => ({
+  cleanup(images: session.UnusedImage[], volumes: string[]): Promise<session.ImageCleanup | undefined> {
+    return this.#ask<session.ImageCleanup>((queryId) => ({
       $case: 'imageCleanupQuery',
-      imageCleanupQuery: { queryId, images },
+      imageCleanupQuery: { queryId, images, volumes },
     }));
-    return answer?.removableIds ?? [];
   }
 
   /**

@@ -228,8 +228,8 @@ export class SessionClient implements LeaderSession {
     return this.#images.locate(reference, options);
   }
 
-  removableImages(images: session.UnusedImage[]): Promise<string[]> {
-    return this.#images.removable(images);
+  askCleanup(images: session.UnusedImage[], volumes: string[]): Promise<session.ImageCleanup | undefined> {
+    return this.#images.cleanup(images, volumes);
   }
 
   imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined> {

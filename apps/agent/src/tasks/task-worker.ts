@@ -154,6 +154,16 @@ export class TaskWorker {
     throw new EnxameError('not-found', 'the task is no longer assigned to its node');
   }
 
+  /** Whether the container's task has yet to start, or to record how it ended. */
+  isUnfinished(container: string): boolean {
+    const task = this.#byContainer.get(container);
+    if (task instanceof TaskController) return !isTerminal(task.status.state);
+    // After a restart of the agent, tasks have only their records until the first assignment arrives.
+    return [...this.#known.values()].some(
+      (status) => status.container?.id === container && !isTerminal(status.state),
+    );
+  }
+
   /** The cluster does not know a task that was reported from here. */
   forget(taskId: TaskId): void {
     this.#controllers.get(taskId)?.remove();

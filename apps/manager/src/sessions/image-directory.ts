@@ -4,6 +4,7 @@ import type { session } from '#libs/rpc';
 import { builtImagesOf } from './built-images.js';
 import { comparableReference, ImageLocations } from './image-locations.js';
 import { ImageTags } from './image-tags.js';
+import { neededVolumes } from './needed-volumes.js';
 import { removableImages } from './removable-images.js';
 
 export interface ImageDirectoryOptions {
@@ -70,10 +71,12 @@ export class ImageDirectory {
     return { queryId, locations, tags: this.#tags.claims(reference, asker, managerIds), awaitsManagers };
   }
 
-  cleanup(asker: NodeId, { queryId, images }: session.ImageCleanupQuery): session.ImageCleanup {
+  cleanup(asker: NodeId, { queryId, images, volumes }: session.ImageCleanupQuery): session.ImageCleanup {
+    const view = this.#options.store.view();
     return {
       queryId,
-      removableIds: removableImages(this.#options.store.view(), this.#locations, asker, images),
+      removableIds: removableImages(view, this.#locations, asker, images),
+      neededVolumes: neededVolumes(view, volumes),
     };
   }
 

@@ -364,10 +364,11 @@ export interface ImageAccess {
   hasTask: boolean;
 }
 
-/** The node's disk is nearly full, and no container there uses these images. */
+/** Asks which images and volumes the node may remove, because its disk is nearly full or a user prunes it. */
 export interface ImageCleanupQuery {
   queryId: number;
   images: UnusedImage[];
+  volumes: string[];
 }
 
 export interface UnusedImage {
@@ -380,6 +381,8 @@ export interface UnusedImage {
 export interface ImageCleanup {
   queryId: number;
   removableIds: string[];
+  /** The queried volumes that a service mounts, or would mount after a rollback. Leaders before 0.7.0 name none. */
+  neededVolumes: string[];
 }
 
 function createBaseAgentMessage(): AgentMessage {
@@ -3776,7 +3779,7 @@ export const ImageAccess: MessageFns<ImageAccess> = {
 };
 
 function createBaseImageCleanupQuery(): ImageCleanupQuery {
-  return { queryId: 0, images: [] };
+  return { queryId: 0, images: [], volumes: [] };
 }
 
 export const ImageCleanupQuery: MessageFns<ImageCleanupQuery> = {
@@ -3786,6 +3789,9 @@ export const ImageCleanupQuery: MessageFns<ImageCleanupQuery> = {
     }
     for (const v of message.images) {
       UnusedImage.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.volumes) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -3819,6 +3825,14 @@ export const ImageCleanupQuery: MessageFns<ImageCleanupQuery> = {
             message.images.push(UnusedImage.decode(reader, reader.uint32()));
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.volumes.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3838,6 +3852,7 @@ export const ImageCleanupQuery: MessageFns<ImageCleanupQuery> = {
     const message = createBaseImageCleanupQuery();
     message.queryId = object.queryId ?? 0;
     message.images = object.images?.map((e) => UnusedImage.fromPartial(e)) || [];
+    message.volumes = object.volumes?.map((e) => e) || [];
     return message;
   },
 };
@@ -3922,7 +3937,7 @@ export const UnusedImage: MessageFns<UnusedImage> = {
 };
 
 function createBaseImageCleanup(): ImageCleanup {
-  return { queryId: 0, removableIds: [] };
+  return { queryId: 0, removableIds: [], neededVolumes: [] };
 }
 
 export const ImageCleanup: MessageFns<ImageCleanup> = {
@@ -3932,6 +3947,9 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
     }
     for (const v of message.removableIds) {
       writer.uint32(18).string(v!);
+    }
+    for (const v of message.neededVolumes) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -3965,6 +3983,14 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
             message.removableIds.push(reader.string());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.neededVolumes.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3984,6 +4010,7 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
     const message = createBaseImageCleanup();
     message.queryId = object.queryId ?? 0;
     message.removableIds = object.removableIds?.map((e) => e) || [];
+    message.neededVolumes = object.neededVolumes?.map((e) => e) || [];
     return message;
   },
 };

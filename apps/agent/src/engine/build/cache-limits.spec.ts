@@ -35,6 +35,7 @@ describe('limits of the build cache', () => {
       throw error;
     };
     return new CacheLimits({
+      cluster: { neededImages: async () => new Set() },
       images,
       caches,
       limits,

@@ -15,7 +15,7 @@ export interface BuildDependencies {
   removeContainer(id: ContainerId): Promise<void>;
   /** The container of this node that was made of the image. */
   inUse(id: ImageId): ImageUse | undefined;
-  cluster: Pick<ClusterAccess, 'locateImage'>;
+  cluster: Pick<ClusterAccess, 'locateImage' | 'builtImages' | 'neededImages'>;
   /** Folders that builds keep for each other beside images. */
   caches: CacheFolders;
   /** Address at which containers reach this node. */

@@ -1,19 +1,26 @@
 /** Removes what builds left for each other: steps that lead to no image with a name, and cache mounts. */
-import { EnxameError, type ImageId } from '#libs/model';
+import type { Image } from '#libs/images';
+import { EnxameError } from '#libs/model';
+import { neededAmong, type NeededImagesDependencies } from '../../node/needed-images.js';
 import type { BuildDependencies } from './dependencies.js';
 import type { CacheRecord, PruneChoice } from './prune-choice.js';
 import { planPrune } from './prune-plan.js';
 
-export type PruneDependencies = Pick<BuildDependencies, 'images' | 'inUse' | 'caches'>;
+export type PruneDependencies = Pick<BuildDependencies, 'images' | 'inUse' | 'caches'> &
+  NeededImagesDependencies;
 
 /** Gives each that went. What somebody began to use meanwhile stays. */
 export async function* pruneBuildCache(
-  { images, inUse, caches }: PruneDependencies,
+  { images, inUse, caches, cluster }: PruneDependencies,
   choice: PruneChoice,
 ): AsyncGenerator<CacheRecord> {
+  const all = images.list();
+  // A rebuild takes the tag from the image that a service's rollback needs, which then looks like a step.
+  const untagged = all.filter(({ tags }) => tags.length === 0);
+  const isNeeded = await neededAmong({ images, cluster }, untagged);
   const cache = {
-    images: images.list(),
-    isInUse: ({ id }: { id: ImageId }) => inUse(id) !== undefined,
+    images: all,
+    isInUse: (image: Image) => inUse(image.id) !== undefined || isNeeded(image),
     mounts: await caches.list(),
     ...(await caches.disk()),
   };

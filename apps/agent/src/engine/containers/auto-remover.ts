@@ -59,11 +59,14 @@ export class AutoRemover {
       });
   }
 
-  /** `quietly`: those that another container uses stay without a word. */
-  async removeAnonymousVolumes(config: ContainerConfig, options: { quietly?: boolean } = {}): Promise<void> {
+  /** Keeps a volume that another container uses. */
+  async removeAnonymousVolumes(config: ContainerConfig): Promise<void> {
     const { volumes, log } = this.#options;
+    const named = namedSourcesOf(config);
     for (const mount of config.mounts) {
       if (mount.type !== 'volume' || volumes.get(mount.name)?.anonymous !== true) continue;
+      // `docker run --rm -v ID:/data` is how people look into another container's anonymous volume.
+      if (named.has(mount.name)) continue;
       // A replica's volume outlives the containers of its tasks.
       if (volumes.get(mount.name)?.notes?.replica !== undefined) continue;
       try {
@@ -75,11 +78,22 @@ export class AutoRemover {
           attributes: { driver: mount.driver ?? 'local' },
         });
       } catch (error) {
-        if (isEnxameError(error) && (error.code === 'conflict' || options.quietly)) continue;
+        if (isEnxameError(error) && error.code === 'conflict') continue;
         log(error, `cannot remove volume ${mount.name} of container ${config.id}`);
       }
     }
   }
+}
+
+function namedSourcesOf(config: ContainerConfig): Set<string | undefined> {
+  const { Binds, Mounts } = (config.inspect?.hostConfig ?? {}) as {
+    Binds?: string[] | null;
+    Mounts?: { Source?: string }[] | null;
+  };
+  return new Set([
+    ...(Binds ?? []).map((bind) => bind.split(':')[0]),
+    ...(Mounts ?? []).map(({ Source }) => Source),
+  ]);
 }
 
 function isAutoRemoved(config: ContainerConfig): boolean {

@@ -1,9 +1,8 @@
 /** `docker rename`, `docker update` and `docker container prune`. */
 import { parseFilters, prunableBy, pruneFilterNames, validateBody, type Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerChange, ContainerConfig } from '#libs/runtime';
 import { availableParallelism } from 'node:os';
-import type { AutoRemover } from './auto-remover.js';
 import { existingContainer } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { isUp } from './lifecycle-routes.js';
@@ -13,7 +12,7 @@ import { resourcesOf, warningsOf } from './request/resources.js';
 import { shownRestart, type Shown } from './request/shown-config.js';
 import { olderHostConfig } from './view/older-tasks.js';
 
-export function changeRoutes(deps: ContainerRouteDependencies, remover: AutoRemover): Route[] {
+export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
   const { runtime } = deps;
   return [
     {
@@ -54,12 +53,17 @@ export function changeRoutes(deps: ContainerRouteDependencies, remover: AutoRemo
         const deleted: string[] = [];
         let reclaimed = 0;
         const isPrunable = prunableBy(filters, deps.nowMs());
-        for (const state of runtime.list()) {
-          const { config } = state;
-          if (isUp(state) || !isPrunable(config)) continue;
+        const isUnused = (id: ContainerId): boolean => {
+          const state = runtime.get(id);
+          return state !== undefined && !isUp(state) && deps.cluster?.runs?.isUnfinished(id) !== true;
+        };
+        for (const { config } of runtime.list()) {
+          if (!isUnused(config.id) || !isPrunable(config)) continue;
           const bytes = await runtime.writtenBytes(config.id);
+          // Somebody may have started or removed it while it was measured.
+          if (!isUnused(config.id)) continue;
+          // Its anonymous volumes stay, as in Docker.
           await runtime.remove(config.id);
-          await remover.removeAnonymousVolumes(config, { quietly: true });
           deleted.push(config.id);
           reclaimed += bytes;
         }

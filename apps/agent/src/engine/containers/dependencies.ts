@@ -1,6 +1,7 @@
 import type { ImageStore } from '#libs/images';
 import type { ContainerId } from '#libs/model';
 import type { ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
+import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { ContainerNetworks } from '../networks/container-networks.js';
 import type { ExecTable } from './exec-table.js';
 import type { Notify } from '../events/notices.js';
@@ -18,6 +19,8 @@ export interface ContainerRouteDependencies extends EnginePlaces {
   execs: ExecTable;
   /** Where `docker run` puts a container. Absent: only the networks `none` and `host` are there. */
   networks?: ContainerNetworks;
+  /** Tells prunes what the cluster's services still need. */
+  cluster?: Pick<ClusterAccess, 'runs' | 'neededVolumes'>;
   notify: Notify;
   /** See `AutoRemover`. */
   logSent?(id: ContainerId): Promise<void>;

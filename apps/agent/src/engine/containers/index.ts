@@ -86,7 +86,7 @@ export function containerRoutes(deps: ContainerRouteDependencies, remover: AutoR
     ...listRoutes(deps),
     createRoute(deps),
     ...lifecycleRoutes(deps, remover),
-    ...changeRoutes(deps, remover),
+    ...changeRoutes(deps),
     ...archiveRoutes(deps),
     commitRoute(deps),
     ...attachRoutes(deps),

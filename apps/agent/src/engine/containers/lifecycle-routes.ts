@@ -136,6 +136,11 @@ export function lifecycleRoutes(deps: ContainerRouteDependencies, remover: AutoR
       async handler(request, response) {
         const { query } = request;
         const state = existingContainer(runtime, request.params['id']);
+        if (queryFlag(query, 'link'))
+          throw new EnxameError(
+            'invalid-argument',
+            `cannot remove the default link name of the container: name a link as CONTAINER/ALIAS`,
+          );
         await endAndRemove(runtime, state, queryFlag(query, 'force'));
         if (queryFlag(query, 'v')) await remover.removeAnonymousVolumes(state.config);
         response.empty(204);

@@ -250,7 +250,7 @@ describe('image routes', () => {
           ? { container: 'c'.repeat(64), running: false, references: ['docker.io/team/hello:1'] }
           : undefined,
       imagesOfContainers: () => [...inUse] as never[],
-      cluster: { locateImage: async () => undefined },
+      cluster: { locateImage: async () => undefined, neededImages: async () => new Set() },
       nowMs: () => Date.now(),
     });
     api = createApiServer({ routes });

@@ -31,6 +31,11 @@ describe('docker network prune', () => {
     };
     const prunable = prunableBy(new Map([['until', ['1h']]]), nowMs);
     expect(await pruneClusterNetworks(call, prunable)).to.deep.equal(['unused']);
-    expect(asked).to.deep.equal(['GET /networks', 'DELETE /networks/id-unused', 'DELETE /networks/id-taken']);
+    expect(asked).to.deep.equal([
+      'GET /networks',
+      'GET /services',
+      'DELETE /networks/id-unused',
+      'DELETE /networks/id-taken',
+    ]);
   });
 });

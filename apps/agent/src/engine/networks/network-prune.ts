@@ -10,28 +10,36 @@ interface ShownNetwork {
   Labels: Record<string, string> | null;
 }
 
+interface ShownSpec {
+  Networks?: { Target?: string }[];
+  TaskTemplate?: { Networks?: { Target?: string }[] };
+}
+
 /** A call of the cluster's API. */
 export type CallCluster = (
   method: 'GET' | 'DELETE',
   path: string,
 ) => Promise<{ status: number; body: unknown }>;
 
-/** Removes what no service uses, and gives the names. The ingress network goes only when a user says so. */
+/** Removes the networks that no service or rollback needs, except ingress. Returns their names. */
 export async function pruneClusterNetworks(
   call: CallCluster,
   isPrunable: (network: PruneCandidate) => boolean,
 ): Promise<string[]> {
   const unused = encodeURIComponent(JSON.stringify({ dangling: ['true'] }));
-  const { status, body } = await call('GET', `/networks?filters=${unused}`);
-  if (status !== 200 || !Array.isArray(body)) {
-    throw new EnxameError(
-      'unavailable',
-      `cannot list the cluster's networks: the manager returned status ${status}`,
-    );
-  }
+  const networks = await list<ShownNetwork>(call, `/networks?filters=${unused}`);
+  const services = networks.length > 0 ? await list<{ PreviousSpec?: ShownSpec }>(call, '/services') : [];
+  const forRollbacks = new Set(
+    services
+      .flatMap(({ PreviousSpec: spec }) => [
+        ...(spec?.TaskTemplate?.Networks ?? []),
+        ...(spec?.Networks ?? []),
+      ])
+      .map(({ Target }) => Target),
+  );
   const removed: string[] = [];
-  for (const network of body as ShownNetwork[]) {
-    if (network.Ingress) continue;
+  for (const network of networks) {
+    if (network.Ingress || forRollbacks.has(network.Id)) continue;
     const candidate = { labels: network.Labels ?? {}, createdAtMs: Date.parse(network.Created) };
     if (!isPrunable(candidate)) continue;
     // A network that came into use since the list was read is refused and stays.
@@ -39,4 +47,13 @@ export async function pruneClusterNetworks(
     if (answer.status < 300) removed.push(network.Name);
   }
   return removed;
+}
+
+async function list<T>(call: CallCluster, path: string): Promise<T[]> {
+  const { status, body } = await call('GET', path);
+  if (status === 200 && Array.isArray(body)) return body as T[];
+  throw new EnxameError(
+    'unavailable',
+    `cannot list the cluster's networks: the manager returned status ${status}`,
+  );
 }

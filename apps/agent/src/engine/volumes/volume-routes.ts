@@ -14,6 +14,7 @@ import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { IsObject, IsOptional, IsString } from 'class-validator';
 import { randomBytes } from 'node:crypto';
+import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { Notify } from '../events/notices.js';
 import { flagOf } from '../images/index.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
@@ -29,6 +30,7 @@ export class VolumeCreateDto {
 export interface VolumeRouteDependencies {
   volumes: VolumeStore;
   runtime: Pick<ContainerRuntime, 'list'>;
+  cluster?: Pick<ClusterAccess, 'neededVolumes'>;
   removeContainer(id: ContainerId): Promise<void>;
   notify: Notify;
 }
@@ -172,14 +174,32 @@ async function prune(
   const { volumes, runtime, notify } = deps;
   // Volumes have no `until`.
   const isPrunable = prunableBy(filters, 0);
+  const isUnused = (volume: LocalVolume | undefined): boolean =>
+    volume !== undefined &&
+    usersOf(runtime, volume.name) === 0 &&
+    // A service that is asleep or scaled to zero has no container, but still needs its data.
+    !volume.notes?.isPinned &&
+    volume.notes?.replica === undefined;
+  const candidates = volumes
+    .list()
+    // Docker prunes only plain local volumes. Removing a plugin's volume could delete a disk that other nodes use.
+    .filter(({ driver, options = {} }) => driver === undefined && Object.keys(options).length === 0)
+    .filter((volume) => (all || volume.anonymous) && isUnused(volume))
+    .filter((volume) => isPrunable({ labels: volumeLabels(volume), createdAtMs: volume.createdAtMs }));
+  const named = candidates.filter(({ anonymous }) => !anonymous).map(({ name }) => name);
+  const needed = deps.cluster === undefined ? [] : await deps.cluster.neededVolumes(named);
+  if (needed === undefined)
+    throw new EnxameError(
+      'unavailable',
+      'cannot prune named volumes: no leader answers which of them services need. Try again, or use "docker volume rm"',
+    );
   const deleted: string[] = [];
   let reclaimed = 0;
-  for (const volume of volumes.list()) {
-    if ((!all && !volume.anonymous) || usersOf(runtime, volume.name) > 0) continue;
-    // A service that is asleep or scaled to zero has no container, but still needs its data.
-    if (volume.notes?.isPinned || volume.notes?.replica !== undefined) continue;
-    if (!isPrunable({ labels: volumeLabels(volume), createdAtMs: volume.createdAtMs })) continue;
+  for (const volume of candidates) {
+    if (needed.includes(volume.name) || !isUnused(volumes.get(volume.name))) continue;
     const bytes = await volumes.sizeOf(volume.name);
+    // It may have come into use while it was measured.
+    if (!isUnused(volumes.get(volume.name))) continue;
     await volumes.remove(volume.name);
     notice(deps, 'destroy', volume);
     deleted.push(volume.name);
