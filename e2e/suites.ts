@@ -23,7 +23,7 @@ export interface Suite {
   environment?: Record<string, string>;
 }
 
-const checks = ['lint', 'script-types', 'dashboard-types', 'format', 'c-format'];
+const checks = ['lint', 'promises', 'script-types', 'dashboard-types', 'format', 'c-format'];
 
 const quick = [
   ['system-libs', 'system-apps', 'e2e-main'],
@@ -34,13 +34,9 @@ const quick = [
 export const suites: Readonly<Record<string, Suite>> = {
   verify: { stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]] },
   quick: { stages: [quick] },
-  slow: { stages: [[['stock-server'], ['system-haproxy', 'e2e-rest']]] },
+  slow: { stages: [[['stock-server'], ['e2e-rest']]] },
   release: {
-    stages: [
-      quick,
-      [['stock-server'], ['system-haproxy', 'e2e-rest']],
-      [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']],
-    ],
+    stages: [quick, [['stock-server'], ['e2e-rest']], [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']]],
     environment: { ENXAME_TEST_ARM64: '1', ENXAME_TEST_RELEASE: '1' },
   },
 };
@@ -197,8 +193,6 @@ const expectedSkips: readonly (readonly [file: string, title: string])[] = [
   ['/launcher-cgroup-v1.system.spec.js', ''],
   ['/cgroup.system.spec.js', ''],
   ['/lifecycle.system.spec.js', 'where no process may be killed'],
-  // Our patches to HAProxy, which `npm test` does not compile
-  ['/gateway.system.spec.js', 'with our patches'],
   // Only for crun, which runs the same tests for comparison
   ['/owners-and-clocks.system.spec.js', 'sets the clocks'],
 ];

@@ -2,7 +2,7 @@
  * `node haproxy.mjs TOOLS [--compile]` provides TOOLS/bin/haproxy, which the gateway of a clone runs.
  *
  * Compiling takes minutes, too long for a first `npm start`. So the default is Debian 13's own build, without our patches,
- * unpacked with its libraries. `--compile` is for the slow tests and the benchmarks, which must run what packages ship.
+ * unpacked with its libraries. `--compile` is for the tests and the benchmarks, which must run what packages ship.
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -65,7 +65,7 @@ const forQuickTests = forTests || process.argv.includes('--for-quick-tests');
 const packages = [
   ...runtimePackages,
   ...(inPath('apt-get') ? [debianKeyring, ...condaPackages] : []),
-  ...(forTests || forPackage ? bundledProgramPackages : []),
+  ...(forQuickTests || forPackage ? bundledProgramPackages : []),
   ...(forQuickTests ? testPackages : []),
   ...(forTests ? [browserPackage] : []),
   ...(forBench ? benchPackages : []),
@@ -337,7 +337,7 @@ async function runScript(name, ...args) {
 
 async function provideHaproxy() {
   try {
-    return await runScript('haproxy.mjs', dirname(toolsBin), ...(forTests ? ['--compile'] : []));
+    return await runScript('haproxy.mjs', dirname(toolsBin), ...(forQuickTests ? ['--compile'] : []));
   } catch (error) {
     if (forQuickTests) throw error;
     appendFileSync(logFile, `${error.message}\n`);

@@ -18,6 +18,15 @@ const checks = {
   'script-types': [tsc, '-p', 'deploy'],
   'dashboard-types': [tsc, '-p', 'apps/dashboard'],
   lint: ['node_modules/oxlint/bin/oxlint', '--deny-warnings'],
+  // Only this rule uses types: the linter's other type-aware rules are not followed here.
+  promises: [
+    'node_modules/oxlint/bin/oxlint',
+    '--type-aware',
+    '-A',
+    'all',
+    '-D',
+    'typescript/no-floating-promises',
+  ],
   format: ['node_modules/@biomejs/biome/bin/biome', 'format', '.'],
   'c-format': ['deploy/setup/format-c.mjs'],
 };
@@ -29,8 +38,6 @@ const sessionSpecs = 'dist/e2e/sessions/*.spec.js';
 const systemSpecs = 'dist/**/*.system.spec.js';
 /** They mostly wait for the kernel, in namespaces of their own. */
 const networkSpecs = 'dist/libs/network/**/*.system.spec.js';
-/** They cover our patches. The slow tests repeat them, because `npm test` runs Debian's build of HAProxy. */
-const haproxySpecs = 'dist/{apps/agent/src/gateway/*,libs/gateway/src/traffic}.system.spec.js';
 /** Raft in simulated worlds, which take about a minute. */
 const raftSimulation = 'dist/libs/sim/src/simulation.spec.js';
 
@@ -81,7 +88,6 @@ export const parts: Readonly<Record<string, Part>> = {
   'system-apps': specs(systemSpecs, ['dist/libs/**']),
   'system-libs': specs('dist/libs/**/*.system.spec.js', [networkSpecs]),
   'system-network': specs(networkSpecs, []),
-  'system-haproxy': specs(haproxySpecs, [], ['--forbid-pending']),
   simulation: ({ output }) =>
     mocha({ files: [raftSimulation], timeoutMs: 20_000, output, environment: freshWorlds() }),
   'e2e-main': files(mainFiles),

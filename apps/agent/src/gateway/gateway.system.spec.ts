@@ -4,7 +4,6 @@ import { findHaproxy } from '#libs/configuration';
 import { healthPath } from '#libs/gateway';
 import type { TrafficReport } from '#libs/model';
 import { expect } from 'chai';
-import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -40,8 +39,6 @@ describe("a node's gateway", function () {
       .reduce((sum, each) => sum + each[what], 0);
   const waitsAtShutdown = (): Promise<boolean> =>
     Promise.race([gateway.announceShutdown().then(() => false), nextTurn(true)]);
-
-  const isPatched = (): boolean => execFileSync(findHaproxy()!, ['-v']).includes('+enxame');
 
   function startGateway(): void {
     const shared = { nowMs: () => performance.now(), log: () => undefined };
@@ -112,8 +109,7 @@ describe("a node's gateway", function () {
     expect([total('requests'), total('errors')]).to.deep.equal([200, 10]);
   });
 
-  it('with our patches, counts the first request after a restart of the agent', async function () {
-    if (!isPatched()) this.skip();
+  it('with our patches, counts the first request after a restart of the agent', async () => {
     await statusOf('/');
     await eventually('the first report', 20_000, () => total('requests') === 1);
     await gateway.stop();
@@ -124,8 +120,7 @@ describe("a node's gateway", function () {
     expect(total('requests')).to.equal(3);
   });
 
-  it('with our patches, counts the requests that are in flight during reloads, and lets the old workers exit', async function () {
-    if (!isPatched()) this.skip();
+  it('with our patches, counts the requests that are in flight during reloads, and lets the old workers exit', async () => {
     const slow = ['/slow', '/slow'].map(async (path) =>
       (await fetch(`http://${address}${path}`, { headers: { connection: 'close' } })).text(),
     );
