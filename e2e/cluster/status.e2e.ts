@@ -57,6 +57,7 @@ describe('enxame status', function () {
     expect(JSON.parse((await enxame('check', '--json')).stdout)).to.deep.include({
       ok: true,
       pathsTested: 2,
+      paths: { passed: 2, failed: 0, notTested: 0, reasons: [] },
     });
   });
 

@@ -58,6 +58,7 @@ export interface NodeAgentOptions {
   config: NodeConfig;
   /** Of `enxame-probe`, for the self-test. */
   probePath: string;
+  portsPath: string;
   runtime: ContainerRuntime;
   plugins: NodePlugins;
   images: ImageStore;
@@ -125,6 +126,7 @@ export class NodeAgent {
       links: () => network.peerLinks(),
       managers: () => this.#swarm.status().managers,
       enginePort: config.enginePort,
+      portsPath: options.portsPath,
     });
     this.#traffic = new TrafficCounter({
       publish: (report) => this.#cluster.session?.publishReport(trafficReportKind, report),

@@ -44,6 +44,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
     config,
     gatewayFolder,
     probePath: parts.probePath,
+    portsPath: parts.portsPath,
     runtime,
     plugins,
     images: createImageStore({

@@ -64,6 +64,8 @@ export interface LinkReport {
   /** Number of nodes probed: in a large cluster each check takes some of them. */
   tried: number;
   faults: LinkFault[];
+  /** The nodes to which no overlay packet could be sent. Absent before 0.7.0, which counted them as open. */
+  untested?: { to: NodeId; hostname: string; reason: string }[];
 }
 
 export interface LinkFault {
@@ -128,6 +130,15 @@ export interface ServiceHealth {
   abandoned: number;
   /** Some replica has exited several times in the last minutes, although it may be running right now. */
   isCrashLooping: boolean;
+  /** Replicas in a crash loop that have only just started again. They count as running, but will hardly serve. */
+  unsteady?: number;
+  /** Set during an update or a rollback, from 0.7.0 on. */
+  duringUpdate?: {
+    /** Replicas that are missing for another reason than their planned replacement. */
+    lost: number;
+    /** How long the latest planned replacement has taken so far. */
+    replacingMs: number;
+  };
   /** The node that runs all of several replicas, although another node could take one. */
   onlyNode?: string;
   /** The unavailable node that its missing replicas are waiting for. */

@@ -253,6 +253,8 @@ int main(int argc, char **argv) {
   if (argc == 4 && strcmp(argv[1], "hold") == 0)
     return hold_packets((uint16_t)strtoul(argv[2], NULL, 10), (uint32_t)strtoul(argv[3], NULL, 10));
   if (argc == 2 && strcmp(argv[1], "generation") == 0) return print_generations();
+  if (argc == 5 && strcmp(argv[1], "echo") == 0)
+    return send_echoes(argv[2], strtoul(argv[3], NULL, 10), (uint32_t)strtoul(argv[4], NULL, 10));
   struct stat first;
   if (argc != 2 || fstat(FIRST_AGENT, &first) < 0 || !S_ISSOCK(first.st_mode)) {
     fprintf(stderr, "usage: enxame-ports SOCKET, with an agent's connection as descriptor %d\n", FIRST_AGENT);

@@ -50,5 +50,7 @@ void end_flows_of(const struct port *port);
 int hold_packets(uint16_t group, uint32_t mark);
 /* The command `generation`. Returns the exit code. */
 int print_generations(void);
+/* The command `echo`. Returns the exit code. */
+int send_echoes(const char *host, size_t bytes, uint32_t mark);
 
 #endif

@@ -27,6 +27,6 @@ export { hasDevice } from './kernel/observed-state.js';
 export { createNodeNetwork } from './kernel/node-network.js';
 export { hasOpenPort, listeningPorts } from './waking/open-ports.js';
 export { readServerSockets, type ServerSocket } from './kernel/server-sockets.js';
-export { heardByOverlay, tryOverlay } from './kernel/peer-links.js';
+export { heardByOverlay, tryOverlay, type OverlayResult } from './kernel/peer-links.js';
 export * from './contract.js';
 export { containerPrefix } from './kernel/names.js';

@@ -1,7 +1,11 @@
 import type { NodeId } from '#libs/model';
 import type { PeerLink } from '#libs/network';
 import { expect } from 'chai';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { LinkCheck, type LinkCheckOptions } from './link-check.js';
 
 const link = (number: number): PeerLink => ({
@@ -19,6 +23,7 @@ describe('LinkCheck', () => {
     links: () => [link(2), link(3)],
     managers: () => [{ nodeId: 'n2', address: '127.0.0.1:2377' }],
     enginePort: 2378,
+    portsPath: '/no/such/program',
     settleMs: 0,
   };
 
@@ -31,7 +36,7 @@ describe('LinkCheck', () => {
           asked.push(`${host}:${port}`);
           return port === 2377 ? 'silent' : 'open';
         },
-        overlay: async ({ nodeId }) => (nodeId === 'n3' ? 'narrow' : 'untried'),
+        overlay: async ({ nodeId }) => (nodeId === 'n3' ? 'narrow' : { untested: 'no route' }),
       },
       fraction: () => 0,
     });
@@ -43,6 +48,7 @@ describe('LinkCheck', () => {
         { to: 'n2', hostname: 'm2', port: '2377/tcp', how: 'silent' },
         { to: 'n3', hostname: 'm3', port: '4789/udp', how: 'narrow', packetBytes: 1450 },
       ],
+      untested: [{ to: 'n2', hostname: 'm2', reason: 'no route' }],
     });
     expect(asked.sort()).to.deep.equal(['127.0.0.1:2377', '127.0.0.1:2378', '127.0.0.1:2378']);
     expect(await check.look(false)).to.equal(report);
@@ -101,6 +107,38 @@ describe('LinkCheck', () => {
     for (const report of await Promise.all(after)) expect(report?.faults[0]).to.include({ how: 'silent' });
     expect(answers).to.have.length(2);
   });
+
+  it('finds a link that loses large packets, and says if it cannot send any', async () => {
+    const program = fileURLToPath(
+      new URL('../../../../../libs/network/native/build/enxame-ports', import.meta.url),
+    );
+    const directory = mkdtempSync(join(tmpdir(), 'enxame-links-'));
+    const overlayOf = async (setUp: string): Promise<string[]> => {
+      const portsPath = join(directory, 'ports');
+      const script = `#!/bin/sh\nexec unshare --net sh -c '${setUp}; exec "$@"' - ${program} "$@"\n`;
+      writeFileSync(portsPath, script, { mode: 0o755 });
+      const report = await new LinkCheck({
+        ...options,
+        links: () => [link(3)],
+        enginePort: 0,
+        portsPath,
+      }).look(true);
+      return [
+        ...report!.faults.filter(({ port }) => port === '4789/udp').map(({ how }) => how),
+        ...report!.untested!.map(({ reason }) => reason),
+      ];
+    };
+    try {
+      expect([
+        await overlayOf('ip link set lo up mtu 1450'),
+        await overlayOf('ip link set lo up mtu 1449'),
+        await overlayOf('ip link set lo up; echo 1 > /proc/sys/net/ipv4/icmp_echo_ignore_all'),
+        await overlayOf('true'),
+      ]).to.deep.equal([[], ['narrow'], ['silent'], ['cannot find a route: Network is unreachable']]);
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  }).timeout(30_000);
 
   it('tells an open port from one that nobody has', async () => {
     const server = createServer((connection) => connection.on('error', () => undefined)).listen(

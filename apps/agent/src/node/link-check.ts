@@ -3,7 +3,7 @@
  * between two nodes breaks some connections of some services, and nothing else tells why.
  */
 import { splitHostPort, warningEndings, type LinkFault, type LinkReport, type NodeId } from '#libs/model';
-import { heardByOverlay, tryOverlay, type PeerLink } from '#libs/network';
+import { heardByOverlay, tryOverlay, type OverlayResult, type PeerLink } from '#libs/network';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -11,8 +11,13 @@ export interface LinkCheckOptions {
   links(): PeerLink[];
   managers(): readonly { nodeId: string; address: string }[];
   enginePort: number;
+  /** The path of `enxame-ports`, which sends the overlay's test packets. */
+  portsPath: string;
   /** Replaced by tests; absent: the node's own. */
-  trials?: { port(host: string, port: number): Promise<PortAnswer>; overlay: typeof tryOverlay };
+  trials?: {
+    port(host: string, port: number): Promise<PortAnswer>;
+    overlay(link: PeerLink): Promise<OverlayResult>;
+  };
   heard?: typeof heardByOverlay;
   fraction?(): number;
   /** Shortened by tests; absent: as long as conntrack needs. */
@@ -106,13 +111,18 @@ export class LinkCheck {
     this.#heardSinceMs = performance.now();
     const all = this.#options.links().map((link) => ({ link, place: fraction() }));
     const links = all.sort((a, b) => a.place - b.place).slice(0, nodesAtOnce);
-    const faults = await Promise.all(links.map(({ link }) => this.#faultsTo(link)));
-    this.#report = { tried: links.length, faults: faults.flat() };
+    const results = await Promise.all(links.map(({ link }) => this.#test(link)));
+    this.#report = {
+      tried: links.length,
+      faults: results.flatMap(({ faults }) => faults),
+      untested: results.flatMap(({ untested }) => untested),
+    };
     return this.#report;
   }
 
-  async #faultsTo(link: PeerLink): Promise<LinkFault[]> {
-    const { enginePort, managers, trials = { port: tryPort, overlay: tryOverlay } } = this.#options;
+  async #test(link: PeerLink): Promise<Required<Omit<LinkReport, 'tried'>>> {
+    const { enginePort, managers, portsPath } = this.#options;
+    const trials = this.#options.trials ?? { port: tryPort, overlay: () => tryOverlay(portsPath, link) };
     const { nodeId: to, hostname, packetBytes, overlayPort } = link;
     const manager = managers().find(({ nodeId }) => nodeId === to)?.address;
     const clusterPort = manager === undefined ? [] : [splitHostPort(manager).port];
@@ -120,13 +130,13 @@ export class LinkCheck {
       const how = await trials.port(link.address, port);
       return how === 'open' ? [] : [{ to, hostname, port: `${port}/tcp`, how }];
     });
-    const overlay = trials.overlay(link).then((how): LinkFault[] => {
-      if (how === 'open' || how === 'untried') return [];
-      return [{ to, hostname, port: `${overlayPort}/udp`, how, packetBytes }];
-    });
-    const [closed = [], ...others] = await Promise.all([overlay, ...ports]);
-    // An encrypted link takes the other ports along: its own is the one to open.
-    return link.isLinked === true && closed[0]?.how === 'silent' ? closed : [...others.flat(), ...closed];
+    const [how, ...others] = await Promise.all([trials.overlay(link), ...ports]);
+    if (typeof how === 'object')
+      return { faults: others.flat(), untested: [{ to, hostname, reason: how.untested }] };
+    const closed = how === 'open' ? [] : [{ to, hostname, port: `${overlayPort}/udp`, how, packetBytes }];
+    // An encrypted link carries the other ports, so its own port is the one to open.
+    const isOnlyFault = link.isLinked === true && how === 'silent';
+    return { faults: isOnlyFault ? closed : [...others.flat(), ...closed], untested: [] };
   }
 }
 

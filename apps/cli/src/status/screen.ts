@@ -1,7 +1,6 @@
-/** The output of `enxame status` and `enxame check`. Pure. */
+/** The output of `enxame status`. Pure. */
 import { formatBytes, formatSpan } from '#libs/model';
 import {
-  connectivityFindings,
   sshCommand,
   statusOnManager,
   type ClusterFacts,
@@ -29,34 +28,6 @@ export function screenOf(
   if (advice.length > 0) parts.push(['Suggestions', ...advice.flatMap(findingLines)]);
   if (wrong.length === 0) parts.push(['No problems found.']);
   return parts.map((lines) => `${lines.join('\n')}\n`).join('\n');
-}
-
-export interface CheckResult {
-  /** Ordered pairs of nodes. */
-  tested: number;
-  /** Nodes that sent no results. */
-  silent: string[];
-  findings: Finding[];
-}
-
-export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
-  const known = new Set(facts.blocked.map(({ into }) => into.name));
-  return {
-    tested: facts.nodes.reduce((sum, { health }) => sum + (health?.links?.tried ?? 0), 0),
-    silent: facts.nodes
-      .filter(({ name, health }) => health?.links === undefined && !known.has(name))
-      .map(({ name }) => name),
-    findings: connectivityFindings(facts, login),
-  };
-}
-
-export function checkLines({ tested, silent, findings }: CheckResult): string[] {
-  return [
-    `Tested ${counted(tested, 'path')} between nodes. The test connects to the cluster's ports and sends full-size packets over the overlay network.`,
-    ...(silent.length > 0 ? [`No results from ${silent.join(', ')}. See "enxame status".`] : []),
-    ...(findings.length > 0 ? ['', 'Problems', ...findings.flatMap(findingLines)] : []),
-    ...(findings.length + silent.length === 0 ? ['All paths are open, and the clocks agree.'] : []),
-  ];
 }
 
 export function findingLines({ what, details = [], commands }: Finding): string[] {

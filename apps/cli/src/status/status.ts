@@ -4,8 +4,9 @@ import { currentEndpoint } from '../endpoint/endpoint.js';
 import { selfTestLines, testCluster, testNode } from '../node/self-test.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
+import { checkLines, checkResult } from './path-check.js';
 import { readFacts, readVolumeBackups } from './read-facts.js';
-import { checkLines, checkResult, screenOf } from './screen.js';
+import { screenOf } from './screen.js';
 
 export async function status({ json }: { json: boolean }): Promise<void> {
   const endpoint = currentEndpoint();
@@ -45,9 +46,13 @@ export async function check({ json }: { json: boolean }): Promise<void> {
   const findings = [...membership, ...test.findings];
   const problems = presentFindings([...(paths?.findings ?? []), ...findings], 'wrong');
   const silentNodes = paths?.silent ?? [];
-  const ok = problems.length + silentNodes.length === 0;
+  const ok = problems.length + silentNodes.length === 0 && !paths?.isIncomplete;
   if (json) {
-    const counts = { pathsTested: paths?.tested ?? 0, nodesPassed: test.nodesPassed };
+    const counts = {
+      pathsTested: paths ? paths.paths.passed + paths.paths.failed : 0,
+      paths: paths && { ...paths.paths, reasons: paths.notTested },
+      nodesPassed: test.nodesPassed,
+    };
     printJson({ ok, problems, suggestions: presentFindings(findings, 'advice'), ...counts, silentNodes });
   } else {
     console.log(selfTestLines({ ...test, findings }).join('\n'));

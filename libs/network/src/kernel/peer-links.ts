@@ -2,7 +2,7 @@
  * Whether packets get to another node through the real overlay. A mark leads them there, whatever address they are for, as it
  * does replies to clients that came in through that node; so does that node's answer come back.
  */
-import type { NodeId, PeerItem } from '#libs/model';
+import { describeError, type NodeId, type PeerItem } from '#libs/model';
 import type { NetworkProgram, PeerLink } from '../contract.js';
 import { innerAddress } from '../underlay.js';
 import { readFile } from 'node:fs/promises';
@@ -11,13 +11,11 @@ import { widestNetwork } from './desired-state.js';
 import { linkedNodes, nodesByLinks } from './link-plan.js';
 import { peerMark } from './names.js';
 
-/** IP 20, ICMP 8. */
-const headerBytes = 28;
 const smallPacketBytes = 100;
 const timeoutFile = '/proc/sys/net/netfilter/nf_conntrack_icmp_timeout';
 const timeoutSecondsDefault = 30;
-/** Arguments of ping. Two packets, for one may be lost. */
-const tryWords = ['-q', '-c', '2', '-i', '0.2', '-W', '1', '-M', 'do'];
+/** The exit code of `enxame-ports echo` if no reply came. */
+const unanswered = 10;
 
 /** `mtu`: what the path between the nodes takes. None while there is no network of the cluster, and no overlay. */
 export function peerLinks(program: NetworkProgram | undefined, markBase: number, mtu: number): PeerLink[] {
@@ -39,19 +37,25 @@ export function peerLinks(program: NetworkProgram | undefined, markBase: number,
   return program.peers.filter(({ id }) => id !== program.self).map(linkTo);
 }
 
-/** `narrow`: small packets alone get there. `untried`: this machine has no ping that can tell. */
-export async function tryOverlay(link: PeerLink): Promise<'open' | 'narrow' | 'silent' | 'untried'> {
-  const send = async (bytes: number): Promise<number> => {
-    const size = ['-s', String(bytes - headerBytes), '-m', String(link.mark)];
-    const words = [...tryWords, ...size, link.overlayAddress];
-    const { code, stdout } = await runCommand('ping', words).catch(() => ({ code: 2, stdout: '' }));
-    // Others than iputils' have no such options, and end with 1 as well.
-    return stdout.includes('packets transmitted') ? code : 2;
+/** `narrow`: only small packets get through. `untested` says why no packet could be sent. */
+export type OverlayResult = 'open' | 'narrow' | 'silent' | { untested: string };
+
+/** `program` is the path of `enxame-ports`. */
+export async function tryOverlay(
+  program: string,
+  { overlayAddress, packetBytes, mark }: Pick<PeerLink, 'overlayAddress' | 'packetBytes' | 'mark'>,
+): Promise<OverlayResult> {
+  const isAnswered = async (bytes: number): Promise<boolean> => {
+    const { code, stderr } = await runCommand(program, ['echo', overlayAddress, String(bytes), String(mark)]);
+    if (code !== 0 && code !== unanswered) throw new Error(stderr || `${program} exited with code ${code}`);
+    return code === 0;
   };
-  const code = await send(link.packetBytes);
-  if (code === 0) return 'open';
-  if (code !== 1) return 'untried';
-  return (await send(smallPacketBytes)) === 0 ? 'narrow' : 'silent';
+  try {
+    if (await isAnswered(packetBytes)) return 'open';
+    return (await isAnswered(smallPacketBytes)) ? 'narrow' : 'silent';
+  } catch (error) {
+    return { untested: describeError(error) };
+  }
 }
 
 /** Nodes whose probes arrived here within `ageMsMax`, whether the answer found its way or not. */
