@@ -176,7 +176,7 @@ describe('exec, run, forward and private ports', function () {
   it('deploys beside a run, and ends commands whose client is killed', async () => {
     const clients = [
       await start(shop, longRun),
-      await start(shop, `enxame exec db -- sh -c 'echo up; exec sleep 601' < noise`),
+      await start(shop, `enxame exec db -- sh -c 'echo up; sleep 601 | cat' < noise`),
     ];
     expect(await shell(shop, 'enxame deploy --yes --prune --resolve-image never 2>&1')).to.not.include(
       '-run-',

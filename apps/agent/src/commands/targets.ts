@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import { hasAddress } from '../node/own-interfaces.js';
 import { taskAddressOf } from '../node/reported-number.js';
+import { ProcessFamily } from './process-family.js';
 
 export interface TargetDependencies {
   runtime: ContainerRuntime;
@@ -66,12 +67,11 @@ async function execute(
     attachStdin: true,
     privileged: false,
   });
+  const family = new ProcessFamily(session.pid);
   const hangUp = async (): Promise<void> => {
-    if (await Promise.race([session.exited, untilAborted(clientGone)])) return;
-    await session.kill('SIGHUP');
-    if (!(await Promise.race([session.exited, sleep(hangUpGraceMs)]))) await session.kill('SIGKILL');
+    if (!(await Promise.race([session.exited, untilAborted(clientGone)]))) await family.end(hangUpGraceMs);
   };
-  // The process may exit just before a signal.
+  // The container may be gone already.
   hangUp().catch(() => undefined);
   const { stdin, stdout, stderr } = session;
   const exited = session.exited.then(({ exitCode: code }) => ({ code }));
