@@ -2,6 +2,7 @@
 import { rfc3339Nano } from '#libs/docker-api';
 import {
   extended,
+  isTerminal,
   isWanted,
   shownGenericResources,
   shownTaskSpec,
@@ -61,15 +62,14 @@ function presentStatus(
     State: forProgress && note !== undefined ? 'starting' : status.state,
     Message: status.message,
     ...(error === undefined ? {} : { Err: error }),
-    ...(status.container === undefined
-      ? {}
-      : {
-          ContainerStatus: {
-            ContainerID: status.container.id,
-            PID: status.container.pid,
-            ExitCode: status.container.exitCode ?? 0,
-          },
-        }),
+    // Ansible reads it from every task that has ended, including one that never got a container.
+    ...((status.container !== undefined || isTerminal(status.state)) && {
+      ContainerStatus: {
+        ContainerID: status.container?.id ?? '',
+        PID: status.container?.pid ?? 0,
+        ExitCode: status.container?.exitCode ?? 0,
+      },
+    }),
     PortStatus: presentHostPorts(view, task),
   };
 }
