@@ -4,7 +4,7 @@ import {
   clusterHealth,
   isCommandRun,
   isPublicAddress,
-  stackLabel,
+  ownerStackOf,
   type ClusterHealth,
   type GatheredHealth,
   type PortConfig,
@@ -203,9 +203,10 @@ export function serviceFacts(
   health: ServiceHealth | undefined,
 ): ServiceFacts {
   const { Mode: mode = {} } = Spec;
+  const stack = ownerStackOf(Spec.Labels);
   return {
     name: Spec.Name,
-    ...(Spec.Labels?.[stackLabel] && { stack: Spec.Labels[stackLabel] }),
+    ...(stack && { stack }),
     ...('ReplicatedJob' in mode || 'GlobalJob' in mode || health?.isScheduled ? { isJob: true } : {}),
     ...(isCommandRun(Spec) && { isCommandRun: true }),
     ...(Spec.EndpointSpec?.Ports && { ports: Spec.EndpointSpec.Ports }),

@@ -10,6 +10,7 @@ import {
   runTerminalLabel,
   serviceLabels,
   stackLabel,
+  tokenStackLabel,
   type ClusterView,
   type ContainerSpec,
   type Mount,
@@ -42,8 +43,10 @@ export function runSpecOf(
       `manager ${behind.description.hostname} needs Enxame ${features.commands} or newer for this command. Run "enxame upgrade"`,
     );
   requireOneServer(view, service, asked);
-  const stack = labels?.[stackLabel];
-  const marks = { [runLabel]: name, ...(stack !== undefined && { [stackLabel]: stack }) };
+  const owners = Object.entries(labels ?? {}).filter(
+    ([label]) => label === stackLabel || label === tokenStackLabel,
+  );
+  const marks = { [runLabel]: name, ...Object.fromEntries(owners) };
   const replica = chooseTask(view, service.id) ?? firstReplicaOf(service);
   const dataNode = hasData(container) ? dataNodeOf(view, replica) : undefined;
   // An older agent would start the command without its client.

@@ -2,6 +2,7 @@
 import {
   failureOf,
   isCommandRun,
+  ownerStackOf,
   stackLabel,
   wantedReplicas,
   withoutExitCode,
@@ -56,7 +57,7 @@ function describe(change: AppliedChange, view: ClusterView): Described[] {
     case 'services': {
       const { Name: name, Labels } = (change.after ?? change.before)!.spec;
       if (isCommandRun({ Labels })) return [];
-      const subject = { kind: 'service', name, service: name, stack: Labels?.[stackLabel] };
+      const subject = { kind: 'service', name, service: name, stack: ownerStackOf(Labels) };
       return [...ofService(name, change)].map((sentence) => ({ ...subject, ...sentence }));
     }
     case 'nodes': {
@@ -166,7 +167,7 @@ function ofTask({ before, after }: RowChange<Task>, view: ClusterView): Describe
       kind: 'task',
       name,
       service: name,
-      stack: labels[stackLabel],
+      stack: ownerStackOf(labels),
       node,
       ...bad(message),
       ...(crash && { crash }),
@@ -240,5 +241,5 @@ function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterVie
 }
 
 function ownerOf(service: string | undefined, view: ClusterView): Pick<Described, 'service' | 'stack'> {
-  return { service, stack: service && view.serviceByName(service)?.spec.Labels?.[stackLabel] };
+  return { service, stack: service && ownerStackOf(view.serviceByName(service)?.spec.Labels) };
 }

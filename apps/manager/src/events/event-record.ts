@@ -34,12 +34,10 @@ export function shortened(text: string, lengthMax: number): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
 }
 
-/** As for tokens, a service without a stack label belongs to the stack that its name starts with. No `stacks` means no limit. */
+/** Whether a token may see it. No `stacks` means no limit. */
 export function isInStacks(
-  { service, stack }: Pick<EventRecord, 'service' | 'stack'>,
+  { stack }: Pick<EventRecord, 'stack'>,
   stacks: readonly string[] | undefined,
 ): boolean {
-  return (
-    stacks?.some((each) => (stack === undefined ? service?.startsWith(`${each}_`) : each === stack)) ?? true
-  );
+  return stacks === undefined || (stack !== undefined && stacks.includes(stack));
 }

@@ -384,7 +384,7 @@ describe('the gateway on a manager', function () {
       const labels = { 'enxame.http': 'www.shop.test', ...auth('http://shop_auth:9091/') };
       expect((await deploy('shop_web', labels, tokens.shop)).status).to.equal(201);
       const granted = { 'enxame.http': 'bank.test/shop,*.shop.test', ...auth('https://sso.test/') };
-      await deploy('shop_web', granted);
+      await deploy('shop_web', { ...granted, 'com.enxame.token-stack': 'shop' });
       expect((await deploy('shop_web', { ...granted, team: 'x' }, tokens.shop)).status).to.equal(200);
       expect(
         (await deploy('shop_web', { ...granted, 'enxame.http': 'bank.test/more' }, tokens.shop)).status,

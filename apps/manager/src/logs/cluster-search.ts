@@ -151,6 +151,7 @@ export class ClusterSearch {
       this.#options.view().services.get(id)?.spec ?? {
         Name: name,
         Labels: stack === undefined ? {} : { [stackLabel]: stack },
+        TaskTemplate: {},
       }
     );
   }

@@ -45,7 +45,8 @@ export class FitController {
       const { near, apart } = placementRules(view, spec);
       return [...near, ...apart].flatMap(({ service }) => service?.spec ?? []);
     });
-    for (const spec of [...specs, ...existing, ...neighbours]) requireInScope(access, 'service', spec);
+    const sent = specs.map(({ Name, Labels }) => ({ Name, Labels }));
+    for (const spec of [...sent, ...existing, ...neighbours]) requireInScope(access, 'service', spec);
     return checkFit({ view, nowMs: this.clock.nowMs(), newId: this.newId }, specs, remove);
   }
 }

@@ -204,7 +204,8 @@ describe('why a service is not as declared', () => {
   });
 
   it('keeps a token within its stacks', async () => {
-    const scene = { service: publishing, portConflicts: [conflict] };
+    const spec = { Labels: { 'com.docker.stack.namespace': 'shop' } };
+    const scene = { service: publishing, portConflicts: [conflict], spec };
     const own = await explain([task('running')], { ...scene, access: { stacks: ['shop'] } });
     expect(own.causes[0]!.details[0]).to.equal('node-1: used by another program');
     const refusal = await explain([], { access: { stacks: ['blog'] } }).catch(

@@ -11,5 +11,12 @@ export * as labelValues from './values.js';
 /** Docker's label for the stack that a service, network, secret or config belongs to. */
 export const stackLabel = 'com.docker.stack.namespace';
 
+/** On a service that a stack's token created without `stackLabel`. It gives that stack's tokens access, but no deployment prunes the service. */
+export const tokenStackLabel = 'com.enxame.token-stack';
+
+/** The stack whose tokens may reach a service with these labels. */
+export const ownerStackOf = (labels: Readonly<Record<string, string>> | undefined): string | undefined =>
+  labels?.[stackLabel] ?? labels?.[tokenStackLabel];
+
 /** A container label with the settings of `docker run` that a service spec has no field for, as a `HostConfig` in JSON. */
 export const hostConfigLabel = 'com.enxame.host-config';

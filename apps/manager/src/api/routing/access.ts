@@ -1,7 +1,9 @@
 /** What the caller of a request may see and do. Controllers get it with `@Caller()`. */
 import {
   EnxameError,
+  ownerStackOf,
   stackLabel,
+  tokenStackLabel,
   type ClusterView,
   type NetworkSpec,
   type ServiceSpec,
@@ -21,6 +23,8 @@ export { stackLabel };
 export interface Named {
   Name: string;
   Labels?: Record<string, string>;
+  /** Present if the object is a service. */
+  TaskTemplate?: object;
 }
 
 export interface Access {
@@ -71,21 +75,30 @@ export function hasRole(access: Access, role: Role): boolean {
   return roles.indexOf(access.role) >= roles.indexOf(role);
 }
 
-/** An object belongs to the stack in its label or, without that label, to the stack that its name starts with. */
-export function inScope({ stacks }: Access, { Name, Labels }: Named): boolean {
+/**
+ * An object belongs to the stack in its label. Without one, a secret, config, network or volume belongs to the stack that its name
+ * starts with. A service does not, because its name may begin the same by chance, and a shell in it gives away all its data.
+ */
+export function inScope({ stacks }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
   if (stacks === undefined) return true;
-  const stack = Labels?.[stackLabel];
-  return stack === undefined ? stacks.some((each) => Name.startsWith(`${each}_`)) : stacks.includes(stack);
+  const stack = TaskTemplate ? ownerStackOf(Labels) : Labels?.[stackLabel];
+  if (stack !== undefined) return stacks.includes(stack);
+  return !TaskTemplate && stacks.some((each) => Name.startsWith(`${each}_`));
 }
 
 /** The first object that a request checks is the one that the audit log names. */
 export function requireInScope(access: Access, noun: string, spec: Named): void {
   access.audit.object ??= `${noun} ${spec.Name}`;
-  if (!inScope(access, spec))
-    throw forbidden(
-      access,
-      `is limited to ${describeStacks(access)}, and ${noun} ${spec.Name} is outside that scope`,
-    );
+  if (inScope(access, spec)) return;
+  const byName = access.stacks?.find((each) => spec.Name.startsWith(`${each}_`));
+  const hint =
+    byName !== undefined && ownerStackOf(spec.Labels) === undefined
+      ? `: it is in no stack. An admin can give it the label ${tokenStackLabel}=${byName}`
+      : '';
+  throw forbidden(
+    access,
+    `is limited to ${describeStacks(access)}, and ${noun} ${spec.Name} is outside that scope${hint}`,
+  );
 }
 
 /** Name and labels of a task's service, also after the service was removed. */
@@ -93,7 +106,7 @@ export function serviceOfTask(view: ClusterView, task: Readonly<Task>): Named {
   const spec = view.services.get(task.serviceId)?.spec;
   if (spec !== undefined) return spec;
   const revision = view.revisions.get(task.revisionId);
-  return { Name: revision?.serviceName ?? '', Labels: revision?.serviceLabels };
+  return { Name: revision?.serviceName ?? '', Labels: revision?.serviceLabels, TaskTemplate: {} };
 }
 
 export function describeStacks({ stacks = [] }: Access): string {

@@ -86,8 +86,10 @@ function reasonToSkip(view: ClusterView, spec: ServiceSpec, hasFiles: boolean): 
   const before = traefikConfig(view);
   const advice = `To read it anyway, add --traefik-service ${spec.Name}`;
   if (spec.Name !== before.service?.name) {
+    // By name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
+    const named = { Name: spec.Name, Labels: spec.Labels };
     const token = [...tokenTable.rows(view).all()].find(
-      ({ role, stacks }) => role === 'deployer' && stacks && inScope({ role, stacks, audit: {} }, spec),
+      ({ role, stacks }) => role === 'deployer' && stacks && inScope({ role, stacks, audit: {} }, named),
     );
     if (token)
       return `token ${token.name} can deploy it, and its options would apply to all stacks. ${advice}`;

@@ -27,7 +27,10 @@ export function uncheckedLabels(view: ClusterView, config: TraefikConfig): strin
     const access: Access = { role, stacks, audit: {} };
     const scope = role !== 'viewer' && new Ownership(view, access).routeScope();
     if (!scope) continue;
-    for (const service of labelled.filter(({ spec }) => inScope(access, spec))) {
+    // By name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
+    for (const service of labelled.filter(({ spec: { Name, Labels } }) =>
+      inScope(access, { Name, Labels }),
+    )) {
       const refusal = refusalOf(service, scope);
       if (refusal)
         found.set(

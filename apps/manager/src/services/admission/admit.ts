@@ -39,7 +39,7 @@ export function admit(
 ): Admission {
   try {
     // The caller's permissions come first, because later refusals may name other stacks' objects.
-    requireInScope(access, 'service', before?.spec ?? sent);
+    requireInScope(access, 'service', before?.spec ?? { Name: sent.Name, Labels: sent.Labels });
     const spec = permitted(view, access, before?.spec, sent, isRollback);
     if (before !== undefined) requireSameIdentity(before.spec, spec);
     checkServiceSpec(view, spec, before?.id);

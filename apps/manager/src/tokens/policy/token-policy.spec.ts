@@ -4,6 +4,7 @@ import {
   plainVolumeLabel,
   serviceLabels,
   supportedFeatures,
+  tokenStackLabel,
   type ServiceSpec,
 } from '#libs/model';
 import { expect } from 'chai';
@@ -19,6 +20,8 @@ function spec(container: object = {}, task: object = {}, top: object = {}): obje
 }
 const volume = (Source: string, more: object = {}): object =>
   spec({ Mounts: [{ Type: 'volume', Source, Target: '/d', ...more }] });
+/** As an admin must send it, for the stack's tokens to reach the service. */
+const owned = (body: object): object => ({ ...body, Labels: { [tokenStackLabel]: 'shop' } });
 const bindMounts = { Mounts: [{ Type: 'bind', Source: '/srv', Target: '/srv' }] };
 
 const reserved: [string, object][] = [
@@ -107,6 +110,26 @@ describe('what a token may write', function () {
     expect((await update(await api.token('admin'), spec(), '&rollback=previous')).status).to.equal(200);
   });
 
+  it("keeps a stack's token out of a service that only shares its prefix, but not out of its own", async () => {
+    await asRoot('/services/create', spec({}, {}, { Name: 'shop_other' }));
+    expect((await create(ofShop, spec())).status).to.equal(201);
+    expect((await update(ofShop, spec({ Env: ['A=1'] }))).status).to.equal(200);
+    expect(stored().Labels).to.deep.equal({ [tokenStackLabel]: 'shop' });
+    expect((await api.call(ofShop, 'GET /services')).text)
+      .to.contain('shop_web')
+      .and.not.contain('shop_other');
+    for (const request of [
+      'GET /services/shop_other',
+      'GET /services/shop_other/logs?stdout=1',
+      'GET /enxame/v1/events?service=shop_other',
+      'DELETE /services/shop_other',
+    ])
+      expectRefusal(
+        await api.call(ofShop, request),
+        'service shop_other is outside that scope: it is in no stack',
+      );
+  });
+
   it("refuses a stack's token a new domain name as a hostname on the ingress network", async () => {
     const Hostname = 'api.example.com';
     for (const name of [Hostname, '{{index .Service.Labels "a"}}', '{{printf "a%ccom" 46}}'])
@@ -133,13 +156,13 @@ describe('what a token may write', function () {
       '{{.Task.ID}}',
     ].entries())
       await asRoot('/services/create', spec({ Hostname }, {}, { Name: `blog_${at}` }));
-    await asRoot('/services/create', spec({ Hostname: 'ours' }, {}, { Name: 'shop_db' }));
+    await asRoot('/services/create', owned(spec({ Hostname: 'ours' }, {}, { Name: 'shop_db' })));
     await create(ofShop, spec());
     for (const Hostname of ['db', 'DB', 'mq-2', 'mq-{{ .Task.Slot }}', 'kv{{.Task.Slot}}', 'blog_3'])
       expectRefusal(await update(ofShop, spec({ Hostname })), "outside the token's stacks has it");
     for (const Hostname of ['ours', 'kv2', '{{.Service.Name}}', '{{.Task.ID}}'])
       expect((await update(ofShop, spec({ Hostname }))).status, Hostname).to.equal(200);
-    await asRoot(updatePath(), spec({ Hostname: 'db' }));
+    await asRoot(updatePath(), owned(spec({ Hostname: 'db' })));
     expect((await update(ofShop, spec({ Hostname: 'db', Image: 'demo:2' }))).status).to.equal(200);
   });
 
@@ -157,7 +180,7 @@ describe('what a token may write', function () {
       [spec(bindMounts), 'could not create it again: it may not use a bind mount'],
       [onPort80, 'could not create it again: it may not publish port 80'],
     ] as const) {
-      await asRoot(updatePath(), body);
+      await asRoot(updatePath(), owned(body));
       for (const Replicas of [1, 0]) {
         const { status, text } = await update(ofShop, { ...body, Mode: { Replicated: { Replicas } } });
         expect(status, text).to.equal(200);
@@ -254,9 +277,9 @@ describe('what a token may write', function () {
       expectRefusal(await create(ofShop, publishing(port)), 'may not publish port');
     expect((await create(ofShop, publishing({ Protocol: 'udp' }))).status).to.equal(201);
     expectRefusal(await update(ofShop, publishing({})), 'may not publish port 443');
-    await asRoot(updatePath(), publishing({}));
+    await asRoot(updatePath(), owned(publishing({})));
     expect((await update(ofShop, publishing({}, { Image: 'demo:2' }))).status).to.equal(200);
-    await asRoot(updatePath(), spec());
+    await asRoot(updatePath(), owned(spec()));
     expectRefusal(await update(ofShop, spec(), '&rollback=previous'), 'may not publish port 443');
   });
 
@@ -268,7 +291,7 @@ describe('what a token may write', function () {
   it('keeps a stored login for the registry that it was given for', async () => {
     const auth = { username: 'admin', password: 'hunter2' };
     const headers = { 'x-registry-auth': Buffer.from(JSON.stringify(auth)).toString('base64url') };
-    await api.local.call('POST', '/services/create', spec({ Image: 'first.test/app:1' }), headers);
+    await api.local.call('POST', '/services/create', owned(spec({ Image: 'first.test/app:1' })), headers);
     const loginAfter = async (Image: string, query = '') => {
       const { status, text } = await update(ofShop, spec({ Image }), query);
       expect(status, text).to.equal(200);

@@ -2,10 +2,13 @@
 import {
   declaredLabels,
   isEnxameError,
+  ownerStackOf,
   plainVolumeLabel,
   serviceLabels,
   settingsOf,
   shownServiceSpec,
+  stackOfName,
+  tokenStackLabel,
   type ClusterView,
   type Mount,
   type NetworkSpec,
@@ -51,13 +54,16 @@ class TokenPolicy implements WritePolicy {
     this.#access = access;
   }
 
-  admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec {
+  admitCreate(view: ClusterView, sent: ServiceSpec): ServiceSpec {
+    const { scope } = new Ownership(view, this.#access);
+    const spec = withOwner(sent, scope && stackOfName(sent.Name, scope));
     this.checkNew(view, 'service', spec);
     this.#checkService(view, spec);
     return this.#limited(withPlainVolumes(spec));
   }
 
-  admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec {
+  admitUpdate(view: ClusterView, sent: ServiceSpec, before: ServiceSpec): ServiceSpec {
+    const spec = withOwner(sent, before.Labels?.[tokenStackLabel]);
     // Built from the stored spec, so it is safe whatever was sent, also for a service that only an admin could create.
     const scaled = scaledLike(before, spec);
     const [wanted, permitted] = [shownServiceSpec(spec), shownServiceSpec(scaled)];
@@ -81,7 +87,8 @@ class TokenPolicy implements WritePolicy {
     return this.#limited(withPlainVolumes(spec), before);
   }
 
-  admitRestore(view: ClusterView, spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
+  admitRestore(view: ClusterView, earlier: ServiceSpec, current: ServiceSpec): ServiceSpec {
+    const spec = withOwner(earlier, current.Labels?.[tokenStackLabel]);
     this.#checkService(view, spec);
     // An admin may have removed a mount to revoke access to that volume.
     const mounted = namedVolumes(current).map(({ Source }) => Source);
@@ -181,6 +188,12 @@ class TokenPolicy implements WritePolicy {
     if (refusal !== undefined)
       throw forbidden(this.#access, `may not use ${refusal}: this setting needs the admin role`);
   }
+}
+
+/** Records whose service it is, unless its labels say so already. */
+function withOwner(spec: ServiceSpec, stack: string | undefined): ServiceSpec {
+  if (stack === undefined || ownerStackOf(spec.Labels) !== undefined) return spec;
+  return { ...spec, Labels: { ...spec.Labels, [tokenStackLabel]: stack } };
 }
 
 function namedVolumes(spec: ServiceSpec): Mount[] {
