@@ -66,11 +66,13 @@ describe('alerts and events', function () {
   it('reaches every kind of destination, and signs webhooks', async () => {
     const added = await enxame(`alert add ops --webhook ${hook.url}private --after 0s`);
     await enxame(`alert add mail --email ops@example.com --smtp ${mail.url} --after 0s`);
-    for (const kind of ['slack', 'discord', 'ntfy', 'heartbeat'])
+    for (const kind of ['slack', 'discord', 'teams', 'mattermost', 'ntfy', 'heartbeat'])
       await enxame(`alert add ${kind} --${kind} ${chat.url}${kind}`);
     await eventually('a heartbeat', 30_000, () => beats() > 0);
-    await enxame('alert test', 2);
-    for (const kind of ['slack', 'discord', 'ntfy'])
+    expect(await enxame('alert test', 2))
+      .to.contain('Delivery to teams was not tested')
+      .and.contain('7 passed, 0 failed, 1 not tested.');
+    for (const kind of ['slack', 'discord', 'teams', 'mattermost', 'ntfy'])
       expect(chat.requests.find(({ path }) => path.startsWith(`/${kind}`))?.body).to.contain(
         `Alerts reach ${kind}.`,
       );

@@ -17,6 +17,8 @@ export const features = {
   certificates: '0.4.0',
   // Imported certificates, the addresses at which an order failed, and `ordersPrivateNames`. All are in the tables of `certificates`.
   'certificate-moves': '0.5.0',
+  // Alert destinations for Teams, Telegram and Mattermost.
+  'chat-alerts': '0.7.0',
   // `enxame exec`, `run` and `forward`. It has no table.
   commands: '0.6.0',
   // Files beside the Raft log, and no table. It tells managers which of them keep a copy.

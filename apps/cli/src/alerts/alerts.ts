@@ -9,7 +9,17 @@ import { fullServiceName } from '../service-name.js';
 import { shownTime } from '../tokens/tokens.js';
 import { UserError } from '../user-error.js';
 
-const kinds = ['webhook', 'slack', 'discord', 'ntfy', 'email', 'heartbeat'] as const;
+const kinds = [
+  'webhook',
+  'slack',
+  'discord',
+  'teams',
+  'telegram',
+  'mattermost',
+  'ntfy',
+  'email',
+  'heartbeat',
+] as const;
 const noDestinations = 'Nobody is told about problems. Add a destination with "enxame alert add".';
 
 interface Output {
@@ -53,8 +63,18 @@ export async function testDestinations(only: string | undefined, { json }: Outpu
   );
   if (results.some(({ delivered }) => !delivered)) process.exitCode = 1;
   if (json) return printJson(results);
-  for (const { name, delivered, error } of results)
-    console.log(printable(delivered ? `Delivered to ${name}.` : `Not delivered to ${name}: ${error}`));
+  const counts = { passed: 0, failed: 0, 'not-tested': 0 };
+  for (const { name, delivered, result = delivered ? 'passed' : 'failed', error, note } of results) {
+    const lines = {
+      passed: `Delivered to ${name}.`,
+      failed: `Not delivered to ${name}: ${error}`,
+      'not-tested': `Delivery to ${name} was not tested: ${note}.`,
+    };
+    console.log(printable(lines[result]));
+    counts[result]++;
+  }
+  if (results.length > 1)
+    console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts['not-tested']} not tested.`);
 }
 
 export async function listAlerts({ json }: Output): Promise<void> {

@@ -129,6 +129,36 @@ const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][]
     ],
   ],
   [
+    'the short gap of a stop-first update',
+    { updateState: 'updating' },
+    { duringUpdate: { lost: 0, replacingMs: 29_000 } },
+    [],
+  ],
+  [
+    'a slow rolling update',
+    { updateState: 'updating', running: 1, wanted: 2 },
+    { duringUpdate: { lost: 0, replacingMs: 600_000 } },
+    [],
+  ],
+  [
+    'an update that keeps the service down',
+    { updateState: 'updating' },
+    { duringUpdate: { lost: 0, replacingMs: 30_000 } },
+    ['Service web has 0/1 replicas running during its update.'],
+  ],
+  [
+    'a replica that is lost during a rollback',
+    { updateState: 'rollback_started', running: 1, wanted: 2 },
+    { duringUpdate: { lost: 1, replacingMs: 0 } },
+    ['Service web has 1/2 replicas running during its rollback.'],
+  ],
+  [
+    'an outage behind a paused update',
+    { updateState: 'paused' },
+    {},
+    [`${down} The update of service web is paused.`],
+  ],
+  [
     'replicas on one node',
     { running: 3, wanted: 3 },
     { onlyNode: 'm1' },
@@ -137,6 +167,23 @@ const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][]
 ];
 
 describe('status findings for services', () => {
+  it('ranks a problem by the replicas that serve', () => {
+    const severityOf = (running: number, unsteady = 0): unknown => {
+      const health = { completed: 0, abandoned: 0, isCrashLooping: unsteady > 0, unsteady, tasks: [] };
+      const services = [
+        { name: 'web', running, wanted: 3, updateState: unsteady ? undefined : 'paused', health },
+      ];
+      return serviceStates({ services } as unknown as ClusterFacts)[0]!.severity;
+    };
+    expect([severityOf(3), severityOf(2), severityOf(1), severityOf(0), severityOf(3, 3)]).to.deep.equal([
+      undefined,
+      'degraded',
+      'critical',
+      'down',
+      'down',
+    ]);
+  });
+
   for (const [what, service, health, lines] of cases) {
     it(`judges ${what}`, () => expect(shown(service, health)).to.deep.equal(lines));
   }

@@ -2,7 +2,16 @@
 import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
 import type { Notice, Subject } from './notice.js';
 
-export const destinationKinds = ['webhook', 'slack', 'discord', 'ntfy', 'email', 'heartbeat'] as const;
+export const chatKinds = ['teams', 'telegram', 'mattermost'] as const;
+export const destinationKinds = [
+  'webhook',
+  'slack',
+  'discord',
+  'ntfy',
+  'email',
+  'heartbeat',
+  ...chatKinds,
+] as const;
 export type DestinationKind = (typeof destinationKinds)[number];
 
 export interface Destination extends ObjectMeta {
@@ -29,6 +38,9 @@ export const destinations = new FeatureTable<Destination, 'name'>({
   unique: { name: ({ name }) => name },
 });
 
+/** Has a row for each of `chatKinds` that was ever added. Writing it keeps out older managers, which would send the wrong format. */
+export const usedChatKinds = new FeatureTable<ObjectMeta & { id: string }>({ name: 'chat-alerts/kind' });
+
 /** A problem that was sent, or soon will be. Writer: the alert loop. */
 export interface OpenAlert extends ObjectMeta {
   /** The problem's key. */
@@ -37,6 +49,8 @@ export interface OpenAlert extends ObjectMeta {
   sinceMs: number;
   /** When the last message was queued, by destination ID. */
   sentAtMs: Record<string, number>;
+  /** The rank of the severity that each destination knows of. Absent before 0.7.0. */
+  sentRanks?: Record<string, number>;
 }
 
 export const openAlerts = new FeatureTable<OpenAlert>({ name: 'alerts/alert' });

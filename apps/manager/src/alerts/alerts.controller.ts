@@ -2,7 +2,15 @@ import { EnxameError, invalidArgument, stackLabel, type ClusterView } from '#lib
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { authorOf, Caller, Operation, Permission, type Access } from '../api/routing/index.js';
-import { destinations, everything, mutes, openAlerts, type Destination } from './alert-tables.js';
+import {
+  chatKinds,
+  destinations,
+  everything,
+  mutes,
+  openAlerts,
+  usedChatKinds,
+  type Destination,
+} from './alert-tables.js';
 import {
   AddAlertDestinationDto,
   AddedAlertDestinationDto,
@@ -14,7 +22,7 @@ import {
 } from './alerts.dto.js';
 import { presentAlerts, presentMute } from './alerts.presenter.js';
 import { Courier } from './courier.js';
-import { parseAddress } from './destination-rules.js';
+import { formatWarnings, parseAddress } from './destination-rules.js';
 import { secretPrefix } from './formats.js';
 import { QuorumAlarm } from './quorum-alarm.js';
 
@@ -65,12 +73,15 @@ export class AlertsController {
       throw invalidArgument(`a cluster can have at most ${destinationsMax} alert destinations`);
     const secret =
       kind === 'webhook' ? secretPrefix + Buffer.from(randomBytes(32)).toString('base64') : undefined;
+    const address = parseAddress(body);
+    const isFirstOfKind = chatKinds.some((each) => each === kind) && !usedChatKinds.rows(view).get(kind);
     await store.propose([
+      ...(isFirstOfKind ? [usedChatKinds.put({ id: kind })] : []),
       destinations.put({
         id: newId<never>(),
         name,
         kind,
-        ...parseAddress(body),
+        ...address,
         ...(secret && { secret }),
         ...(stacks && { stacks }),
         afterMs: (afterSeconds ?? 60) * 1_000,
@@ -78,7 +89,8 @@ export class AlertsController {
       }),
     ]);
     const unknown = (stacks ?? []).filter((stack) => !hasStack(view, stack));
-    return { name, secret, warnings: unknown.map((stack) => `the cluster has no stack named ${stack} yet`) };
+    const warnings = unknown.map((stack) => `the cluster has no stack named ${stack} yet`);
+    return { name, secret, warnings: [...warnings, ...formatWarnings({ kind, url: address.url })] };
   }
 
   @Delete('destinations/:name')
@@ -112,9 +124,15 @@ export class AlertsController {
     });
     const changes = this.courier.outcomeChanges(destination.id, failure);
     if (changes.length > 0) await store.propose(changes);
-    if (failure === undefined) return { delivered: true };
+    if (failure === undefined && destination.kind === 'teams') {
+      const note =
+        'Teams accepted the request, but does not report whether it posts it. Look for the message in the channel';
+      return { delivered: true, result: 'not-tested', note };
+    }
+    if (failure === undefined) return { delivered: true, result: 'passed' };
     return {
       delivered: false,
+      result: 'failed',
       error: failure.detail ? `${failure.reason} (${failure.detail})` : failure.reason,
     };
   }

@@ -84,7 +84,14 @@ export class MuteAlertsDto {
 }
 
 export class AlertTestDto {
-  @Field('boolean') delivered!: boolean;
+  @Field('boolean', { description: 'The server accepted the message' }) delivered!: boolean;
+  @Field('string', {
+    optional: true,
+    values: ['passed', 'failed', 'not-tested'],
+    description: 'Omitted before 0.7.0',
+  })
+  result?: 'passed' | 'failed' | 'not-tested';
+  @Field('string', { optional: true, description: 'What could not be tested' }) note?: string;
   @Field('string', { optional: true }) error?: string;
 }
 

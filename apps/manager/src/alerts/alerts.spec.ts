@@ -57,9 +57,13 @@ describe('alerts', function () {
   });
 
   it('show nobody a secret or a log line, and a stack only its own', async () => {
-    const alert = (service: string) =>
-      openAlerts.put({ id: service, subject: { ...notice, service }, sinceMs: 0, sentAtMs: {} });
-    await api.local.store.propose([alert('shop_web'), alert('blog_web')]);
+    const alert = (service: string, stack?: string) =>
+      openAlerts.put({ id: service, subject: { ...notice, service, stack }, sinceMs: 0, sentAtMs: {} });
+    await api.local.store.propose([
+      alert('shop_web', 'shop'),
+      alert('blog_web', 'blog'),
+      alert('shop_other'),
+    ]);
     const list = async (...token: Parameters<TokenApi['token']>): Promise<string> =>
       (await api.call(await api.token(...token), 'GET /enxame/v1/alerts')).text;
     expect(await list('admin'))
@@ -70,7 +74,7 @@ describe('alerts', function () {
       .and.not.match(/hunter2|127\.0/);
     expect(await list('deployer', { stacks: ['shop'] }))
       .to.contain('shop_web')
-      .and.not.match(/blog|ops/);
+      .and.not.match(/blog|ops|other/);
   });
 
   it('can be muted for what exists, until the mute is ended', async () => {

@@ -1,8 +1,9 @@
 import { joinCompanyNetwork, listenOnLoopback, type CompanyNetwork } from '#libs/http/testing';
 import { expect } from 'chai';
+import { createServer as createPlainServer } from 'node:http';
 import { createServer } from 'node:https';
 import { SMTPServer } from 'smtp-server';
-import { deliver } from './deliver.js';
+import { deliver, greetingName } from './deliver.js';
 import type { Notice } from './notice.js';
 
 const notice: Notice = {
@@ -56,3 +57,72 @@ for (const proxy of ['http', 'https'] as const)
         });
       });
   });
+
+describe("a server's answer to an alert", function () {
+  this.timeout(30_000);
+
+  for (const [kind, status, body, reason, isRejected] of [
+    ['heartbeat', 200, 'OK', undefined, undefined],
+    ['heartbeat', 200, 'OK (not found)', 'the monitor does not know this check', undefined],
+    [
+      'heartbeat',
+      200,
+      'OK (rate limited)',
+      'the monitor ignored the request because it gets too many',
+      undefined,
+    ],
+    ['teams', 202, '', undefined, undefined],
+    ['telegram', 200, '{"ok":true,"result":{}}', undefined, undefined],
+    ['telegram', 200, '<html>', 'its answer does not confirm the message', undefined],
+    ['telegram', 400, '{"description":"Bad Request: chat not found"}', 'it answered with status 400', false],
+    [
+      'telegram',
+      400,
+      '{"description":"Bad Request: message is too long"}',
+      'it answered with status 400',
+      true,
+    ],
+  ] as const)
+    it(`${kind}: ${status} ${body}`, async () => {
+      const server = createPlainServer((_request, response) => response.writeHead(status).end(body));
+      const failure = await deliver(
+        { kind, url: `http://127.0.0.1:${await listenOnLoopback(server)}` },
+        notice,
+        origin,
+      );
+      server.close().closeAllConnections();
+      expect([failure?.reason, failure?.isRejected]).to.deep.equal([reason, isRejected]);
+    });
+
+  for (const [responseCode, reason, isRejected] of [
+    [451, 'the mail server asked to try again later', false],
+    [554, 'the mail server refused the message', true],
+  ] as const)
+    it(`mail: ${responseCode} after the message`, async () => {
+      let greeting = '';
+      const server = new SMTPServer({
+        authOptional: true,
+        disableReverseLookup: true,
+        disabledCommands: ['STARTTLS'],
+        onData(stream, { hostNameAppearsAs }, done) {
+          greeting = hostNameAppearsAs;
+          stream.resume().on('end', () => done(Object.assign(new Error('no'), { responseCode })));
+        },
+      }).on('error', () => undefined);
+      const url = `smtp://127.0.0.1:${await listenOnLoopback(server.server)}`;
+      const failure = await deliver({ kind: 'email', url, mail }, notice, origin);
+      server.close(() => undefined);
+      expect(failure).to.include({ reason, isRejected });
+      expect(greeting).to.match(/^[\w-]+(\.[\w-]+)+$/);
+    });
+
+  it("greets a mail server with the host's full name, or else with the sender's domain", () => {
+    const hosts = ['node-1', 'localhost.localdomain', 'ip-10-0-0-1.ec2.internal', 'a.example.net'];
+    expect(hosts.map((host) => greetingName(host, 'ops@example.com'))).to.deep.equal([
+      'example.com',
+      'example.com',
+      'example.com',
+      'a.example.net',
+    ]);
+  });
+});

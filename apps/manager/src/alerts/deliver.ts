@@ -10,7 +10,8 @@ import {
 } from '#libs/http';
 import { describeError } from '#libs/model';
 import { Socket } from 'node:net';
-import { urlToHttpOptions } from 'node:url';
+import { hostname } from 'node:os';
+import { domainToASCII, urlToHttpOptions } from 'node:url';
 import { shortened } from '../events/event-record.js';
 import type { Destination } from './alert-tables.js';
 import { postOf, textOf, titleOf, type Origin } from './formats.js';
@@ -50,20 +51,24 @@ export async function deliver(
 ): Promise<DeliveryFailure | undefined> {
   try {
     if (notice === undefined || destination.kind === 'heartbeat')
-      return await call(new URL(destination.url), {}, origin);
+      return await call(destination.kind, new URL(destination.url), {}, origin);
     if (destination.kind === 'email') return await sendMail(destination, notice, origin);
     const { url, ...post } = postOf(destination, notice, origin);
-    return await call(url, { method: 'POST', ...post }, origin);
+    return await call(destination.kind, url, { method: 'POST', ...post }, origin);
   } catch (error) {
-    const { code = '' } = error as { code?: string };
+    const { code = '', responseCode = 0 } = error as { code?: string; responseCode?: number };
     const detail = shortened(describeError(error), 300);
+    // SMTP's 4xx replies are temporary. Greylisting, for example, lasts minutes.
+    if (responseCode >= 400 && responseCode < 500 && code !== 'ETLS')
+      return { reason: 'the mail server asked to try again later', detail, isRejected: false };
     const [, reason = 'the connection failed'] =
       reasons.find(([words]) => words.test(`${code} ${detail}`)) ?? [];
-    return { reason, detail, isRejected: code === 'EMESSAGE' };
+    return { reason, detail, isRejected: code === 'EMESSAGE' && responseCode >= 500 };
   }
 }
 
 async function call(
+  kind: Address['kind'],
   url: URL,
   more: Pick<HttpRequest, 'method' | 'headers' | 'body'>,
   { nowMs }: Origin,
@@ -75,15 +80,39 @@ async function call(
   const { statusCode: status = 0, headers } = response;
   // The status decides, even if the body never ends.
   const body = await readBytes(response, 16_384).catch(() => undefined);
-  if (status >= 200 && status < 300) return undefined;
+  const answer = body?.toString().trim() ?? '';
+  const detail = shortened(answer, 300);
+  if (status >= 200 && status < 300) {
+    const reason = hiddenFailure(kind, answer);
+    return reason === undefined ? undefined : { reason, detail, retryAfterMs: 60_000 };
+  }
   const after = headers['retry-after'] ?? '';
   const waitMs = /^[\d.]+$/.test(after) ? Number(after) * 1_000 : Date.parse(after) - nowMs;
   return {
     reason: `it answered with status ${status}`,
-    detail: status < 400 ? 'redirects are not followed' : shortened(body?.toString().trim() ?? '', 300),
+    detail: status < 400 ? 'redirects are not followed' : detail,
     retryAfterMs: waitMs > 0 ? Math.min(waitMs, retryAfterMsMax) : undefined,
-    isRejected: [400, 413, 422].includes(status),
+    // Telegram also answers 400 if the chat is gone, which is no fault of the message.
+    isRejected:
+      [400, 413, 422].includes(status) && !(kind === 'telegram' && /chat|thread|topic|rights/i.test(answer)),
   };
+}
+
+/** Some services answer 200 although they did nothing. */
+function hiddenFailure(kind: Address['kind'], answer: string): string | undefined {
+  // Healthchecks.io, also when it is self-hosted.
+  if (answer === 'OK (not found)') return 'the monitor does not know this check';
+  if (answer === 'OK (rate limited)') return 'the monitor ignored the request because it gets too many';
+  if (kind === 'telegram' && !/"ok": ?true/.test(answer)) return 'its answer does not confirm the message';
+  // The retired Office 365 connectors.
+  if (kind === 'teams' && /delivery failed/i.test(answer)) return 'Teams did not post the message';
+  return undefined;
+}
+
+/** The name for SMTP's EHLO. Google's relay refuses the `[127.0.0.1]` that nodemailer sends for a host without a domain. */
+export function greetingName(host: string, sender: string): string {
+  const isPublic = host.includes('.') && !/^localhost\b|\.(local|localdomain|internal|lan)$/i.test(host);
+  return isPublic ? host : domainToASCII(sender.split('@')[1] ?? '') || host;
 }
 
 async function sendMail({ url: address, mail }: Address, notice: Notice, origin: Origin): Promise<undefined> {
@@ -101,6 +130,7 @@ async function sendMail({ url: address, mail }: Address, notice: Notice, origin:
   const transport = createTransport({
     ...(tunnel ? { connection: tunnel } : { socket }),
     ...server,
+    name: greetingName(hostname(), mail!.from),
     secure,
     // A password goes only to a verified server. Without one, any encryption is better than the plain text that is allowed too.
     requireTLS: hasLogin,

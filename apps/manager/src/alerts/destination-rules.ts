@@ -18,6 +18,13 @@ export function parseAddress({
     throw invalidArgument('a heartbeat carries no alerts, so it takes neither stacks nor a delay');
   if (kind === 'ntfy' && url.pathname === '/')
     throw invalidArgument('invalid URL: it must end with the topic, as in https://ntfy.sh/TOPIC');
+  if (
+    kind === 'telegram' &&
+    !(/\/bot\d+:[\w-]+\/sendMessage$/.test(url.pathname) && url.searchParams.get('chat_id'))
+  )
+    throw invalidArgument(
+      'invalid URL: it must have the form https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID',
+    );
   if (kind !== 'email') {
     if ((to ?? from) !== undefined) throw invalidArgument('only mail has a sender and a recipient');
     return { url: url.href };
@@ -32,6 +39,14 @@ export function parseAddress({
         `invalid mail address ${JSON.stringify(address)}: give one address, such as ops@example.com`,
       );
   return { url: url.href, mail };
+}
+
+/** A Teams workflow accepts any format, and then fails without telling the sender. */
+export function formatWarnings({ kind, url }: Pick<Destination, 'kind' | 'url'>): string[] {
+  const isWorkflow = /\.(logic\.azure|api\.powerplatform|webhook\.office)\.com$/.test(new URL(url).hostname);
+  return isWorkflow && kind !== 'teams'
+    ? ['if this URL leads to Microsoft Teams, it posts nothing unless you add it as a Teams destination']
+    : [];
 }
 
 function parseUrl(text: string, scheme: 'http' | 'smtp'): URL {

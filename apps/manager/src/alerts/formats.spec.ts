@@ -23,6 +23,32 @@ describe('alert formats', () => {
     );
   });
 
+  const bodyOf = (kind: 'teams' | 'telegram' | 'slack', path: string): unknown =>
+    JSON.parse(postOf({ kind, url: `http://127.0.0.1${path}` }, { ...notice, details: [] }, origin).body);
+
+  it('give Teams an Adaptive Card, Telegram its chat, and Mattermost the whole text at a Slack destination', () => {
+    const text = textOf({ ...notice, details: [] }, origin);
+    expect(bodyOf('teams', '/')).to.deep.nested.include({
+      type: 'message',
+      'attachments[0].contentType': 'application/vnd.microsoft.card.adaptive',
+      'attachments[0].content.type': 'AdaptiveCard',
+      'attachments[0].content.body[2].inlines': [
+        { type: 'TextRun', text: 'enxame why web', fontType: 'Monospace' },
+      ],
+    });
+    expect(
+      bodyOf('telegram', '/bot1:a/sendMessage?chat_id=-100&message_thread_id=7&parse_mode=HTML'),
+    ).to.deep.equal({
+      chat_id: '-100',
+      message_thread_id: '7',
+      text,
+      entities: [{ type: 'pre', offset: 0, length: text.length }],
+    });
+    expect(bodyOf('slack', `/hooks/${'a'.repeat(26)}`)).to.deep.equal({
+      text: ['```', text, '```'].join('\n'),
+    });
+  });
+
   it("keep any text as text, within each service's limit", () => {
     const unit = fc.constantFrom(
       '<!channel>',
@@ -51,6 +77,17 @@ describe('alert formats', () => {
       expect(content.length).to.be.at.most(2_000);
       expect(content.slice(3, -3)).not.to.contain('``');
       expect(Buffer.byteLength(ntfy!)).to.be.below(4_096);
+      const [teams, telegram, mattermost] = (['teams', 'telegram', 'mattermost'] as const).map(
+        (kind) => postOf({ kind, url: 'http://127.0.0.1/t' }, { ...notice, message, details }, origin).body,
+      );
+      for (const body of [teams, telegram, mattermost]) expect(body).to.contain('enxame why web');
+      expect(Buffer.byteLength(teams!)).to.be.below(28_000);
+      const { text, entities } = JSON.parse(telegram!) as { text: string; entities: unknown };
+      expect(text.length).to.be.at.most(4_096);
+      expect(entities).to.deep.equal([{ type: 'pre', offset: 0, length: text.length }]);
+      const post = (JSON.parse(mattermost!) as { text: string }).text;
+      expect(post.length).to.be.at.most(4_000);
+      expect(post.slice(3, -3)).not.to.contain('``');
     });
     fc.assert(property, { seed: 1, numRuns: 50 });
   });
@@ -73,6 +110,7 @@ describe('the address of a destination', () => {
 
   for (const [kind, url, to, error] of [
     ['slack', 'hooks.example/secret', undefined, 'must start with http'],
+    ['telegram', 'https://api.example/bot1:secret/sendMessage', undefined, 'chat_id=ID'],
     ['ntfy', 'https://secret.example', undefined, 'topic'],
     ['email', 'smtp://me:12/secret@mail.example', 'a@b', '%2F'],
     ['email', 'smtp://me:secret%@mail.example', 'a@b', '%25'],

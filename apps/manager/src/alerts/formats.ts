@@ -28,18 +28,26 @@ const headings = {
   event: 'Failure',
   test: 'Test',
 };
+const headingOf = ({ type, isWorse }: Notice): string => (isWorse ? 'Worse' : headings[type]);
 const json = { 'content-type': 'application/json' };
 const slackSectionLengthMax = 3_000;
 const discordLengthMax = 2_000;
 const discordSuppressEmbeds = 4;
 /** ntfy turns a message of 4,096 bytes or more into an attachment. */
 const ntfyBytesMax = 4_000;
+const telegramLengthMax = 4_096;
+/** Older Mattermost servers split a longer post, which would break its code block. */
+const mattermostLengthMax = 4_000;
+/** Mattermost accepts Slack's webhooks, but shows only their `text`. */
+const mattermostPath = /\/hooks\/[a-z0-9]{26}$/;
+/** Teams allows 28 KB for the whole card. */
+const teamsBytesMax = 20_000;
 
 const oneLine = (text: string): string =>
   stripVTControlCharacters(text).replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, ' ');
 
-export const titleOf = ({ type, message }: Notice): string =>
-  shortened(oneLine(`${headings[type]}: ${message}`), 150);
+export const titleOf = (notice: Notice): string =>
+  shortened(oneLine(`${headingOf(notice)}: ${notice.message}`), 150);
 
 /** Shortens the prose until the text fits. A command is left out whole, because half of one could do something else. */
 export function textOf(notice: Notice, { manager }: Origin, fits = (_text: string): boolean => true): string {
@@ -55,7 +63,7 @@ export function textOf(notice: Notice, { manager }: Origin, fits = (_text: strin
   for (let lengthMax = 1_600; ; lengthMax = Math.floor(lengthMax / 2)) {
     const kept = commands.filter(({ length }) => length <= 4 * lengthMax);
     const text = [
-      `${headings[type]}: ${shortened(message, 2 * lengthMax)}`,
+      `${headingOf(notice)}: ${shortened(message, 2 * lengthMax)}`,
       ...details.map((line) => `  ${shortened(line, lengthMax)}`),
       ...(kept.length === 0 ? [] : ['', type === 'resolved' ? 'If it returns:' : 'Try:']),
       ...kept.map((command) => `  ${command}`),
@@ -74,13 +82,35 @@ export function postOf(
   origin: Origin,
 ): Post {
   const url = new URL(address);
-  if (kind === 'slack') return { url, headers: json, body: JSON.stringify(forSlack(notice, origin)) };
+  const post = (body: object): Post => ({ url, headers: json, body: JSON.stringify(body) });
+  const inCodeBlock = (lengthMax: number): string =>
+    codeBlock(textOf(notice, origin, (text) => codeBlock(text).length <= lengthMax));
+  if (kind === 'mattermost' || (kind === 'slack' && mattermostPath.test(url.pathname)))
+    return post({ text: inCodeBlock(mattermostLengthMax) });
+  if (kind === 'slack') return post(forSlack(notice, origin));
+  if (kind === 'teams')
+    return post(
+      teamsCard(
+        textOf(notice, origin, (text) => Buffer.byteLength(JSON.stringify(teamsCard(text))) <= teamsBytesMax),
+      ),
+    );
+  if (kind === 'telegram') {
+    const text = textOf(notice, origin, ({ length }) => length <= telegramLengthMax);
+    // The URL's parameters name the chat. Telegram finds no mentions, commands or links in preformatted text.
+    const parameters = Object.fromEntries(url.searchParams);
+    url.search = '';
+    return post({
+      ...parameters,
+      text,
+      parse_mode: undefined,
+      entities: [{ type: 'pre', offset: 0, length: text.length }],
+    });
+  }
   if (kind === 'discord') {
     // Without `wait`, Discord reports success for a message that it did not save.
     url.searchParams.set('wait', 'true');
-    const content = codeBlock(textOf(notice, origin, (text) => codeBlock(text).length <= discordLengthMax));
-    const body = { content, allowed_mentions: { parse: [] }, flags: discordSuppressEmbeds };
-    return { url, headers: json, body: JSON.stringify(body) };
+    const content = inCodeBlock(discordLengthMax);
+    return post({ content, allowed_mentions: { parse: [] }, flags: discordSuppressEmbeds });
   }
   if (kind === 'ntfy') {
     const isBad = notice.type !== 'resolved' && notice.type !== 'test';
@@ -116,12 +146,32 @@ function forSlack(notice: Notice, origin: Origin): object {
   };
 }
 
+/** A Teams workflow posts only Adaptive Cards. Unlike a TextBlock, a TextRun is not read as Markdown. */
+function teamsCard(text: string): object {
+  const body = text
+    .split('\n')
+    .filter((line) => line !== '')
+    .map((line, index) => {
+      const style = index === 0 ? { weight: 'Bolder' } : line.startsWith(' ') && { fontType: 'Monospace' };
+      return {
+        type: 'RichTextBlock',
+        spacing: 'Small',
+        inlines: [{ type: 'TextRun', text: line.trim(), ...style }],
+      };
+    });
+  const content = { type: 'AdaptiveCard', version: '1.2', msteams: { width: 'Full' }, body };
+  return {
+    type: 'message',
+    attachments: [{ contentType: 'application/vnd.microsoft.card.adaptive', content }],
+  };
+}
+
 /** A zero-width space after each backtick keeps the text from ending the block. */
 const codeBlock = (text: string): string => ['```', text.replaceAll('`', '`\u200b'), '```'].join('\n');
 
 /** Signed as in the Standard Webhooks specification, so that its libraries can verify it. */
 function signedJson(secret: string, notice: Notice, { cluster, manager, nowMs }: Origin): Omit<Post, 'url'> {
-  const { id, type, key, message, details, commands, service, stack, node } = notice;
+  const { id, type, key, message, details, commands, service, stack, node, severity, isWorse } = notice;
   const [since, time] = [notice.sinceMs, notice.atMs].map((ms) => new Date(ms).toISOString());
   const body = JSON.stringify({
     id,
@@ -133,6 +183,8 @@ function signedJson(secret: string, notice: Notice, { cluster, manager, nowMs }:
     service,
     stack,
     node,
+    severity,
+    worse: isWorse,
     since,
     time,
     cluster,

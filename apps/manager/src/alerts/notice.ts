@@ -1,5 +1,5 @@
 /** What an alert says, whatever its destination. Pure. */
-import type { Problem } from '#libs/status';
+import type { Problem, Severity } from '#libs/status';
 import { shortened } from '../events/event-record.js';
 
 export interface Subject {
@@ -10,6 +10,7 @@ export interface Subject {
   service?: string;
   stack?: string;
   node?: string;
+  severity?: Severity;
   /** It happened once, so it gets no reminder and no recovery message. */
   isEvent?: boolean;
 }
@@ -18,6 +19,8 @@ export interface Notice extends Subject {
   /** The same in every attempt to deliver it. */
   id: string;
   type: 'problem' | 'reminder' | 'resolved' | 'event' | 'test';
+  /** The problem was sent before, and has become more severe. */
+  isWorse?: boolean;
   sinceMs: number;
   atMs: number;
 }
@@ -32,6 +35,7 @@ export function subjectOf({
   service,
   stack,
   object,
+  severity,
   isEvent,
 }: Problem): Subject {
   return {
@@ -42,6 +46,7 @@ export function subjectOf({
     service,
     stack,
     node: object.type === 'node' ? object.name : undefined,
+    severity,
     isEvent,
   };
 }

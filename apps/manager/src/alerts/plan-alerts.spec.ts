@@ -55,7 +55,9 @@ class Story {
       const { view, nowMs, incidents } = this;
       this.apply(this.planner.plan({ view, nowMs, incidents, problems, mayBeHidden: () => this.isHidden }));
       for (const { id, notice } of this.delivers ? queuedMessages.rows(this.view).all() : []) {
-        sent.push(`${nowMs / 1_000} ${id.split('/')[0]} ${notice.type} ${notice.key}`);
+        sent.push(
+          `${nowMs / 1_000} ${id.split('/')[0]} ${notice.isWorse ? 'worse' : notice.type} ${notice.key}`,
+        );
         this.notices.push(notice);
         this.apply([queuedMessages.delete(id)]);
       }
@@ -78,6 +80,54 @@ describe('planning alerts', () => {
     const flap = (): string[] => [...story.pass(50, broken('web')), ...story.pass(20)];
     expect([...flap(), ...flap()]).to.deep.equal([]);
     expect([...story.pass(70, broken('web')), ...flap(), ...flap()]).to.deep.equal(['200 ops problem web']);
+  });
+
+  const [paused, degraded, down] = ([undefined, 'degraded', 'down'] as const).map((severity) =>
+    broken('web', { severity, message: `web is ${severity ?? 'paused'}.` }),
+  ) as [Problem, Problem, Problem];
+
+  it('sends again each time a problem gets worse, also under a new leader and after a recovery', () => {
+    const story = new Story();
+    expect(story.pass(100, paused)).to.deep.equal(['60 ops problem web']);
+    expect(story.pass(100, degraded)).to.deep.equal(['160 ops worse web']);
+    story.planner = new AlertPlanner();
+    expect(story.pass(100, down)).to.deep.equal(['260 ops worse web']);
+    story.planner = new AlertPlanner();
+    expect([...story.pass(100, down), ...story.pass(200, paused)]).to.deep.equal([]);
+    expect(story.pass(100, down)).to.deep.equal(['660 ops worse web']);
+    expect(story.notices.at(-1)).to.include({ type: 'problem', severity: 'down', message: 'web is down.' });
+  });
+
+  it('does not repeat itself for short peaks and dips, which hide no outage either', () => {
+    const story = new Story();
+    const flap = (downSeconds: number): string[] =>
+      [1, 2, 3].flatMap(() => [...story.pass(30, paused), ...story.pass(downSeconds, down)]);
+    expect(flap(40)).to.deep.equal(['60 ops problem web']);
+    expect(flap(100)).to.deep.equal(['300 ops worse web']);
+  });
+
+  it('does not call worse what its first message already said', () => {
+    const story = new Story();
+    expect([...story.pass(50, degraded), ...story.pass(300, down)]).to.deep.equal(['60 ops problem web']);
+  });
+
+  it("reports an outage that an open alert explains, to those who follow the service's stack", () => {
+    const story = new Story({ shop: { stacks: ['shop'] }, wiki: { stacks: ['wiki'] } });
+    const [shop, wiki] = ['shop_db', 'wiki_db'].map((name) =>
+      broken(name, { causeKey: 'node-2', severity: 'degraded' }),
+    );
+    story.pass(100, deadNode, shop!, wiki!);
+    expect(story.pass(100, deadNode, { ...shop!, severity: 'down' }, wiki!)).to.deep.equal([
+      '160 shop worse node-2',
+    ]);
+    expect(story.notices.at(-1)!.details[0]).to.equal('shop_db is broken.');
+  });
+
+  it('takes over an alert of an earlier version without repeating it', () => {
+    const story = new Story();
+    story.nowMs = 100_000;
+    story.apply([openAlerts.put({ id: 'web', subject: degraded, sinceMs: 0, sentAtMs: { ops: 60_000 } })]);
+    expect([...story.pass(100, degraded), ...story.pass(100, down)]).to.deep.equal(['260 ops worse web']);
   });
 
   it('neither repeats nor forgets when the leader keeps changing', () => {

@@ -3,7 +3,6 @@ import type { Change, ClusterView } from '#libs/model';
 import type { Problem } from '#libs/status';
 import { isDeepStrictEqual } from 'node:util';
 import type { Incident } from '../events/event-history.js';
-import { isInStacks } from '../events/event-record.js';
 import {
   destinations,
   mutedUntilMs,
@@ -14,7 +13,8 @@ import {
   type Destination,
   type OpenAlert,
 } from './alert-tables.js';
-import { reminderMs, subjectOf, type Notice } from './notice.js';
+import { reminderMs, subjectOf, type Notice, type Subject } from './notice.js';
+import { rankOf, SeverityTrend } from './severity-trend.js';
 
 export interface AlertInput {
   view: ClusterView;
@@ -31,12 +31,14 @@ export const queueLengthMax = 100;
 const changesMax = 200;
 /** From this age on a problem is stored, so that leaders that keep changing cannot put its alert off for ever. */
 const storedAfterMs = 30_000;
-const recoveryWaitMsMax = 120_000;
+const recoveryWaitMs = ({ afterMs }: Readonly<Destination>): number => Math.min(2 * afterMs, 120_000);
 
 /** One planner serves one term as leader. */
 export class AlertPlanner {
   #seenAtMs = new Map<string, number>();
   #goneAtMs = new Map<string, number>();
+  /** By the problem's key, then by destination, because each hears only of its own stacks. */
+  #trends = new Map<string, Map<string, SeverityTrend>>();
 
   plan(input: AlertInput): Change[] {
     const { view, nowMs, problems } = input;
@@ -47,9 +49,10 @@ export class AlertPlanner {
     const gone = others.filter(({ id }) => !present.has(id) && !input.mayBeHidden(id));
     this.#seenAtMs = new Map([...causes.keys()].map((key) => [key, this.#seenAtMs.get(key) ?? nowMs]));
     this.#goneAtMs = new Map(gone.map(({ id }) => [id, this.#goneAtMs.get(id) ?? nowMs]));
+    this.#trends = new Map([...causes.keys()].map((key) => [key, this.#trends.get(key) ?? new Map()]));
 
     pass.sendIncidents();
-    for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!);
+    for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!, this.#trends.get(key)!);
     for (const alert of gone) pass.resolve(alert, this.#goneAtMs.get(alert.id)!);
     // A problem that something else explains now has to last its full time again afterwards.
     for (const { id, sentAtMs } of others)
@@ -103,7 +106,7 @@ class Pass {
         if (index > handledIndex && !this.#hasRoom(destination)) break;
         handledIndex = index;
         const subject = { key, message, details: [], commands, service, stack };
-        if (isInStacks(subject, destination.stacks) && mutedUntilMs(view, subject, destination.name) <= atMs)
+        if (concerns(subject, destination.stacks) && mutedUntilMs(view, subject, destination.name) <= atMs)
           this.#queue(destination, { ...subject, type: 'event', sinceMs: atMs, atMs });
       }
       if (handledIndex !== destination.handledIndex)
@@ -111,31 +114,57 @@ class Pass {
     }
   }
 
-  raise({ cause, effects }: Group, seenAtMs: number): void {
+  raise({ cause, effects }: Group, seenAtMs: number, trends: Map<string, SeverityTrend>): void {
     const { view, nowMs } = this.#input;
     if (this.#destinations.length === 0 || this.changes.length >= changesMax) return;
     const stored = openAlerts.rows(view).get(cause.key);
     const sinceMs = stored?.sinceMs ?? seenAtMs;
     const subject = subjectOf(cause);
-    const sentAtMs = { ...stored?.sentAtMs };
+    const [sentAtMs, sentRanks] = [{ ...stored?.sentAtMs }, { ...stored?.sentRanks }];
     for (const destination of this.#destinations) {
       const { id, name, stacks, afterMs } = destination;
-      const lastMs = sentAtMs[id];
+      if (cause.object.type === 'destination' && cause.object.name === name) continue;
+      const affected = effects.filter((effect) => concerns(effect, stacks));
+      if (!concerns(cause, stacks) && affected.length === 0) continue;
+      const worst = affected.reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a), cause);
+      const trend = trends.get(id) ?? new SeverityTrend();
+      trends.set(id, trend);
+      trend.note(rankOf(worst), nowMs);
+      const [lastMs, rank] = [sentAtMs[id], trend.lowestSince(nowMs - afterMs)];
+      if (lastMs !== undefined) {
+        // A manager before 0.7.0 stored no rank.
+        const sent = sentRanks[id] ?? (stored?.subject.message === subject.message ? rankOf(worst) : 0);
+        // The last message also counts for a rank that was new then and has lasted. After a recovery, a relapse is news again.
+        const known = Math.max(sent, Math.min(rank, trend.lowestSince(lastMs)));
+        sentRanks[id] = Math.min(known, trend.highestSince(nowMs - recoveryWaitMs(destination)));
+      }
+      const isWorse = lastMs !== undefined && rank > sentRanks[id]!;
       const isDue =
         lastMs === undefined ? nowMs - sinceMs >= afterMs : !cause.isEvent && nowMs - lastMs >= reminderMs;
-      if (!isDue || !this.#hasRoom(destination) || mutedUntilMs(view, subject, name) > nowMs) continue;
-      if (cause.object.type === 'destination' && cause.object.name === name) continue;
-      const affected = effects.filter((effect) => isInStacks(effect, stacks));
-      if (!isInStacks(cause, stacks) && affected.length === 0) continue;
-      const details = [...affectedLine(cause, affected), ...subject.details];
-      const type = cause.isEvent ? 'event' : lastMs === undefined ? 'problem' : 'reminder';
-      this.#queue(destination, { ...subject, details, type, sinceMs, atMs: nowMs });
+      if (!(isDue || isWorse) || !this.#hasRoom(destination) || mutedUntilMs(view, subject, name) > nowMs)
+        continue;
+      const news = isWorse && worst !== cause ? [subjectOf(worst).message] : [];
+      this.#queue(destination, {
+        ...subject,
+        severity: worst.severity,
+        details: [...news, ...affectedLine(cause, affected), ...subject.details],
+        type: cause.isEvent ? 'event' : lastMs === undefined || isWorse ? 'problem' : 'reminder',
+        ...(isWorse && { isWorse }),
+        sinceMs,
+        atMs: nowMs,
+      });
       sentAtMs[id] = nowMs;
+      sentRanks[id] = Math.max(rank, lastMs === undefined ? 0 : sentRanks[id]!);
     }
+    const hasChanged = !isDeepStrictEqual(
+      [sentAtMs, sentRanks],
+      [{ ...stored?.sentAtMs }, { ...stored?.sentRanks }],
+    );
     const wasSent = !isDeepStrictEqual(sentAtMs, { ...stored?.sentAtMs });
-    if (stored && wasSent) this.changes.push(openAlerts.patch(stored, { subject, sentAtMs }));
+    if (stored && hasChanged)
+      this.changes.push(openAlerts.patch(stored, { ...(wasSent && { subject }), sentAtMs, sentRanks }));
     else if (!stored && (wasSent || nowMs - sinceMs >= storedAfterMs))
-      this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs }));
+      this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks }));
   }
 
   /** A mute does not hold this back: whoever heard of a problem hears of its end. */
@@ -145,8 +174,7 @@ class Pass {
     for (const destination of this.#destinations) {
       const lastMs = alert.sentAtMs[destination.id];
       if (lastMs === undefined) continue;
-      const waitMs = Math.min(2 * destination.afterMs, recoveryWaitMsMax);
-      if (this.#input.nowMs - goneAtMs < waitMs || !this.#hasRoom(destination))
+      if (this.#input.nowMs - goneAtMs < recoveryWaitMs(destination) || !this.#hasRoom(destination))
         sentAtMs[destination.id] = lastMs;
       else if (!subject.isEvent)
         this.#queue(destination, { ...subject, type: 'resolved', sinceMs, atMs: goneAtMs });
@@ -170,6 +198,16 @@ class Pass {
       queuedMessages.put({ id: `${id}/${position}`, notice: { ...notice, id: `${id}-${nowMs}-${number}` } }),
     );
   }
+}
+
+/** An admin chose the destination, so it also hears of a service outside any stack whose name starts with the stack's. */
+function concerns(
+  { service, stack }: Pick<Subject, 'service' | 'stack'>,
+  stacks: readonly string[] | undefined,
+): boolean {
+  return (
+    stacks?.some((each) => (stack === undefined ? service?.startsWith(`${each}_`) : each === stack)) ?? true
+  );
 }
 
 function affectedLine(cause: Problem, effects: readonly Problem[]): string[] {

@@ -133,7 +133,7 @@ export class ProblemWatch extends LeaderLoop {
     if (service && check === 'requests') return term.requests.isUnsure(service.id, nowMs);
     if (service && check === 'autoscaling') return term.scaling.isUnsure(service, nowMs - term.startedAtMs);
     if (service && check === 'tasks') {
-      // Missing replicas are no problem during an update, but an attempt at a fix is not a recovery yet.
+      // A replica that is being replaced is no problem, but an attempt at a fix is not a recovery yet.
       const { running = 0, wanted = 0, updateState = '' } = term.services.facts.get(service.id) ?? {};
       return ['updating', 'rollback_started'].includes(updateState) && running < wanted;
     }

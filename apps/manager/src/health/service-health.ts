@@ -18,7 +18,7 @@ import { aftermathMs } from '#libs/status';
 import { scheduleNotes } from '../cron/schedule-health.js';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
-const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000 };
+const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000, steadyAfterMs: 20_000 };
 /** Explaining a node costs a pass over its tasks. */
 const nodesExplainedMax = 10;
 
@@ -57,6 +57,8 @@ export function assessService(
   const onlyNode = onlyNodeOf(view, service, live);
   const lostNode = abandoned.length + looping.length > 0 ? undefined : lostNodeOf(view, down, unplaced);
   const rolloutWait = rolloutWaitOf(view, service);
+  const unsteady = looping.filter((slot) => isOnlyJustUp(slot, nowMs)).length;
+  const isUpdating = ['updating', 'rollback_started'].includes(service.updateStatus?.state ?? '');
   return {
     name: service.spec.Name,
     ...(restsBetweenRuns(view, service)
@@ -65,6 +67,8 @@ export function assessService(
     completed: completed.size,
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
+    ...(unsteady > 0 && { unsteady }),
+    ...(isUpdating && { duringUpdate: missingDuringUpdate(down, nowMs) }),
     ...(onlyNode === undefined ? {} : { onlyNode }),
     ...(lostNode && { lostNode: lostNode.description.hostname }),
     ...(rolloutWait && { rolloutWait }),
@@ -128,6 +132,22 @@ function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): 
     .map(({ status }) => nowMs - status.atMs)
     .filter((ageMs) => ageMs < crashLoop.windowMs);
   return agesMs.length >= crashLoop.exits && Math.min(...agesMs) < crashLoop.recoveredAfterMs;
+}
+
+function isOnlyJustUp(slot: Slot, nowMs: number): boolean {
+  const up = slot.filter(isUp);
+  return up.length > 0 && up.every(({ status }) => nowMs - status.atMs < crashLoop.steadyAfterMs);
+}
+
+/** A replica is missing by plan while its first task of a new revision starts. */
+function missingDuringUpdate(down: readonly Slot[], nowMs: number): ServiceHealth['duringUpdate'] {
+  const agesMs = down.flatMap((slot) => {
+    const [last, previous] = [slot.at(-1)!, slot.at(-2)];
+    return isLive(last) && previous?.revisionId !== last.revisionId
+      ? Math.max(0, nowMs - last.createdAtMs)
+      : [];
+  });
+  return { lost: down.length - agesMs.length, replacingMs: agesMs.length === 0 ? 0 : Math.min(...agesMs) };
 }
 
 /** Undefined if the last task to end was stopped on purpose or belongs to a revision that is no longer in use. */

@@ -1,4 +1,4 @@
-import { objectTypes } from '#libs/status';
+import { objectTypes, severities, type Severity } from '#libs/status';
 import { Field } from '../api/routing/index.js';
 
 export class FindingObjectDto {
@@ -21,6 +21,8 @@ class FindingFieldsDto {
   @Field('boolean', { optional: true, description: 'The cause is an announced reboot' }) isPlanned?: boolean;
   @Field('boolean', { optional: true, description: 'It happened once, as a failed job does' })
   isEvent?: boolean;
+  @Field('string', { optional: true, values: severities, description: 'Omitted while nothing is impaired' })
+  severity?: Severity;
   @Field('string', { description: 'What is wrong, what is affected, and why' }) message!: string;
   @Field(['string'], { description: 'Evidence, such as an error or a log line' }) details!: string[];
   @Field('string', { optional: true, description: 'The name of the affected service' }) service?: string;

@@ -10,7 +10,7 @@ export interface Acme {
 
 export interface AddAlertDestination {
   name: string;
-  kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat';
+  kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat' | 'teams' | 'telegram' | 'mattermost';
   /** For mail, the SMTP server. It cannot be retrieved later */
   url: string;
   /** The recipient of mail */
@@ -45,7 +45,7 @@ export interface Alert {
 
 export interface AlertDestination {
   name: string;
-  kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat';
+  kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat' | 'teams' | 'telegram' | 'mattermost';
   /** The URL's host or the recipient of mail. Only for admins */
   target?: string;
   stacks?: Array<string>;
@@ -73,7 +73,12 @@ export interface AlertMute {
 }
 
 export interface AlertTest {
+  /** The server accepted the message */
   delivered: boolean;
+  /** Omitted before 0.7.0 */
+  result?: 'passed' | 'failed' | 'not-tested';
+  /** What could not be tested */
+  note?: string;
   error?: string;
 }
 
@@ -386,6 +391,8 @@ export interface Finding {
   isPlanned?: boolean;
   /** It happened once, as a failed job does */
   isEvent?: boolean;
+  /** Omitted while nothing is impaired */
+  severity?: 'degraded' | 'critical' | 'down';
   /** What is wrong, what is affected, and why */
   message: string;
   /** Evidence, such as an error or a log line */
@@ -666,6 +673,8 @@ export interface Observation {
   isPlanned?: boolean;
   /** It happened once, as a failed job does */
   isEvent?: boolean;
+  /** Omitted while nothing is impaired */
+  severity?: 'degraded' | 'critical' | 'down';
   /** What is wrong, what is affected, and why */
   message: string;
   /** Evidence, such as an error or a log line */

@@ -8,6 +8,10 @@ export interface RemoteCommand {
 
 export const objectTypes = ['cluster', 'node', 'service', 'volume', 'certificate', 'destination'] as const;
 
+/** From bad to worst. A problem without a severity, such as a paused update of a service that still runs, ranks below all of them. */
+export const severities = ['degraded', 'critical', 'down'] as const;
+export type Severity = (typeof severities)[number];
+
 export interface Identity {
   /** `CHECK/TYPE/NAME`. It stays the same while the problem lasts, although the message changes. */
   key: string;
@@ -20,6 +24,8 @@ export interface Finding<Command = string> extends Partial<Identity> {
   kind: 'wrong' | 'advice';
   /** One sentence: what is wrong, on what, and why. */
   what: string;
+  /** An alert is sent again when this rises. */
+  severity?: Severity;
   /** Evidence, such as an error or a log line. */
   details?: string[];
   /** Suggested commands, the most likely fix first. A trailing `# comment` says when to use one. */

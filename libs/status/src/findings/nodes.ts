@@ -22,6 +22,8 @@ const freeBytesMin = 1e9;
 /** `docker system prune` leaves tagged images, which are what usually fills the disk. */
 const freeSpace = 'docker image prune -a';
 
+const critical = (found: Found): Found => ({ ...found, severity: 'critical' });
+
 export function isSchedulable({ state, availability }: NodeFacts): boolean {
   return state === 'ready' && availability === 'active';
 }
@@ -57,10 +59,12 @@ function stateOf(node: NodeFacts): Found[] {
   if (state === 'down' || state === 'disconnected') {
     const demote = node.role === 'worker' ? '' : `docker node demote ${id} && `;
     return [
-      problem(
-        `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
-        revive(node),
-        `${demote}docker node rm --force ${id}   # if the machine is permanently lost`,
+      critical(
+        problem(
+          `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
+          revive(node),
+          `${demote}docker node rm --force ${id}   # if the machine is permanently lost`,
+        ),
       ),
     ];
   }
@@ -108,7 +112,11 @@ export function diskAndCertificate(node: {
   const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
   if (freeBytes < Math.min(freeBytesMin, bytes / 2) || freeBytes < bytes * freeShareMin) {
     found.push(
-      aboutNode('disk', node, problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace))),
+      aboutNode(
+        'disk',
+        node,
+        critical(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace))),
+      ),
     );
   } else if (fullInMs !== undefined) {
     const what = `The disk of ${name} will be full in about ${formatSpan(fullInMs)} at the current rate: ${free}.`;
@@ -124,13 +132,8 @@ export function diskAndCertificate(node: {
   if (leftMs < certificateLifeMs * certificateShareMin) {
     const expiry =
       leftMs > 0 ? `expires in ${formatSpan(leftMs)} and its automatic renewal is overdue` : 'has expired';
-    found.push(
-      aboutNode(
-        'certificate',
-        node,
-        problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame')),
-      ),
-    );
+    const late = problem(`The certificate of ${name} ${expiry}.`, node.at('systemctl restart enxame'));
+    found.push(aboutNode('certificate', node, leftMs > 0 ? late : critical(late)));
   }
   return found;
 }

@@ -1,7 +1,7 @@
 /** Checks of services and jobs. */
 import { failureOf, formatSpan, isTerminal, withoutExitCode, type TaskTrouble } from '#libs/model';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
-import { aboutService, advice, because, problem, type Identified } from './finding.js';
+import { aboutService, advice, because, problem, type Identified, type Severity } from './finding.js';
 
 export function serviceStates({ services }: ClusterFacts): Identified[] {
   return services.flatMap((service) => {
@@ -11,8 +11,10 @@ export function serviceStates({ services }: ClusterFacts): Identified[] {
     const notes = (service.health?.scheduleNotes ?? []).map(({ text }) => `${text}.`);
     const details = [...notes, ...(service.health?.tasks ?? []).flatMap(taskLines)];
     const { lostNode, abandoned = 0 } = service.health ?? {};
+    const severity = service.isJob ? undefined : severityOf(service);
     return aboutService(service.isJob ? 'job' : 'tasks', service.name, {
       ...problem(what, ...commandsFor(service)),
+      ...(severity && { severity }),
       ...(details.length > 0 && { details }),
       ...(lostNode !== undefined && { causeNode: lostNode }),
       ...(service.isJob && abandoned > 0 && !keepsFailing(service) && { isEvent: true }),
@@ -52,23 +54,52 @@ function isPaused({ updateState }: ServiceFacts): boolean {
   return updateState === 'paused' || updateState === 'rollback_paused';
 }
 
+/** Availability comes first, because a chat or a phone may show only the beginning. */
 function serviceProblem(service: ServiceFacts): string | undefined {
-  const { name, running, wanted, updateState, updateMessage, health } = service;
-  const { completed = 0, abandoned = 0, isCrashLooping = false } = health ?? {};
+  return [availabilityProblem(service), updateProblem(service)].filter(Boolean).join(' ') || undefined;
+}
+
+function isUpdating({ updateState }: ServiceFacts): boolean {
+  return updateState === 'updating' || updateState === 'rollback_started';
+}
+
+function updateProblem(service: ServiceFacts): string | undefined {
+  const { name, updateMessage, health } = service;
   if (isPaused(service)) return `The update of service ${name} is paused${because(updateMessage)}`;
-  if (updateState === 'updating' || updateState === 'rollback_started') {
-    // An update whose next task fits on no node never ends by itself.
-    if (isUnplaceable(service)) return `The update of service ${name} is waiting for a suitable node.`;
-    const isStuck = health?.tasks.some(({ state, sinceMs }) => !isTerminal(state) && sinceMs >= startWaitMs);
-    if (isStuck) return `The update of service ${name} is waiting for a task to start.`;
-    if (!isCrashLooping) return undefined;
-  }
+  if (!isUpdating(service)) return undefined;
+  // An update whose next task fits on no node never ends by itself.
+  if (isUnplaceable(service)) return `The update of service ${name} is waiting for a suitable node.`;
+  const isStuck = health?.tasks.some(({ state, sinceMs }) => !isTerminal(state) && sinceMs >= startWaitMs);
+  return isStuck ? `The update of service ${name} is waiting for a task to start.` : undefined;
+}
+
+function expectedReplicas({ isGlobal, wanted, health }: ServiceFacts): number {
   // Docker's count for a global service leaves out the replicas that have ended.
-  const expected = service.isGlobal ? wanted + abandoned : wanted - completed;
+  return isGlobal ? wanted + (health?.abandoned ?? 0) : wanted - (health?.completed ?? 0);
+}
+
+function availabilityProblem(service: ServiceFacts): string | undefined {
+  const { name, running, updateState, health } = service;
+  const { abandoned = 0, isCrashLooping = false } = health ?? {};
+  const expected = expectedReplicas(service);
   const replicas = `Service ${name} has ${running}/${expected} replicas running`;
-  if (abandoned > 0) return `${replicas}: ${abandoned} failed and will not be restarted.`;
+  if (isPaused(service) && running >= expected) return undefined;
+  if (abandoned > 0 && !isUpdating(service))
+    return `${replicas}: ${abandoned} failed and will not be restarted.`;
   if (isCrashLooping) return `${replicas} and keeps restarting.`;
-  return running < expected ? `${replicas}.` : undefined;
+  if (running >= expected) return undefined;
+  if (!isUpdating(service)) return `${replicas}.`;
+  const { lost = 0, replacingMs = 0 } = health?.duringUpdate ?? {};
+  const isPlanned = lost + abandoned === 0 && (running > 0 || replacingMs < plannedDowntimeMs);
+  return isPlanned
+    ? undefined
+    : `${replicas} during its ${updateState === 'updating' ? 'update' : 'rollback'}.`;
+}
+
+function severityOf(service: ServiceFacts): Severity | undefined {
+  const [serving, expected] = [service.running - (service.health?.unsteady ?? 0), expectedReplicas(service)];
+  if (serving >= expected || availabilityProblem(service) === undefined) return undefined;
+  return serving <= 0 ? 'down' : 2 * serving < expected ? 'critical' : 'degraded';
 }
 
 function keepsFailing({ health }: ServiceFacts): boolean {
@@ -88,6 +119,8 @@ function jobProblem(job: ServiceFacts): string | undefined {
 const placementWaitMs = 10_000;
 /** Long enough to pull a large image. */
 const startWaitMs = 15 * 60_000;
+/** A stop-first update of a single replica takes the service down for a moment. */
+const plannedDowntimeMs = 30_000;
 
 function isUnplaceable({ health }: ServiceFacts): boolean {
   return (

@@ -18,7 +18,10 @@ export function endingCertificates(view: ClusterView, nowMs: number): Identified
     return about(
       'expiry',
       { type: 'certificate', name },
-      problem(`The certificate for ${name} ${expiry} and has not been renewed.`, 'enxame routes'),
+      {
+        ...problem(`The certificate for ${name} ${expiry} and has not been renewed.`, 'enxame routes'),
+        ...(leftMs <= 0 && { severity: 'down' }),
+      },
     );
   });
 }

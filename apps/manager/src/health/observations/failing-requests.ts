@@ -124,11 +124,10 @@ export class FailingRequests {
       const what = `Requests to service ${name} are failing: ${worst.errors} of the last ${worst.requests}${route} got a 5xx status or no response.`;
       found.push(
         watched.port.fault.then((fault) =>
-          aboutService(
-            'requests',
-            name,
-            problem(fault ? `${what} ${fault.text}` : what, ...(fault?.commands ?? []), logs),
-          ),
+          aboutService('requests', name, {
+            ...problem(fault ? `${what} ${fault.text}` : what, ...(fault?.commands ?? []), logs),
+            severity: 2 * worst.errors > worst.requests ? 'critical' : 'degraded',
+          }),
         ),
       );
     }
