@@ -32,6 +32,8 @@ export interface DeclaredRoute extends Omit<Route, 'middlewares' | 'target' | 'i
   mayServeHttps?: true;
   /** The error is about something that may restrict access. */
   hasBrokenGuard?: true;
+  /** Set if its rule cannot be read. `mayBlock`: it may keep people out by other means than its middlewares. */
+  unreadRule?: { mayBlock: boolean };
   /** This service itself, or the name of a Traefik service. Absent: `noop@internal`. */
   target?: TargetOptions | string;
   /** Why it cannot be served. */

@@ -123,6 +123,7 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
       declaration.routes.push({
         ...brokenRoute(`${quoted(name).slice(1, -1)}@swarm`, error as string),
         middlewares: attempt(() => options.get('middlewares', listOf(reference))).value ?? [],
+        ...unreadRuleOf(options, context),
       });
   }
   warnings.push(
@@ -158,14 +159,30 @@ interface RouterContext {
   warnings: string[];
 }
 
+function ruleOf(options: Options, { setup, defaultRule }: RouterContext) {
+  const syntax = options.get('ruleSyntax', oneOf('v2', 'v3', 'default'));
+  const isVersion2 = syntax ? syntax === 'v2' : setup.isVersion2;
+  const parse = (text: string) => ({ text, match: parseRule(text, { isVersion2 }) });
+  return options.get('rule', parse) ?? parse(defaultRule());
+}
+
+function unreadRuleOf(options: Options, context: RouterContext): Pick<DeclaredRoute, 'unreadRule'> {
+  const service = options.get('service', String);
+  if (service === 'api@internal' || attempt(() => ruleOf(options, context)).error === undefined) return {};
+  const { value: middlewares, error } = attempt(() => {
+    requireOpenTls(context.setup, options.get('tls.options', String));
+    return options.get('middlewares', listOf(reference));
+  });
+  return {
+    unreadRule: { mayBlock: error !== undefined || (service === 'noop@internal' && !middlewares?.length) },
+  };
+}
+
 function parseRouter(name: string, options: Options, context: RouterContext): DeclaredRoute[] {
   const { setup } = context;
   if (!/^[\w-]{1,128}$/.test(name))
     throw invalidArgument('a router\'s name may contain only letters, digits, "-" and "_"');
-  const syntax = options.get('ruleSyntax', oneOf('v2', 'v3', 'default'));
-  const isVersion2 = syntax ? syntax === 'v2' : setup.isVersion2;
-  const parse = (text: string) => ({ text, match: parseRule(text, { isVersion2 }) });
-  const { text, match } = options.get('rule', parse) ?? parse(context.defaultRule());
+  const { text, match } = ruleOf(options, context);
   // From here on, a mistake leaves the rule in place, so that a route with a password can be closed instead of dropped.
   const mistakes: string[] = [];
   const lenient = <T>(read: () => T): T | undefined => {

@@ -208,6 +208,9 @@ export function leftBehind(config: TraefikConfig, { startup, dynamic }: Sources)
       ),
     has(/^providers\.(?:consul|ecs|etcd|http|kubernetes|nomad|plugin|redis|rest|zooKeeper)/i) &&
       "routers and middlewares from Traefik's providers other than Swarm and files are not read, and will not be served",
+    has(/^providers\.docker/i) &&
+      valueIn(startup, /^providers\.docker\.swarmMode$/i) !== 'true' &&
+      "Traefik's Docker provider also serves containers that belong to no service, which the gateway does not: turn those into services",
     has(/\.defaultRule$/i) &&
       traefikSetup(config).isExposedByDefault &&
       "services without Traefik labels will not be served by Traefik's default rule: give them the label traefik.enable=true",

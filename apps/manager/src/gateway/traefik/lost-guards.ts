@@ -68,15 +68,20 @@ export function bypassedRouters(
   const unserved = declared(widestSetup)
     .flatMap((each) => each.routes)
     .filter(({ name }) => dropped.has(name));
+  const leaving = [...routersIn(config, traefik?.Labels), ...fileRouters(config, dynamic)];
+  const unreadable = [
+    ...unserved.filter(({ rules }) => rules.length === 0),
+    ...leaving.filter(({ unreadRule }) => unreadRule),
+  ];
   return [
     // Without its rule, a router cannot even be closed.
-    ...unserved
-      .filter(({ rules, middlewares }) => rules.length === 0 && middlewares.some(mayGuard))
+    ...unreadable
+      .filter(({ unreadRule, middlewares }) => unreadRule?.mayBlock || middlewares.some(mayGuard))
       .map(({ name, error }) => ({
         message: `router ${name} may restrict access, but other routes could get its requests: ${error}`,
-        isCertain: false,
+        isCertain: true,
       })),
-    ...[...routersIn(config, traefik?.Labels), ...fileRouters(config, dynamic)].flatMap((each) =>
+    ...leaving.flatMap((each) =>
       risksOf(each, 'move the router to the labels of the service that it protects', true),
     ),
     ...(isGuessing ? unserved : []).flatMap((each) =>

@@ -11,6 +11,8 @@ import type { Service } from '#libs/model';
 import { catchAllRedirects } from './kept-config.js';
 import type { TraefikRouterDto } from './traefik.dto.js';
 
+const routerLabel = /^traefik\.(?:http|tcp|udp)\.routers\./i;
+
 export function moveReport(
   services: readonly Pick<Service, 'id' | 'spec' | 'createdAtMs' | 'routeClaims'>[],
   config: TraefikConfig,
@@ -44,14 +46,23 @@ export function moveReport(
       });
   }
   const warnings = services.flatMap(({ id, spec }) => {
+    const onContainers = spec.TaskTemplate.ContainerSpec?.Labels ?? {};
+    // A service that has routes may have further ones on its containers.
     const isMisplaced =
-      !table.get(id) && id !== traefik?.id && hasTraefikLabels(spec.TaskTemplate.ContainerSpec?.Labels ?? {});
+      (!table.get(id) && id !== traefik?.id && hasTraefikLabels(onContainers)) ||
+      Object.keys(onContainers).some(
+        (label) => routerLabel.test(label) && spec.Labels?.[label] === undefined,
+      );
+    const hasOwnStreams =
+      id === traefik?.id &&
+      Object.keys(spec.Labels ?? {}).some((label) => /^traefik\.(?:tcp|udp)\.routers\./i.test(label));
     const isVersion1 =
       !table.get(id) &&
       Object.keys(spec.Labels ?? {}).some((label) => /^traefik\..*frontend\.rule$/.test(label));
     return [
       ...(isVersion1 ? ['the gateway does not read the labels of Traefik 1'] : []),
       ...(table.factsOf(id)?.warnings ?? []),
+      ...(hasOwnStreams ? ['its TCP and UDP routers will not be served: publish those ports instead'] : []),
       ...(isMisplaced
         ? ['the gateway does not read the Traefik labels on its containers. Move them to deploy.labels']
         : []),

@@ -312,6 +312,27 @@ describe('moving from Traefik', () => {
     expect(moveReport([old], unknown).warnings.join()).to.include('Traefik 1');
   });
 
+  it("names routers on containers, and TCP routers on Traefik's own service", () => {
+    const own = traefik({ Args: ports }, { Labels: { 'traefik.tcp.routers.db.rule': 'HostSNI(`*`)' } });
+    const withOnContainers = (Name: string, Labels: Texts): ServiceSpec => ({
+      Name,
+      Labels: site(),
+      TaskTemplate: { ContainerSpec: { Image: 'demo', Labels } },
+    });
+    const specs = [
+      own,
+      withOnContainers('more', labelsOf({ 'routers.b.rule': 'Host(`b.test`)' })),
+      withOnContainers('same', site()),
+    ];
+    expect(moveReport(specs.map(serviceOf), read(own)).warnings).to.deep.equal([
+      'service edge_traefik: its TCP and UDP routers will not be served: publish those ports instead',
+      'service more: the gateway does not read the Traefik labels on its containers. Move them to deploy.labels',
+    ]);
+    const warningsWith = (flag: string) => read(traefik({ Args: [...ports, flag] })).warnings;
+    expect(warningsWith('--providers.docker')).to.include('containers that belong to no service');
+    expect(warningsWith('--providers.docker.swarmMode')).to.equal('');
+  });
+
   it("finds Traefik in people's own images", () => {
     const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443 }] };
     const specs = [
@@ -352,7 +373,16 @@ describe('moving from Traefik', () => {
     expect(risks(undefined, {}, site({ ...admin, 'routers.admin.entrypoints': 'tls' }))).to.have.length(1);
     expect(risks(undefined, {}, site(admin))).to.deep.equal([]);
     const unsupported = { 'routers.admin.rule': 'PathRegexp(`^/admin/\\pL+`)' };
-    expect(risks(undefined, {}, site({ ...admin, ...unsupported }))).to.have.length(1);
+    // A certain risk stops the import, even if the cluster already reads Traefik's labels.
+    for (const found of [
+      risks(undefined, {}, site({ ...admin, ...unsupported })),
+      risks(undefined, {}, site({ ...unsupported, 'routers.admin.service': 'noop@internal' })),
+      risks(undefined, {}, site({ ...unsupported, 'routers.admin.tls.options': 'staff@file' })),
+      risks(traefik({ Args: ports }, { Labels: labelsOf({ ...admin, ...unsupported }) }), {}),
+      inFile({ rule: unsupported['routers.admin.rule'] }),
+    ])
+      expect(found.map(({ isCertain }) => isCertain)).to.deep.equal([true]);
+    expect(inFile({ rule: unsupported['routers.admin.rule'], middlewares: ['gzip'] })).to.deep.equal([]);
     expect(risks(undefined, {}, site(unsupported))).to.deep.equal([]);
   });
 
