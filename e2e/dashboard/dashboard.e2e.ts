@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 import { launchBrowser, loginLink, newPage, visit } from './browser.js';
+import { testDailyJobs } from './daily-jobs.js';
 import {
   backUpShop,
   createService,
@@ -315,6 +316,8 @@ describe('the dashboard', function () {
     expect(await row('shop_data').locator('time').count()).to.equal(2);
   });
 
+  testDailyJobs({ cluster, openPage, checkAccessibility });
+
   it('shows the problems of enxame status and their alerts, and errors and restarts on a phone', async () => {
     await visit(page, '');
     await shows('Requests to service checkout are failing', section('Problems'));
@@ -421,6 +424,7 @@ describe('the dashboard', function () {
       'volumes',
       'routes',
       'jobs',
+      'alerts',
       'activity',
     ];
     for (const path of paths) {

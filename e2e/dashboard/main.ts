@@ -127,6 +127,7 @@ try {
       overview: '',
       volumes: 'volumes',
       jobs: 'jobs',
+      alerts: 'alerts',
       activity: 'activity',
       'service-crashing': 'services/crashing',
       'service-too-large': 'services/too-large',

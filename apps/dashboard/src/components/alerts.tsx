@@ -1,11 +1,57 @@
 /** The open alerts, and who has been told. */
+import { seesWholeCluster } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
+import { api } from '../api/session.js';
 import { number } from '../format.js';
 import { href } from '../shell/router.js';
+import { Action } from './action.js';
+import { ask } from './dialog.js';
 import { Icon } from './icons.js';
 import { Section, Time } from './parts.js';
 
 const shownMax = 20;
+
+const muteTimes = { 3600: '1 hour', 14400: '4 hours', 86400: '1 day', 604800: '1 week' };
+
+/** Alerts and their destinations belong to the whole cluster. */
+export const scopeRefusal = (): string | false =>
+  !seesWholeCluster() && 'This needs a token for the whole cluster, and yours is limited to stacks.';
+
+/** Without a target, it mutes everything. `name` is for screen readers and the dialog's title. */
+export function MuteAction({ target, name, effect }: { target?: string; name?: string; effect: string }) {
+  const run = (): void =>
+    ask({
+      title: `Mute ${name ?? 'all alerts'}?`,
+      text: `${effect} Problems that remain are sent when the mute ends. Recoveries are always sent.`,
+      field: (
+        <label class="field">
+          For
+          <select name="value">
+            {Object.entries(muteTimes).map(([seconds, title]) => (
+              <option key={seconds} value={seconds}>
+                {title}
+              </option>
+            ))}
+          </select>
+        </label>
+      ),
+      confirm: 'Mute',
+      run: (seconds) =>
+        api
+          .call('muteAlerts', { body: { target, seconds: Number(seconds) } })
+          .then(({ until }) => `Muted until ${new Date(until).toLocaleString()}`),
+    });
+  return (
+    <Action
+      label={name ? 'Mute' : 'Mute all'}
+      icon="mute"
+      needs="operator"
+      rowName={name}
+      run={run}
+      refusal={scopeRefusal()}
+    />
+  );
+}
 
 export function OpenAlerts() {
   const alerts = useLive('listAlerts', {}).data?.alerts ?? [];
@@ -36,6 +82,13 @@ export function OpenAlerts() {
                 )}
               </p>
             </div>
+            {!mutedUntil && (
+              <MuteAction
+                target={key}
+                name={key}
+                effect="Nothing is sent about this problem, even if it gets worse."
+              />
+            )}
           </li>
         ))}
       </ul>

@@ -8,12 +8,13 @@ import { Icon } from './icons.js';
 export interface Question {
   title: string;
   text: string;
-  /** An input whose name is `value`. */
+  /** Inputs and details. The input named `value` is the first argument of `run`. */
   field?: ComponentChildren;
-  confirm: string;
+  /** Without it, the dialog only informs. */
+  confirm?: string;
   isDestructive?: boolean;
-  /** Resolves with the message to show. If it fails, the dialog stays open and shows why. */
-  run(value: string): Promise<string>;
+  /** Resolves with the message to show, or with the next question. If it fails, the dialog stays open and shows why. */
+  run?(value: string, valueOf: (name: string) => string): Promise<string | Question>;
 }
 
 const question = signal<Question | undefined>(undefined);
@@ -56,7 +57,7 @@ export function Dialogs() {
   const shown = message.value;
   return (
     <>
-      {question.value && <QuestionDialog {...question.value} />}
+      {question.value && <QuestionDialog key={question.value.title} asked={question.value} />}
       <div class="toasts" role="status">
         {shown && (
           <p class={shown.isFailure ? 'bad' : 'good'}>
@@ -69,16 +70,21 @@ export function Dialogs() {
   );
 }
 
-function QuestionDialog({ title, text, field, confirm, isDestructive, run }: Question) {
+function QuestionDialog({ asked }: { asked: Question }) {
+  const { title, text, field, confirm, isDestructive, run } = asked;
   const [state, setState] = useState<{ isBusy?: true; error?: string }>({});
   const close = (): void => void (question.value = undefined);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
-    if (state.isBusy) return;
+    if (state.isBusy || run === undefined) return;
     setState({ isBusy: true });
     try {
-      notify(await run(String(new FormData(event.target as HTMLFormElement).get('value') ?? '')));
-      close();
+      const form = new FormData(event.target as HTMLFormElement);
+      const valueOf = (name: string): string => String(form.get(name) ?? '');
+      const outcome = await run(valueOf('value'), valueOf);
+      if (typeof outcome === 'string') notify(outcome);
+      // The user may have closed this dialog meanwhile.
+      if (question.value === asked) question.value = typeof outcome === 'string' ? undefined : outcome;
     } catch (error) {
       setState({ error: (error as Error).message });
     }
@@ -96,15 +102,17 @@ function QuestionDialog({ title, text, field, confirm, isDestructive, run }: Que
         )}
         <div class="actions">
           <button type="button" class="button" onClick={close}>
-            Cancel
+            {confirm ? 'Cancel' : 'Close'}
           </button>
-          <button
-            type="submit"
-            class={`button ${isDestructive ? 'danger' : 'primary'}`}
-            aria-disabled={state.isBusy}
-          >
-            {confirm}
-          </button>
+          {confirm && (
+            <button
+              type="submit"
+              class={`button ${isDestructive ? 'danger' : 'primary'}`}
+              aria-disabled={state.isBusy}
+            >
+              {confirm}
+            </button>
+          )}
         </div>
       </form>
     </Modal>

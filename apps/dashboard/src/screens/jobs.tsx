@@ -15,6 +15,7 @@ import {
   Time,
   type Tone,
 } from '../components/parts.js';
+import { Warnings } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { counted, duration, matches, sentence } from '../format.js';
 import { href, parameter } from '../shell/router.js';
@@ -48,21 +49,31 @@ function noteOf({ error, skipped, lastRun }: CronJob): string | undefined {
   return skipped ? `${counted(skipped, 'run')} skipped` : undefined;
 }
 
-export function JobActions({
-  job: { service, pausedAt, running },
-  rowName,
-}: {
+interface JobProps {
   job: CronJob;
   rowName?: string;
-}) {
-  const params = { service };
+}
+
+const overlaps = {
+  skip: 'A run is in progress, and this job allows only one at a time.',
+  replace: 'The run in progress is stopped first.',
+  allow: 'A run is in progress already. Both will run at the same time.',
+};
+
+export function RunAction({ job: { service, running, overlap = 'skip' }, rowName }: JobProps) {
   const run = (): void =>
     ask({
       title: `Run ${service} now?`,
       text: 'This run is in addition to the schedule, which stays as it is.',
+      field: <Warnings of={[running > 0 && overlaps[overlap]]} />,
       confirm: 'Run now',
-      run: () => api.call('runCronJob', { params }).then(() => `Started a run of ${service}`),
+      run: () => api.call('runCronJob', { params: { service } }).then(() => `Started a run of ${service}`),
     });
+  return <Action needs="operator" rowName={rowName} label="Run now" icon="play" run={run} />;
+}
+
+export function ScheduleActions({ job: { service, pausedAt, running }, rowName }: JobProps) {
+  const params = { service };
   const pause = (): void =>
     ask({
       title: `Pause the schedule of ${service}?`,
@@ -86,7 +97,6 @@ export function JobActions({
   const shared = { needs: 'operator', rowName } as const;
   return (
     <>
-      <Action {...shared} label="Run now" icon="play" run={run} />
       {pausedAt ? (
         <Action {...shared} label="Resume" icon="clock" run={resume} />
       ) : (
@@ -138,6 +148,7 @@ const columns: Column<CronJob>[] = [
   {
     title: 'Last success',
     width: 100,
+    class: 'roomy',
     cell: ({ lastSuccessAt }) =>
       lastSuccessAt ? <Time at={lastSuccessAt} /> : <span class="muted">None</span>,
   },
@@ -148,12 +159,18 @@ const columns: Column<CronJob>[] = [
     cell: ({ nextAt, pausedAt }) => (nextAt ? <Time at={nextAt} /> : pausedAt ? 'Paused' : '–'),
   },
   {
+    title: 'Run',
+    width: 42,
+    class: 'row-actions',
+    cell: (job) => <RunAction job={job} rowName={job.service} />,
+  },
+  {
     title: 'Actions',
-    width: 140,
+    width: 102,
     class: 'row-actions roomy',
     cell: (job) => (
       <>
-        <JobActions job={job} rowName={job.service} />
+        <ScheduleActions job={job} rowName={job.service} />
         <Action
           label="Logs"
           rowName={job.service}

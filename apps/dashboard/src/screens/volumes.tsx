@@ -7,6 +7,7 @@ import { Empty, Filter, Missing, NoMatch, Page, Section, Time } from '../compone
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, matches } from '../format.js';
 import { href, parameter } from '../shell/router.js';
+import { VolumeActions } from './volume-actions.js';
 
 const operations = { backup: 'Backing up…', restore: 'Restoring…', drill: undefined };
 const drillResults = { healthy: 'Healthy', restored: 'Files intact', failed: 'Failed' };
@@ -38,7 +39,9 @@ const columns: Column<VolumeBackupState>[] = [
     title: 'Volume',
     cell: ({ volume, node, isPinned }) => (
       <TwoLines note={isPinned ? `Home: ${node ?? 'none yet'}` : `Not pinned${node ? `, on ${node}` : ''}`}>
-        <span class="name">{volume}</span>
+        <span class="name" title={volume}>
+          {volume}
+        </span>
       </TwoLines>
     ),
   },
@@ -66,8 +69,8 @@ const columns: Column<VolumeBackupState>[] = [
     class: 'wide muted',
     cell: ({ nextAt }) => (nextAt ? <Time at={nextAt} /> : '–'),
   },
-  { title: 'Last backup', cell: (state) => <LastBackup {...state} /> },
-  { title: 'Last drill', cell: (state) => <LastDrill {...state} /> },
+  { title: 'Last backup', class: 'narrow', cell: (state) => <LastBackup {...state} /> },
+  { title: 'Last drill', class: 'roomy', cell: (state) => <LastDrill {...state} /> },
 ];
 
 export function VolumesScreen() {
@@ -90,10 +93,16 @@ export function VolumesScreen() {
     const rows = volumes.filter(({ volume, node, services }) =>
       matches(parameter('q'), volume, node, ...services),
     );
+    const actions: Column<VolumeBackupState> = {
+      title: 'Actions',
+      width: 72,
+      class: 'row-actions',
+      cell: (state) => <VolumeActions state={state} hasTarget={live.data?.hasTarget === true} />,
+    };
     return rows.length === 0 ? (
       <NoMatch />
     ) : (
-      <Table label="Volumes" columns={columns} rows={rows} keyOf={({ volume }) => volume} />
+      <Table label="Volumes" columns={[...columns, actions]} rows={rows} keyOf={({ volume }) => volume} />
     );
   };
   return (

@@ -7,6 +7,7 @@ import { Dialogs, notifyFailure } from '../components/dialog.js';
 import { Icon, Logo, type IconName } from '../components/icons.js';
 import { Empty, Page, Time } from '../components/parts.js';
 import { ActivityScreen } from '../screens/activity.js';
+import { AlertsScreen } from '../screens/alerts/alerts.js';
 import { JobsScreen } from '../screens/jobs.js';
 import { LoginScreen } from '../screens/login.js';
 import { NodeScreen, NodesScreen } from '../screens/nodes.js';
@@ -62,6 +63,7 @@ function Screen({ section, name, tab }: { section: string; name: string; tab: st
   if (section === 'volumes') return <VolumesScreen />;
   if (section === 'routes') return <RoutesScreen />;
   if (section === 'jobs') return <JobsScreen />;
+  if (section === 'alerts') return <AlertsScreen />;
   if (section === 'activity') return <ActivityScreen />;
   return (
     <Page title="Not found">

@@ -16,6 +16,7 @@ export const sections: readonly { path: string; title: string; icon: IconName }[
   { path: 'volumes', title: 'Volumes', icon: 'volume' },
   { path: 'routes', title: 'Routes', icon: 'route' },
   { path: 'jobs', title: 'Jobs', icon: 'clock' },
+  { path: 'alerts', title: 'Alerts', icon: 'bell' },
   { path: 'activity', title: 'Activity', icon: 'activity' },
 ];
 

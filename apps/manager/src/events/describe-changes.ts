@@ -19,6 +19,7 @@ import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { failuresInRow, isCancelled } from '../cron/schedule-health.js';
 import { crashOf } from '../health/observations/crashes.js';
+import { essence } from '../services/admission/scaled-spec.js';
 import { describeVolumeWork } from './describe-volume-work.js';
 import { shortened, type EventRecord } from './event-record.js';
 
@@ -111,7 +112,7 @@ function* ofService(name: string, { before, after }: RowChange<Service>): Genera
   const [from, to] = [wantedReplicas(before), wantedReplicas(after)];
   if (before.revisionId !== after.revisionId || (hasNewSpec && from === to)) {
     const image = imageOf(after) === imageOf(before) ? '' : ` to ${imageOf(after)}`;
-    yield info(`Service ${name} was updated${image}${by}.`);
+    yield info(`Service ${name} was ${isRestart(before, after) ? 'restarted' : `updated${image}`}${by}.`);
   }
   if (from !== to && from !== undefined && to !== undefined) {
     const decision = after.scaleDecisions?.at(-1);
@@ -124,6 +125,15 @@ function* ofService(name: string, { before, after }: RowChange<Service>): Genera
     yield info(`The ${status.state === 'completed' ? 'update' : 'rollback'} of ${name} is complete.`);
   else if (after.rollout && status.message !== before.updateStatus?.message)
     yield info(`Rollout of ${name}${because(status.message)}`);
+}
+
+function isRestart(before: Readonly<Service>, { spec }: Readonly<Service>): boolean {
+  const { ForceUpdate } = spec.TaskTemplate;
+  const restarted = { ...before.spec, TaskTemplate: { ...before.spec.TaskTemplate, ForceUpdate } };
+  return (
+    ForceUpdate !== before.spec.TaskTemplate.ForceUpdate &&
+    isDeepStrictEqual(essence(restarted), essence(spec))
+  );
 }
 
 function imageOf({ spec }: Readonly<Service>): string | undefined {

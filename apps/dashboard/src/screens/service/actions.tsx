@@ -1,9 +1,12 @@
 /** What can be done to a service, from its page and from its row. */
 import type { ServiceSummary } from '#libs/api-client';
-import { updateService } from '../../api/updates.js';
+import { useLive, useLivePath } from '../../api/live.js';
+import { updateService, type ServiceSpec } from '../../api/updates.js';
 import { Action } from '../../components/action.js';
 import { ask } from '../../components/dialog.js';
+import { Warnings } from '../../components/plan.js';
 import { counted, shortImage } from '../../format.js';
+import { downtimeOf } from './changes.js';
 
 interface Props {
   service: ServiceSummary;
@@ -38,13 +41,21 @@ export function ScaleAction({
   return <Action label="Scale" icon="scale" needs="operator" run={run} refusal={refusal} rowName={rowName} />;
 }
 
-export function RestartAction({ service: { id, name, mode }, isScheduled, rowName }: Props) {
+function Downtime({ service: { id, runningTasks } }: Props) {
+  const spec = useLivePath<{ Spec: ServiceSpec }>(`/services/${id}`).data?.Spec;
+  const rollout = useLive('getRollout', { params: { service: id } }).data;
+  return <Warnings of={[spec && rollout && downtimeOf(spec, runningTasks, rollout.strategy)]} />;
+}
+
+export function RestartAction({ service, isScheduled, rowName }: Props) {
+  const { id, name, mode } = service;
   const run = (): void =>
     ask({
       title: `Restart ${name}?`,
       text: mode.endsWith('job')
         ? 'The job runs again from the start.'
         : 'Every task is replaced by a new one, following the service’s update settings.',
+      field: <Downtime service={service} />,
       confirm: 'Restart',
       isDestructive: true,
       async run() {

@@ -5,7 +5,9 @@ import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
 import { ask } from '../../components/dialog.js';
 import { Badge, Missing, Time, type State } from '../../components/parts.js';
+import { Differences } from '../../components/plan.js';
 import { sentence, shortImage, withWarnings } from '../../format.js';
+import { isRestartCounter, undoneDifferences } from './changes.js';
 import { Steps } from './rollout.js';
 
 const outcomes: Record<HistoryEntry['outcome'], State> = {
@@ -19,10 +21,16 @@ const outcomes: Record<HistoryEntry['outcome'], State> = {
 export function History({ service }: { service: ServiceSummary }) {
   const live = useLive('listServiceHistory', { params: { service: service.id } });
   if (live.data === undefined) return <Missing {...live} />;
+  const { entries } = live.data;
   return (
     <ol class="history">
-      {live.data.entries.toReversed().map((entry, index) => (
-        <Revision key={entry.number} service={service} entry={entry} isCurrent={index === 0} />
+      {entries.toReversed().map((entry, index) => (
+        <Revision
+          key={entry.number}
+          service={service}
+          entry={entry}
+          later={entries.slice(entries.length - index)}
+        />
       ))}
     </ol>
   );
@@ -31,17 +39,21 @@ export function History({ service }: { service: ServiceSummary }) {
 function Revision({
   service: { id, name },
   entry,
-  isCurrent,
+  later,
 }: {
   service: ServiceSummary;
   entry: HistoryEntry;
-  isCurrent: boolean;
+  /** The revisions after it, oldest first. */
+  later: HistoryEntry[];
 }) {
-  const { number, time, author, outcome, reason, restores, image, differences, steps } = entry;
+  const { number, time, author, outcome, reason, restores, image, steps } = entry;
+  const differences = entry.differences.filter((each) => !isRestartCounter(each));
+  const isRestart = restores === undefined && differences.length === 0 && entry.differences.length > 0;
   const rollBack = (): void =>
     ask({
       title: `Roll ${name} back to revision ${number}?`,
       text: `The service’s tasks are replaced. The new tasks use that revision’s settings and the image ${shortImage(image)}.`,
+      field: <Differences differences={undoneDifferences(later)} />,
       confirm: 'Roll back',
       isDestructive: true,
       run: () =>
@@ -60,7 +72,7 @@ function Revision({
           {restores !== undefined && `, restores revision ${restores}`}
         </span>
         <div class="actions">
-          {isCurrent ? (
+          {later.length === 0 ? (
             <span class="label">current</span>
           ) : (
             <Action label="Roll back to this" icon="undo" needs="operator" run={rollBack} />
@@ -69,19 +81,9 @@ function Revision({
       </div>
       {reason && <p>{sentence(reason)}</p>}
       {differences.length === 0 ? (
-        <p class="muted">{shortImage(image)}</p>
+        <p class="muted">{isRestart ? 'Restarted with the same settings' : shortImage(image)}</p>
       ) : (
-        <dl class="differences">
-          {differences.map(({ field, before, after }) => (
-            <div key={field}>
-              <dt>{field}</dt>
-              <dd>
-                {before !== undefined && <del>{before}</del>}
-                {after !== undefined && <ins>{after}</ins>}
-              </dd>
-            </div>
-          ))}
-        </dl>
+        <Differences differences={differences} />
       )}
       <Steps steps={steps} />
     </li>

@@ -10,13 +10,14 @@ import { TaskList } from '../../components/tasks.js';
 import { counted, number, sentence, shortImage } from '../../format.js';
 import { LogView } from '../../logs/log-view.js';
 import { href } from '../../shell/router.js';
-import { JobActions, JobRuns } from '../jobs.js';
+import { JobRuns, RunAction, ScheduleActions } from '../jobs.js';
 import { RouteLink } from '../routes.js';
 import { ChangeImageAction, RestartAction, ScaleAction } from './actions.js';
 import { Autoscaling } from './autoscaling.js';
 import { History } from './history.js';
 import { RolloutCard } from './rollout.js';
 import { serviceState } from './state.js';
+import { Variables } from './variables.js';
 
 interface DockerService {
   Endpoint?: { Ports?: { PublishedPort?: number; TargetPort: number; Protocol: string }[] };
@@ -81,7 +82,10 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
   const actions = (
     <>
       {job ? (
-        <JobActions job={job} />
+        <>
+          <RunAction job={job} />
+          <ScheduleActions job={job} />
+        </>
       ) : (
         <>
           <ScaleAction service={service} />
@@ -102,7 +106,7 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
     >
       <Tabs
         current={to(tab)}
-        tabs={['', 'logs', 'history', 'inspect'].map((part) => ({
+        tabs={['', 'logs', 'history', 'variables', 'inspect'].map((part) => ({
           title: sentence(part || 'status'),
           to: to(part),
         }))}
@@ -110,6 +114,7 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
       {tab === '' && <Status service={service} job={job} />}
       {tab === 'logs' && <LogView of="services" id={id} />}
       {tab === 'history' && <History service={service} />}
+      {tab === 'variables' && <Variables service={service} />}
       {tab === 'inspect' && <Inspect live={inspected} />}
     </Page>
   );

@@ -1,0 +1,166 @@
+/** Backing up and restoring a volume. The leader does the work, and a dialog follows it to its end. */
+import type { Operations, VolumeBackupState } from '#libs/api-client';
+import { nowMs } from '../api/connection.js';
+import { useLive } from '../api/live.js';
+import { api } from '../api/session.js';
+import { Action } from '../components/action.js';
+import { ask, notify, notifyFailure, type Question } from '../components/dialog.js';
+import { Badge, Command, type State } from '../components/parts.js';
+import { Warnings } from '../components/plan.js';
+import { bytes, relativeTime } from '../format.js';
+
+type Operation = Operations['getVolumeOperation']['response'];
+
+const described = ({ at, sizeBytes }: { at: string; sizeBytes: number }): string =>
+  `${new Date(at).toLocaleString()} (${relativeTime(Date.parse(at), nowMs())}, ${bytes(sizeBytes)})`;
+
+export function VolumeActions({ state, hasTarget }: { state: VolumeBackupState; hasTarget: boolean }) {
+  const refusal =
+    !hasTarget && 'The cluster has no backup target. An admin can set one with "enxame backup target set".';
+  const shared = { needs: 'deployer', rowName: state.volume, refusal } as const;
+  return (
+    <>
+      <Action {...shared} label="Back up" icon="upload" run={() => backUp(state)} />
+      <Action
+        {...shared}
+        label="Restore"
+        icon="undo"
+        run={() => void chooseBackup(state.volume).then(ask, notifyFailure)}
+      />
+    </>
+  );
+}
+
+function backUp({ volume, services }: VolumeBackupState): void {
+  ask({
+    title: `Back up ${volume} now?`,
+    text:
+      services.length === 0
+        ? 'No service uses this volume.'
+        : `This includes the other backed-up volumes of ${services.join(', ')}, which may be paused for a moment.`,
+    confirm: 'Back up',
+    run: () => api.call('backUpVolume', { params: { name: volume } }).then((started) => progressOf(started)),
+  });
+}
+
+async function chooseBackup(volume: string): Promise<Question> {
+  notify(`Reading the backups of ${volume}`);
+  const { backups } = await api.call('listVolumeBackups', { params: { name: volume } });
+  if (backups.length === 0) throw new Error(`the backup target has no backup of ${volume}`);
+  return {
+    title: `Restore ${volume}`,
+    text: 'You will see the plan before anything changes.',
+    field: (
+      <>
+        <label class="field">
+          Backup
+          <select name="value">
+            <option value="">The latest</option>
+            {backups.toReversed().map((backup) => (
+              <option key={backup.id} value={backup.id}>
+                {described(backup)}
+              </option>
+            ))}
+          </select>
+        </label>
+        <label class="field">
+          Into a new volume (optional)
+          <input
+            name="as"
+            placeholder={`${volume}_copy`}
+            spellcheck={false}
+            autocomplete="off"
+            autocapitalize="off"
+          />
+        </label>
+      </>
+    ),
+    confirm: 'Review',
+    run: (id, valueOf) => reviewRestore(volume, id, valueOf('as').trim() || undefined),
+  };
+}
+
+async function reviewRestore(volume: string, id: string, as: string | undefined): Promise<Question> {
+  const { node, nodeId, backups, services, warnings } = await api.call('planVolumeRestore', {
+    body: { volumes: [volume], as, ...(id && { backupIds: [id] }) },
+  });
+  // Exactly what the dialog shows, even if a newer backup is made meanwhile.
+  const body = {
+    volumes: backups.map((each) => each.volume),
+    as,
+    node: nodeId,
+    backupIds: backups.map((each) => each.id),
+  };
+  return {
+    title: as ? `Restore ${volume} as ${as}?` : `Replace the data in ${body.volumes.join(', ')}?`,
+    text: as
+      ? `The new volume is created on ${node}.`
+      : `The present data is kept on ${node}, under another name.`,
+    field: (
+      <>
+        {backups.map((backup) => (
+          <p key={backup.id}>
+            <strong>{backup.volume}</strong> from {described(backup)}
+          </p>
+        ))}
+        <Warnings
+          of={[
+            services.length > 0 &&
+              `Once the files are verified, ${services.join(', ')} will restart on them.`,
+            ...warnings,
+          ]}
+        />
+      </>
+    ),
+    confirm: 'Restore',
+    isDestructive: as === undefined,
+    run: () => api.call('restoreVolumes', { body }).then((started) => progressOf(started, node)),
+  };
+}
+
+function progressOf(started: Operation, node?: string): Question {
+  return {
+    title: `${started.kind === 'restore' ? 'Restore' : 'Backup'} of ${started.volumes.join(', ')}`,
+    text: 'Closing this dialog does not stop it.',
+    field: <Progress started={started} node={node} />,
+  };
+}
+
+function stateOf({ kind, state, waitingTasks, needsUser }: Operation): State {
+  if (state === 'failed') return { tone: 'bad', text: 'Failed' };
+  if (state === 'waiting') return { tone: 'busy', text: 'Waiting for its turn' };
+  if (state !== 'done') return { tone: 'busy', text: kind === 'restore' ? 'Restoring' : 'Backing up' };
+  if (waitingTasks.length > 0)
+    return { tone: needsUser ? 'bad' : 'busy', text: 'Restored, but not running yet' };
+  return { tone: 'good', text: kind === 'restore' ? 'Restored' : 'Backed up' };
+}
+
+function Progress({ started, node }: { started: Operation; node?: string }) {
+  const live = useLive('getVolumeOperation', { params: { id: started.id } }, { everySeconds: 1 });
+  const operation = live.data ?? started;
+  const { error, backups, replacedVolumes, waitingTasks } = operation;
+  return (
+    <div class="progress" role="status">
+      <Badge {...stateOf(operation)} />
+      {backups.map(({ volume, sizeBytes, addedBytes }) => (
+        <p key={volume}>
+          <strong>{volume}</strong>: {bytes(sizeBytes)}, {bytes(addedBytes)} added to the target
+        </p>
+      ))}
+      <Warnings
+        of={[
+          error,
+          live.error && `cannot read the progress: ${live.error.message}`,
+          ...waitingTasks,
+          ...backups.map(
+            ({ cleanupError }) => cleanupError && `old backups were not removed: ${cleanupError}`,
+          ),
+        ]}
+      />
+      {replacedVolumes.length > 0 && <p>The previous data is kept. To remove it later, run on {node}:</p>}
+      {replacedVolumes.map((name) => (
+        <Command key={name} text={`docker volume rm ${name}`} />
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,195 @@
+/** The dashboard's daily jobs on a phone, for each role. Runs in the cluster of dashboard.e2e.ts, once the shop has a backup target. */
+import { expect } from 'chai';
+import type { Locator, Page } from 'playwright-core';
+import { HttpReceiver } from '../harness/alert-receivers.js';
+import { eventually, type TestCluster } from '../harness/cluster.js';
+import { loginLink, visit } from './browser.js';
+import { createService } from './sample.js';
+
+interface World {
+  cluster: TestCluster;
+  openPage(url: string): Promise<Page>;
+  checkAccessibility(page: Page): Promise<void>;
+}
+
+const waitMs = 60_000;
+const phone = { width: 390, height: 844 };
+
+export function testDailyJobs({ cluster, openPage, checkAccessibility }: World): void {
+  let page: Page;
+  const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
+  const dialog = (): Locator => page.getByRole('dialog');
+  const shows = (text: string | RegExp, within: Page | Locator = dialog()): Promise<void> =>
+    within.getByText(text).first().waitFor();
+  const get = async <T>(path: string): Promise<T> => (await cluster.ask<T>(1, 'GET', path)).body;
+
+  async function fitsPhone(): Promise<void> {
+    const overflows = `[document.documentElement, ...document.querySelectorAll('dialog')].some((each) => each.scrollWidth > each.clientWidth)`;
+    expect(await page.evaluate(overflows), page.url()).to.equal(false);
+  }
+
+  async function press(name: string): Promise<void> {
+    await button(name).and(page.locator(':not([aria-disabled=true])')).waitFor();
+    await fitsPhone();
+    await button(name).click();
+  }
+
+  /** The actions that the next role up may use are shown, and say which role they need. */
+  async function isRefused(path: string, name: string, needed: string): Promise<void> {
+    await visit(page, path);
+    await button(name)
+      .and(page.locator(`[aria-disabled=true][title*="needs the ${needed} role"]`))
+      .waitFor();
+  }
+
+  function itAs(role: string, title: string, test: () => Promise<void>): void {
+    it(`lets ${role === 'admin' || role === 'operator' ? 'an' : 'a'} ${role} ${title}`, async () => {
+      page = await openPage(await loginLink(cluster, role));
+      await page.setViewportSize(phone);
+      await page.locator('.connection.live').waitFor();
+      await test();
+      await page.getByRole('button', { name: 'Log out' }).click();
+      await shows('Log in to Enxame', page);
+      await page.close();
+    });
+  }
+
+  itAs('admin', 'add, test and remove an alert destination', async () => {
+    const receiver = await HttpReceiver.start(cluster.addressOf(1));
+    try {
+      await visit(page, 'alerts');
+      await press('Add destination');
+      await page.getByLabel('Name').fill('pager');
+      await page.getByLabel('Kind').selectOption('Webhook');
+      await page.getByLabel('URL').fill('pager.example');
+      await press('Add');
+      await shows('it must start with http');
+      await checkAccessibility(page);
+      await page.getByLabel('URL').fill(receiver.url);
+      await press('Add');
+      expect(await page.getByLabel('Signing secret').inputValue()).to.match(/^whsec_/);
+      receiver.answer = 503;
+      await press('Send a test');
+      await shows('Not delivered: it answered with status 503');
+      receiver.answer = 200;
+      await press('Send a test');
+      await shows('Delivered to pager', page);
+      expect(receiver.notices().map(({ message }) => message)).to.include('Alerts reach pager.');
+      await press('Remove: pager');
+      await press('Remove');
+      await button('Test: pager').waitFor({ state: 'detached' });
+    } finally {
+      await receiver.close();
+    }
+  });
+
+  itAs('deployer', 'change a variable, and back up and restore a volume', async () => {
+    await createService(cluster, 'notes', {
+      stack: 'notes',
+      labels: { 'enxame.volumes': 'pinned' },
+      script: 'echo "$NOTE" >> /data/notes; exec sleep 99999',
+      container: { Env: ['NOTE=first'], Mounts: [{ Type: 'volume', Source: 'notes_data', Target: '/data' }] },
+      template: { Placement: { Constraints: ['node.hostname==node-1'] } },
+      spec: { UpdateConfig: { Order: 'stop-first', Monitor: 5e8 } },
+    });
+    const hasNotes = (...notes: string[]): Promise<boolean> =>
+      eventually(`the notes ${notes.join()}`, waitMs, async () => {
+        const [task] = await cluster.allRunning('notes', 1, waitMs);
+        const text = await cluster.docker([
+          'exec',
+          task!.Status.ContainerStatus!.ContainerID,
+          'cat',
+          '/data/notes',
+        ]);
+        return text.trim() === notes.join('\n');
+      });
+    await hasNotes('first');
+    await visit(page, 'volumes');
+    await press('Back up: notes_data');
+    await press('Back up');
+    await shows(/^Backed up$/);
+    await press('Close');
+
+    await visit(page, 'services/notes/variables');
+    await press('Change: NOTE');
+    await page.getByLabel('Value').fill('{{.Nothing}}');
+    await press('Review');
+    await shows('Nothing', page.getByRole('alert'));
+    await page.getByLabel('Value').fill('<b>second');
+    await press('Review');
+    await shows('The next deployment of stack notes overwrites this change');
+    await shows('the service is down until');
+    expect(await dialog().locator('del, ins').allTextContents()).to.deep.equal(['first', '<b>second']);
+    await checkAccessibility(page);
+    await press('Apply');
+    await hasNotes('first', '<b>second');
+
+    await press('Add variable');
+    await page.getByLabel('Name').fill('NOTE');
+    await page.getByLabel('Value').fill('third');
+    await press('Review');
+    await press('Apply');
+    await hasNotes('first', '<b>second', 'third');
+    await eventually('the end of the update', waitMs, async () => {
+      const { UpdateStatus } = await get<{ UpdateStatus?: { State: string } }>('/services/notes');
+      return UpdateStatus?.State === 'completed';
+    });
+
+    await visit(page, 'volumes');
+    await press('Restore: notes_data');
+    await dialog().getByRole('combobox').selectOption({ index: 1 });
+    await press('Review');
+    await shows('notes will restart on them');
+    await press('Restore');
+    await shows(/^Restored$/);
+    await shows('docker volume rm notes_data');
+    await press('Close');
+    await hasNotes('first', 'third');
+    await isRefused('alerts', 'Test: ops', 'admin');
+    await isRefused('alerts', 'Add destination', 'admin');
+  });
+
+  itAs('operator', 'mute a destination, run a job and restart a service', async () => {
+    const muted = async (): Promise<string[]> =>
+      (await get<{ mutes: { target: string }[] }>('/enxame/v1/alerts')).mutes.map(({ target }) => target);
+    await visit(page, 'alerts');
+    await press('Mute: ops');
+    await press('Mute');
+    await button('End the mute: ops').waitFor();
+    expect(await muted()).to.deep.equal(['ops']);
+    await checkAccessibility(page);
+    await press('End the mute: ops');
+    await button('End the mute: ops').waitFor({ state: 'detached' });
+    expect(await muted()).to.deep.equal([]);
+
+    const runs = async (): Promise<number> =>
+      (await get<{ items: unknown[] }>('/enxame/v1/cron/shop_report/runs')).items.length;
+    const before = await runs();
+    await visit(page, 'jobs');
+    await press('Run now: shop_report');
+    await press('Run now');
+    await shows('Started a run of shop_report', page);
+    expect(await runs()).to.equal(before + 1);
+
+    await visit(page, 'services/notes/history');
+    await press('Restart');
+    await shows('The only task stops first');
+    await dialog().getByRole('button', { name: 'Restart' }).click();
+    await shows('Restarted with the same settings', page.locator('.history > li').first());
+    await visit(page, 'activity?q=notes');
+    await shows('Service notes was restarted by token', page);
+    await isRefused('services/notes/variables', 'Change: NOTE', 'deployer');
+    await shows('<hidden>', page);
+    await isRefused('volumes', 'Back up: notes_data', 'deployer');
+    await isRefused('volumes', 'Restore: notes_data', 'deployer');
+  });
+
+  itAs('viewer', 'only look', async () => {
+    await isRefused('jobs', 'Run now: shop_report', 'operator');
+    await isRefused('alerts', 'Mute: ops', 'operator');
+    expect(await page.locator('main').innerText()).not.to.include(`${cluster.addressOf(1)}:`);
+    await isRefused('services/notes/variables', 'Add variable', 'deployer');
+    await shows('<hidden>', page);
+    await cluster.ask(1, 'DELETE', '/services/notes');
+  });
+}
