@@ -33,7 +33,7 @@ function node(number: number, fields: Partial<NodeFacts> = {}): NodeFacts {
     address,
     state: 'ready',
     availability: 'active',
-    version: '0.2.0',
+    version: '0.7.0',
     health,
   };
   return { ...common, role: 'worker', ...fields };
@@ -57,7 +57,7 @@ const alone: NodeAloneFacts = {
   kind: 'node',
   nowMs,
   name: 'm4',
-  version: '0.2.0',
+  version: '0.7.0',
   state: 'active',
   managers: ['10.0.1.11:2377'],
   health,
@@ -88,6 +88,16 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
         '! Node m3 is down: heartbeat failure',
         'ssh root@10.0.1.13 systemctl restart enxame',
         'docker node demote m3 && docker node rm --force m3   # if the machine is permanently lost',
+      ],
+    ],
+  ],
+  [
+    'a full disk on a version whose image prune is not safe',
+    withNodes(manager(1, { version: '0.6.0', state: 'unknown', message: 'no space left on device' })),
+    [
+      [
+        '! Node m1 cannot run new tasks: no space left on device',
+        'ssh root@10.0.1.11 docker builder prune -a',
       ],
     ],
   ],
@@ -236,7 +246,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   [
     'different versions',
     withNodes(manager(1), manager(2), manager(3, { version: '0.1.0' })),
-    [['+ Nodes run different versions: 0.2.0 on m1 and m2, 0.1.0 on m3.', 'enxame upgrade']],
+    [['+ Nodes run different versions: 0.7.0 on m1 and m2, 0.1.0 on m3.', 'enxame upgrade']],
   ],
   [
     'services that are not as they should be',
@@ -486,9 +496,9 @@ describe('enxame status', () => {
     ).to.equal(`3 nodes, 3 managers: the cluster tolerates the loss of 1 manager.
 
 NODE   ADDRESS     ROLE      STATE   VERSION   DISK FREE           CERTIFICATE
-m1     10.0.1.11   leader    ready   0.2.0     41.5 GB of 100 GB   80 days, auto-renews
-m2     10.0.1.12   manager   ready   0.2.0     41.5 GB of 100 GB   80 days, auto-renews
-m3     10.0.1.13   manager   ready   0.2.0     41.5 GB of 100 GB   80 days, auto-renews
+m1     10.0.1.11   leader    ready   0.7.0     41.5 GB of 100 GB   80 days, auto-renews
+m2     10.0.1.12   manager   ready   0.7.0     41.5 GB of 100 GB   80 days, auto-renews
+m3     10.0.1.13   manager   ready   0.7.0     41.5 GB of 100 GB   80 days, auto-renews
 
 Last backup: 5 hours ago, to /mnt/backups, repeated daily.
 Traffic between nodes: not encrypted, except on encrypted overlay networks.
@@ -500,7 +510,7 @@ Problems
   });
 
   it('tells a worker`s user who sees the cluster', () => {
-    expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.2.0. Disk: 41.5 GB of 100 GB free.
+    expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.7.0. Disk: 41.5 GB of 100 GB free.
 It is a worker. To see the whole cluster, ask a manager:
       ssh root@10.0.1.11 enxame status
 

@@ -19,8 +19,10 @@ const defaultCertificateLifeMs = 90 * 24 * 3_600_000;
 const certificateShareMin = 0.15;
 const freeShareMin = 0.05;
 const freeBytesMin = 1e9;
-/** `docker system prune` leaves tagged images, which are what usually fills the disk. */
-const freeSpace = 'docker image prune -a';
+
+/** Tagged images are what usually fills a disk. Before 0.7.0, pruning them could delete the last copy of one that a service needs. */
+const freeSpace = (version: string): string =>
+  /^0\.[0-6]\./.test(version) ? 'docker builder prune -a' : 'docker image prune -a';
 
 const critical = (found: Found): Found => ({ ...found, severity: 'critical' });
 
@@ -69,7 +71,7 @@ function stateOf(node: NodeFacts): Found[] {
     ];
   }
   if (state !== 'ready') {
-    const fix = /no space left/.test(message ?? '') ? freeSpace : 'journalctl -u enxame';
+    const fix = /no space left/.test(message ?? '') ? freeSpace(node.version) : 'journalctl -u enxame';
     return [problem(`Node ${name} cannot run new tasks${because(message)}`, onNode(node, fix))];
   }
   if (node.isReachable === false) {
@@ -87,10 +89,11 @@ function stateOf(node: NodeFacts): Found[] {
 
 export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {
-    const { name, health } = node;
+    const { name, version, health } = node;
     if (health === undefined) return [];
     return diskAndCertificate({
       name,
+      version,
       health,
       nowMs,
       certificateLifeMs,
@@ -101,6 +104,7 @@ export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): I
 
 export function diskAndCertificate(node: {
   name: string;
+  version: string;
   health: NodeHealth;
   nowMs: number;
   certificateLifeMs?: number;
@@ -115,7 +119,7 @@ export function diskAndCertificate(node: {
       aboutNode(
         'disk',
         node,
-        critical(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace))),
+        critical(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace(node.version)))),
       ),
     );
   } else if (fullInMs !== undefined) {
@@ -124,7 +128,11 @@ export function diskAndCertificate(node: {
       aboutNode(
         'disk',
         node,
-        problem(what, node.at('docker system df -v   # see what uses the space'), node.at(freeSpace)),
+        problem(
+          what,
+          node.at('docker system df -v   # see what uses the space'),
+          node.at(freeSpace(node.version)),
+        ),
       ),
     );
   }
