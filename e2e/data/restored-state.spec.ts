@@ -7,12 +7,14 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { planFound, runsOf, volumeMoves } from '#libs/orchestrator';
+import { cronStarts, planFound, runsOf, volumeMoves } from '#libs/orchestrator';
+import { stateBackupOf, stateBackups, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
 import { planOlderState } from '../../apps/cli/src/cluster/older-state.js';
+import { planRehearsal } from '../../apps/cli/src/cluster/rehearsal.js';
 import { judgeServices } from '../../apps/cli/src/cluster/restore-data.js';
-import { chooseState } from '../../apps/cli/src/cluster/target-backups.js';
+import { mutedUntilMs } from '../../apps/manager/src/alerts/alert-tables.js';
 import { dueAtMs, fingerprintOf } from '../../apps/manager/src/backup/state-schedule.js';
 import { World } from '../../apps/manager/src/leader/testing/world.js';
 import { itemsOfTask } from '../../apps/manager/src/sessions/assignment-items.js';
@@ -210,7 +212,8 @@ describe('a restored state', () => {
       dueAtMs({ ...state, failure: { atMs: 1, error: '' } }),
       dueAtMs({ ...state, requested: 2 }),
       dueAtMs({ ...state, requested: 2, isRestoring: true }),
-    ]).to.deep.equal([24 * hourMs, 60_000, hourMs + 10_000, 300_001, 0, Infinity]);
+      dueAtMs({ ...state, last: { atMs: 72 * hourMs, fingerprint: '' } }, Infinity, hourMs),
+    ]).to.deep.equal([24 * hourMs, 60_000, hourMs + 10_000, 300_001, 0, Infinity, 0]);
   });
 
   it('is not reported as running while a service waits or has failed for good', () => {
@@ -236,18 +239,75 @@ describe('a restored state', () => {
     ]);
   });
 
-  it('comes from the newest backup of the only cluster with services', () => {
-    const states = ['a', 'a', 'empty', 'b'].map((clusterId, atMs) => ({
-      id: '',
-      atMs,
-      clusterId,
-      services: Number(clusterId !== 'empty'),
-      images: [],
-    }));
-    expect(
-      [{ limitMs: 2 }, { limitMs: 0 }, { cluster: 'b' }].map((choice) => chooseState(states, choice).atMs),
-    ).to.deep.equal([1, 0, 3]);
-    expect(() => chooseState(states, {})).to.throw('several clusters');
-    expect(() => chooseState(states, { cluster: 'c' })).to.throw('no backup matches');
+  it('is outdated by a change in any table of settings, also one that is added later', () => {
+    const before = fingerprintOf(world.view);
+    const put = (table: string): Change => ({
+      op: 'put',
+      table: table as 'a/b',
+      object: { id: 'x' } as never,
+    });
+    world.commit([cronStarts.put({ id: 'x' as ServiceId, schedule: '', sinceMs: 0 })]);
+    expect(fingerprintOf(world.view)).to.equal(before);
+    const seen = ['certificates/account', 'sites/traefik', 'cron/setting', 'cron/later'].map((table) => {
+      world.commit([put(table)]);
+      return fingerprintOf(world.view);
+    });
+    expect(new Set([before, ...seen]).size).to.equal(5);
+  });
+
+  it('says how to place a service whose node is gone, with its data', () => {
+    const { spec } = world.view.nodes.get('n2')!;
+    commit([
+      {
+        op: 'patch',
+        table: 'nodes',
+        id: 'n2' as NodeId,
+        fields: { spec: { ...spec, Labels: { db: 'yes' } } },
+      },
+    ]);
+    deploy('db', 'data', pinned, ['node.labels.db==yes']);
+    expect(restore().obstacles).to.deep.equal([
+      'Service db waits for a node with node.labels.db==yes. Add such a node and run "enxame volume move data --to NODE", or run it on this machine: docker node update --label-add db=yes n1',
+    ]);
+    const now = world.view.nodes.get('n1')!.spec;
+    const fields = { spec: { ...now, Labels: { db: 'yes' } } };
+    commit([...planFound(world.view, 'data'), { op: 'patch', table: 'nodes', id: own.id, fields }]);
+    expect(stateOf('db')).to.equal('running on n1');
+  });
+
+  it('runs no scheduled job in a rehearsal, and leaves out what could reach production', () => {
+    const ContainerSpec = { Image: 'demo:1' };
+    const Options = { type: 'nfs', device: ':/exports' };
+    const Mounts: Mount[] = [
+      { Type: 'volume', Source: 'nfs', Target: '/d', VolumeOptions: { DriverConfig: { Options } } },
+    ];
+    deploy('web');
+    deploy('report', undefined, { ...job, Labels: { 'enxame.cron': '@hourly' } });
+    deploy('host', undefined, { TaskTemplate: { ContainerSpec, Networks: [{ Target: 'host' }] } });
+    deploy('nfs', undefined, { TaskTemplate: { ContainerSpec: { ...ContainerSpec, Mounts } } });
+    const removed = (allowsOutside: boolean): string[] =>
+      planRehearsal(world.view, { allowsOutside }).changes.flatMap((each) =>
+        each.op === 'delete' ? each.id : [],
+      );
+    expect([removed(false), removed(true)]).to.deep.equal([['host', 'nfs'], []]);
+    commit(planRehearsal(world.view, { allowsOutside: false }).changes);
+    restore();
+    world.runFor(3 * hourMs);
+    expect([stateOf('web'), runsOf(world.view, 'report' as ServiceId)]).to.deep.equal(['running on n1', []]);
+  });
+
+  it('sends no alerts until shortly after the restore', () => {
+    const subject = { key: 'k', message: '', details: [], commands: [] };
+    const quiet = (fields: object): number => {
+      const row = stateBackups.put({ id: targetId, requested: 0, answered: 0, ...fields });
+      if (stateBackupOf(world.view)) world.commit([stateBackups.delete(targetId)]);
+      world.commit([row]);
+      return mutedUntilMs(world.view, subject);
+    };
+    expect([{}, { isRestoring: true }, { restoreEndedAtMs: 5 }].map(quiet)).to.deep.equal([
+      0,
+      24 * hourMs,
+      120_005,
+    ]);
   });
 });

@@ -57,7 +57,7 @@ ${switchedInput('ip6', bridges)}
     ct status dnat accept
     ip6 daddr @subnets jump refuse
     ip6 saddr @internal_subnets jump refuse
-    accept
+    ${program.blocksOutside ? 'jump refuse' : 'accept'}
   }
   chain from_outside {
     ct status dnat accept

@@ -107,6 +107,8 @@ export interface BalancerProgram {
   adoptsConnections?: boolean;
   /** Whether established connections get into the kernel's flow table. Absent: it has none. */
   flowTable?: 'open' | 'closed';
+  /** No container may connect to anything outside the cluster. */
+  blocksOutside?: boolean;
   /** UDP port of the overlay. */
   dataPathPort: number;
   /** The device by which encrypted packets come, and the numbers of the networks that have no others. Absent: there is none. */
@@ -146,5 +148,6 @@ export interface Ipv6Program {
   /** As in `BalancerProgram`. */
   localBackends: readonly string[];
   dataPathPort: number;
+  blocksOutside?: boolean;
   lostBackends?: readonly string[];
 }

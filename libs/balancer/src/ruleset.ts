@@ -263,7 +263,7 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     ip daddr @exclusive_subnets jump refuse
     # Connecting ends at once with ENETUNREACH, as where a container has no default route.
     ip saddr @internal_subnets reject with icmp type net-prohibited
-    accept
+    ${program.blocksOutside ? 'reject with icmp type net-prohibited' : 'accept'}
   }
   chain from_outside {
     ct status dnat ct original ip daddr != @vips accept

@@ -181,6 +181,8 @@ export interface SettingsItem {
   kind: 'settings';
   id: 'settings';
   dataPathPort: number;
+  /** The cluster is a rehearsal, whose containers must not connect to anything outside it. */
+  blocksOutside?: true;
   /** All pools networks are cut from: traffic inside them is never masqueraded. */
   addressPools: string[];
   /** Subnets that users chose for networks, whether the node has these or not: its own networks keep out of them. */

@@ -64,4 +64,6 @@ export interface TargetBackupHealth {
   sinceMs: number;
   error?: string | undefined;
   isRestoring?: true | undefined;
+  /** Why the cluster writes nothing to the target. */
+  readOnly?: string;
 }

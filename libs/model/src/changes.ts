@@ -93,6 +93,8 @@ export interface ClusterView {
   readonly taskCounts: Readonly<Record<TaskState, number>>;
   /** Any table by its name; empty if nothing was ever written to it. */
   table<T extends TableName>(table: T): TableView<Tables[T]>;
+  /** Swarm's tables, and every other that was ever written to. */
+  tableNames(): TableName[];
   /** Rows of a feature's table that have this value of a unique or index key, in ascending order of id. */
   rowsByKey(table: FeatureTableName, key: string, value: string): readonly Readonly<FeatureRow>[];
   serviceByName(name: string): Readonly<Service> | undefined;

@@ -22,6 +22,8 @@ export interface RowChange<T> {
 export interface TableDeclaration<T extends Row, Unique extends string, Index extends string> {
   /** `FEATURE/NOUN`, such as `api-tokens/token`. The noun appears in error messages. */
   name: `${FeatureName}/${string}`;
+  /** The rows record what is happening, and are not settings. Changes to all other tables lead to a backup of the cluster's state. */
+  isStatus?: true;
   /** Keys that no two rows may share: a write that would repeat one fails with `conflict`. */
   unique?: Record<Unique, KeyOf<T>>;
   /** Keys to find rows by. Keys are stored with the row, so a key added later exists only in rows written since. */
@@ -33,6 +35,11 @@ export interface TableDeclaration<T extends Row, Unique extends string, Index ex
   events?: { type: string; isHistory?: true; attributes(row: Readonly<Draft<T>>): Record<string, string> };
 }
 
+const statusTables = new Set<string>();
+
+/** Whether the table was declared with `isStatus`. */
+export const isStatusTable = (name: string): boolean => statusTables.has(name);
+
 export class FeatureTable<T extends Row, Unique extends string = never, Index extends string = never> {
   readonly name: FeatureTableName;
   readonly #declaration: TableDeclaration<T, Unique, Index>;
@@ -40,6 +47,7 @@ export class FeatureTable<T extends Row, Unique extends string = never, Index ex
   constructor(declaration: TableDeclaration<T, Unique, Index>) {
     this.name = declaration.name;
     this.#declaration = declaration;
+    if (declaration.isStatus) statusTables.add(this.name);
   }
 
   rows(view: ClusterView): TableView<T> {

@@ -12,6 +12,8 @@ import type { Node } from './objects.js';
 export const features = {
   alerts: '0.6.0',
   'api-tokens': '0.3.0',
+  // The state of repositories. It also tells the leader which nodes keep retention inside a line.
+  'backup-lines': '0.7.0',
   'backup-target': '0.6.0',
   'built-images': '0.5.0',
   certificates: '0.4.0',

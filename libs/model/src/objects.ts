@@ -80,6 +80,10 @@ export interface Cluster extends ObjectMeta {
   dataPathPort: number;
   /** Set by a restore. Absent: the cluster was never restored from a backup. */
   restored?: ClusterHistory;
+  /** Set by a restore: the writers of the clusters that this one descends from, nearest first. */
+  ancestors?: string[];
+  /** Set by `enxame restore --rehearse`. The cluster writes nothing to its backup target, and orders no certificates. */
+  rehearsal?: { allowsOutside: boolean };
   /** How often a manager went on without the others (`--force-new-cluster`). Absent: never. */
   timesForced?: number;
   /** Writer: the leader. When each node last stopped being a manager: its manager certificates from before are revoked. */

@@ -14,6 +14,18 @@ export const backupKinds = ['files', 'command'] as const;
 /** The only file in a backup of a command's output. */
 export const dumpFileName = 'dump';
 
+/** A cluster, as the author of backups. */
+export interface Writer {
+  /** Differs between a cluster and every restored copy of it, although they have the same cluster ID. */
+  id: string;
+  /** The machine that made the backup. It only helps people to recognise the cluster. */
+  host: string;
+  /** The writers that this one was restored from, nearest first. */
+  ancestors: string[];
+  /** When the first of them was created. Backups without a writer that are older than this are another cluster's. */
+  sinceMs: number;
+}
+
 /** A complete backup of one volume. The target has all of this, so a cluster without records can use it. */
 export interface VolumeBackup {
   /** restic's ID of the snapshot. */
@@ -39,6 +51,19 @@ export interface VolumeBackup {
   labels: Record<string, string>;
   service?: string;
   image?: { reference: string; id?: string };
+  /** Version 0.6.0 recorded none of the next six. See `backup-lines.ts`. */
+  writer?: Pick<Writer, 'id' | 'host'>;
+  line?: string;
+  /** The order in the repository, whatever the clocks said. */
+  sequence?: number;
+  /** The ID of the backup that this one follows, or that its data was restored from. */
+  parent?: string;
+  /** The volumes that were backed up at the same instant. */
+  set?: { id: string; volumes: string[] };
+  /** Another cluster backed this volume up first, so the snapshot lacks the tag `complete`, by which plain restic finds that one's data. */
+  isBranch?: true;
+  /** The snapshot has the tag `keep`, so retention leaves it. */
+  isKept?: true;
 }
 
 export interface BackupJob<Access> {
@@ -50,7 +75,19 @@ export interface BackupJob<Access> {
     /** An earlier job may have died with a lock on the repository. */
     mayBeLocked: boolean;
     shouldPrune: boolean;
+    /** If the new backup is smaller than this, all older ones stay. */
+    keepsAllBelowBytes?: number;
+    /** The cluster has made backups to this repository, so finding none means that they have vanished. */
+    hasBackups?: boolean;
+    /** The backup that was restored into the volume since its last backup. */
+    restoredFrom?: string;
+    /** A check or a drill has failed, so all data in the repository is read before the upload. */
+    isSuspect?: boolean;
   }[];
+  /** Absent if the leader has version 0.6.0. */
+  writer?: Writer;
+  /** The target refuses to delete, so no old backup is removed. */
+  isAppendOnly?: boolean;
   isManual: boolean;
   maxPauseMs: number;
   command?: string;
@@ -65,6 +102,10 @@ export interface BackupResult {
   backup: Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'addedBytes' | 'pauseMs'>;
   /** Why old backups could not be removed. The new one is good all the same. */
   cleanupError?: string;
+  /** Something unusual that the user should know, such as the start of a new line. */
+  notice?: string;
+  /** The IDs of older backups that cannot be restored. The new one can. */
+  lostBackups?: string[];
 }
 
 export interface RestoreJob<Access> {
@@ -82,6 +123,8 @@ export interface StagedRestore {
 export interface DrillJob<Access> {
   /** `target` is the mount point of a volume whose name comes from a template. */
   volumes: { name: string; repository: Access; target?: string }[];
+  /** Absent if the leader has version 0.6.0. */
+  writer?: Writer;
   /** Absent if no service mounts the volumes. */
   revision?: Pick<RevisionItem, 'serviceName' | 'taskTemplate' | 'registryAuth'>;
   /** A job ends by itself, so its health check cannot judge the files. */

@@ -2,7 +2,9 @@
  * The snapshots in the cluster's repository. Each has one file: a state as `enxame backup` writes it, or an image as `docker save`
  * does. An image is stored once, and the tags of each state name the images that belong to it. Pure.
  */
+import { inWrittenOrder, originalWriterId } from '#libs/model';
 import type { Snapshot } from './repository.js';
+import { writerTag } from './volume-snapshots.js';
 
 export const stateFile = 'cluster.backup';
 export const imageFile = 'image.tar';
@@ -10,6 +12,7 @@ export const imageFile = 'image.tar';
 export interface ImageSnapshot {
   id: string;
   clusterId: string;
+  writer: string;
   /** As a service names it. */
   reference: string;
   digest: string;
@@ -19,36 +22,68 @@ export interface StateSnapshot {
   id: string;
   atMs: number;
   clusterId: string;
+  /** All states of one writer form one line. Version 0.6.0 recorded none, so its states count as the original cluster's. */
+  writer: string;
+  /** The writers that this one was restored from. */
+  ancestors: string[];
+  host?: string | undefined;
+  /** The order in the repository, whatever the clocks said. */
+  sequence?: number | undefined;
+  /** The state that this one follows. */
+  parent?: string | undefined;
+  bytes: number;
   services: number;
   /** The IDs of snapshots. */
   images: string[];
 }
 
-export function imageTags({ clusterId, reference, digest }: Omit<ImageSnapshot, 'id'>): string[] {
-  return ['image', `cluster=${clusterId}`, `name=${reference}`, `digest=${digest}`];
+export function imageTags({ clusterId, writer, reference, digest }: Omit<ImageSnapshot, 'id'>): string[] {
+  return ['image', `cluster=${clusterId}`, writerTag(writer), `name=${reference}`, `digest=${digest}`];
 }
 
-export const statesTagged = (clusterId: string): string[] => ['state', `cluster=${clusterId}`];
-
-export function stateTags({ clusterId, services, images }: Omit<StateSnapshot, 'id' | 'atMs'>): string[] {
-  return [...statesTagged(clusterId), `services=${services}`, ...images.map((id) => `uses=${id}`)];
+export function stateTags(state: Omit<StateSnapshot, 'id' | 'atMs' | 'bytes'>): string[] {
+  const { clusterId: cluster, writer, host, sequence, parent, services } = state;
+  return [
+    'state',
+    ...Object.entries({
+      cluster,
+      writer,
+      host: host?.replaceAll(',', ''),
+      sequence,
+      parent,
+      services,
+    }).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`)),
+    ...state.ancestors.map((id) => `ancestor=${id}`),
+    ...state.images.map((id) => `uses=${id}`),
+  ];
 }
 
-/** Keeps the order. */
+/** The states are in written order, and the images keep theirs. */
 export function clusterSnapshotsOf(snapshots: readonly Snapshot[]): {
   states: StateSnapshot[];
   images: ImageSnapshot[];
 } {
   const states: StateSnapshot[] = [];
   const images: ImageSnapshot[] = [];
-  for (const { id, atMs, tags } of snapshots) {
+  for (const { id, atMs, tags, bytes } of snapshots) {
     const all = (name: string): string[] =>
       tags.filter((tag) => tag.startsWith(`${name}=`)).map((tag) => tag.slice(name.length + 1));
     const one = (name: string): string => all(name)[0] ?? '';
     const clusterId = one('cluster');
+    const common = { id, clusterId, writer: one('writer') || originalWriterId(clusterId) };
     if (tags.includes('state'))
-      states.push({ id, atMs, clusterId, services: Number(one('services')), images: all('uses') });
-    if (tags.includes('image')) images.push({ id, clusterId, reference: one('name'), digest: one('digest') });
+      states.push({
+        ...common,
+        atMs,
+        ancestors: all('ancestor'),
+        host: all('host')[0],
+        sequence: Number(one('sequence')) || undefined,
+        parent: all('parent')[0],
+        bytes,
+        services: Number(one('services')),
+        images: all('uses'),
+      });
+    if (tags.includes('image')) images.push({ ...common, reference: one('name'), digest: one('digest') });
   }
-  return { states, images };
+  return { states: inWrittenOrder(states), images };
 }

@@ -18,12 +18,10 @@ export type BackupSource = ({ directory: string } | { stdin: Readable; filename:
   /** restic splits tags at commas. */
   tags?: readonly string[];
   atMs?: number;
+  /** Reads every file, even if an earlier snapshot seems to have it. */
+  force?: boolean;
   onProgress?(bytes: number): void;
 };
-
-export type Retention = Partial<
-  Record<'last' | 'hourly' | 'daily' | 'weekly' | 'monthly' | 'yearly', number>
->;
 
 interface Summary {
   total_files_processed?: number;
@@ -33,6 +31,9 @@ interface Summary {
 
 type BackupMessage = Summary & { message_type?: string; snapshot_id?: string; bytes_done?: number };
 
+/** Another cluster may be using the repository. Shorter than restic may stay silent. */
+const waitForLock = '--retry-lock=20s';
+
 export class Repository {
   readonly #access: RepositoryAccess;
   readonly #options: ResticOptions;
@@ -40,6 +41,10 @@ export class Repository {
   constructor(access: RepositoryAccess, options: ResticOptions = {}) {
     this.#access = access;
     this.#options = options;
+  }
+
+  get location(): string {
+    return `${this.#access.target.address}/${this.#access.name}`;
   }
 
   /** Runs any command of restic, and returns its output. */
@@ -64,6 +69,7 @@ export class Repository {
     const time =
       atMs === undefined ? [] : ['--time', new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')];
     const args = ['backup', '--json', '--host=enxame', '--group-by=host', ...tagged(tags), ...time];
+    if (source.force) args.push('--force');
     try {
       if ('directory' in source) await this.run([...args, '.'], { cwd: source.directory, onLine });
       else
@@ -119,16 +125,28 @@ export class Repository {
     await finished(destination.end(), { readable: false });
   }
 
-  /** Removes the snapshots with these IDs, or those with the tags that the retention does not keep. `prune` frees their space. */
-  async forget(which: Retention | string[], tags: readonly string[] = []): Promise<void> {
-    const args = Array.isArray(which)
-      ? which
-      : Object.entries(which).map(([period, count]) => `--keep-${period}=${count}`);
-    if (args.length > 0) await this.run(['forget', '--quiet', '--group-by=', ...tagged(tags), ...args]);
+  /** `prune` frees the space afterwards. restic 0.18 exits with 0 even if the target refused, so this looks whether they are gone. */
+  async forget(ids: readonly string[]): Promise<void> {
+    if (ids.length === 0) return;
+    await this.run(['forget', '--quiet', waitForLock, ...ids]);
+    const listed = await this.run(['list', 'snapshots', '--no-lock']);
+    if (ids.some((id) => listed.includes(id)))
+      throw new ResticError('not-removed', this.location, 'the target refused to delete them');
+  }
+
+  /**
+   * restic stores the snapshot again under a new ID, and deletes the old one. Only a listing tells whether that worked: restic can exit
+   * with 0 although it has changed nothing, and fail although it only could not delete.
+   */
+  async setTags(id: string, tags: readonly string[]): Promise<void> {
+    await this.run(['tag', waitForLock, `--set=${tags.join()}`, id]).catch(async (error: unknown) => {
+      const isDenied = error instanceof ResticError && (error.kind === 'denied' || error.kind === 'failed');
+      if (!isDenied || (await this.snapshots(tags)).length === 0) throw error;
+    });
   }
 
   async prune(): Promise<void> {
-    await this.run(['prune', '--quiet']);
+    await this.run(['prune', '--quiet', waitForLock]);
   }
 
   /** Frees what failed uploads have left, without needing space to rewrite data. Removes all locks, like `unlock`. */
@@ -140,6 +158,11 @@ export class Repository {
   /** Removes all locks. The caller must know that nothing else is using the repository. */
   async unlock(): Promise<void> {
     await this.run(['unlock', '--remove-all']);
+  }
+
+  /** Removes the locks of processes that have died, and those that were not renewed for 30 minutes. */
+  async removeStaleLocks(): Promise<void> {
+    await this.run(['unlock']);
   }
 
   /** Undefined if there is no repository. */

@@ -6,6 +6,8 @@ const summaries = {
   locked: 'another operation has locked',
   'wrong-key': 'wrong recovery key for',
   incomplete: 'some files could not be read for the backup to',
+  'not-removed': 'old backups could not be deleted from',
+  damaged: 'stored data is missing or damaged in',
   unreachable: 'cannot reach the backup target',
   denied: 'access was denied to the backup target',
   full: 'a disk is full, on this node or at',
@@ -51,7 +53,7 @@ export function failureOf(
   location: string,
   code: number | null,
   stderr: string,
-  otherwise?: ResticError,
+  { command = 'backup', otherwise }: { command?: string | undefined; otherwise?: ResticError } = {},
 ): ResticError {
   const lines = stderr
     .split('\n')
@@ -63,7 +65,9 @@ export function failureOf(
         .slice(0, detailLengthMax),
     )
     .filter((line) => line !== '' && line !== location && !line.startsWith('Is there a repository'));
-  const known = exitCodes[code ?? 1];
+  // Since restic 0.19, `forget` also exits with 3: when it could not remove a snapshot.
+  if (code === 3 && command === 'forget') return new ResticError('not-removed', location, lines[0]);
+  const known = code === 3 && command !== 'backup' ? undefined : exitCodes[code ?? 1];
   if (known !== undefined)
     return new ResticError(known, location, known === 'incomplete' || known === 'locked' ? lines[0] : '');
   if (stderr.includes('Host key verification failed'))
@@ -76,7 +80,7 @@ export function failureOf(
     return new ResticError(
       'unreachable',
       location,
-      'this node does not trust its CA. On every node, copy the CA to /usr/local/share/ca-certificates/NAME.crt and run update-ca-certificates',
+      'this node does not trust its CA. On every node, copy the CA to /usr/local/share/ca-certificates/NAME.crt and run update-ca-certificates (on RHEL: /etc/pki/ca-trust/source/anchors and update-ca-trust)',
     );
   for (const [kind, symptom] of symptoms) {
     const line = lines.find((each) => symptom.test(each));

@@ -12,7 +12,7 @@ import { text } from 'node:stream/consumers';
 import { finished, pipeline } from 'node:stream/promises';
 import { failureOf, ResticError } from './restic-error.js';
 import { watchSilence } from './silence.js';
-import { logIn, withSshOptions } from './ssh.js';
+import { logIn, sharedConnectionTo, withSshOptions } from './ssh.js';
 import { variablesOf, type Target } from './target.js';
 
 /** All that a node needs to use one repository. Plain JSON, and secret. */
@@ -43,10 +43,12 @@ export interface RunOptions extends ResticOptions {
   /** These two receive the output, which is then not returned. */
   stdout?: Writable;
   onLine?(line: string): void;
+  /** Receives what restic printed as warnings, if it exits with 0. */
+  onWarnings?(text: string): void;
 }
 
 /** These commands read or rewrite whole volumes while services run. A restore is not among them, because somebody is waiting for it. */
-const backgroundCommands = ['backup', 'prune', 'check'];
+const backgroundCommands = ['backup', 'prune', 'check', 'repair'];
 /** By itself restic retries for 15 minutes, which is worth it only in the middle of a transfer. */
 const transferCommands = [...backgroundCommands, 'restore', 'dump'];
 const limits = {
@@ -73,14 +75,15 @@ export async function runRestic(
         `this node does not have ${marker}. Mount the same directory on every node`,
       );
     if (target.ssh === undefined) return await run(access, args, [], options);
+    const shared = await sharedConnectionTo(target);
     return await withSshOptions(target.ssh, (ssh) =>
-      run(access, args, ['-o', `sftp.args=${ssh.join(' ')}`], options),
+      run(access, args, ['-o', `sftp.args=${[...shared, ...ssh].join(' ')}`], options),
     );
   } catch (error) {
     options.stdin?.destroy();
     // restic often exits before it has passed on why ssh failed.
     if (target.ssh !== undefined && error instanceof ResticError && error.kind === 'failed')
-      await logIn(target);
+      await logIn(target, await sharedConnectionTo(target));
     throw error;
   }
 }
@@ -146,19 +149,17 @@ async function run(
     options.stdout?.writableNeedDrain === true;
   const endWatch = watchSilence(child.pid!, silenceMs, waitsForCaller, () =>
     stop(
-      failureOf(
-        location,
-        1,
-        stderr,
-        new ResticError('unreachable', location, `no answer within ${silenceMs / 1000} s`),
-      ),
+      failureOf(location, 1, stderr, {
+        otherwise: new ResticError('unreachable', location, `no answer within ${silenceMs / 1000} s`),
+      }),
     ),
   );
   const closed = once(child, 'close');
   try {
     const [output] = await Promise.race([Promise.all([readOutput(child.stdout, options), closed]), stopped]);
     if (child.signalCode !== null) throw new ResticError('killed', location, child.signalCode);
-    if (child.exitCode !== 0) throw failureOf(location, child.exitCode, stderr);
+    if (child.exitCode !== 0) throw failureOf(location, child.exitCode, stderr, { command: args[0] });
+    options.onWarnings?.(stderr);
     return output;
   } finally {
     endWatch();

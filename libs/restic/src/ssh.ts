@@ -1,7 +1,18 @@
 /** The ssh connection of an SFTP target. */
-import { execFile } from 'node:child_process';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { execFile, spawn } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
-import { closeSync, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { failureOf, ResticError } from './restic-error.js';
 import { sftpServerOf, type Target } from './target.js';
@@ -42,6 +53,64 @@ export async function withSshOptions<T>(
   }
 }
 
+function serverArguments(address: string): string[] {
+  const { user, host = '', port } = sftpServerOf(address) ?? {};
+  return [...(user ? ['-l', user] : []), ...(port ? ['-p', port] : []), '--', host.replace(/[[\]]/g, '')];
+}
+
+interface Job {
+  /** By address: the options with which ssh uses the open connection. */
+  connections: Map<string, Promise<string[]>>;
+  ended: AbortController;
+}
+
+const currentJob = new AsyncLocalStorage<Job>();
+
+/** All runs of restic inside `work` use one SSH connection. Servers and firewalls limit logins: ufw refuses the sixth in 30 s. */
+export async function sharingConnections<T>(work: () => Promise<T>): Promise<T> {
+  const job: Job = { connections: new Map(), ended: new AbortController() };
+  try {
+    return await currentJob.run(job, work);
+  } finally {
+    job.ended.abort();
+  }
+}
+
+/** Options for ssh. If the shared connection could not be opened or has ended, ssh makes its own, and reports why that fails. */
+export function sharedConnectionTo(target: Target): Promise<string[]> {
+  const job = currentJob.getStore();
+  if (job === undefined || job.ended.signal.aborted) return Promise.resolve([]);
+  if (!job.connections.has(target.address))
+    job.connections.set(target.address, openConnection(target, job.ended.signal));
+  return job.connections.get(target.address)!;
+}
+
+function openConnection({ address, ssh = {} }: Target, signal: AbortSignal): Promise<string[]> {
+  return withSshOptions(ssh, async (options) => {
+    const directory = mkdtempSync('/dev/shm/enxame-ssh-');
+    const socket = `-oControlPath=${directory}/socket`;
+    const flags = ['-N', '-oControlMaster=yes', '-oControlPersist=no', socket, ...options];
+    const master = spawn('setpriv', ['--pdeathsig', 'KILL', 'ssh', ...flags, ...serverArguments(address)], {
+      env: { PATH: process.env.PATH },
+      stdio: 'ignore',
+      signal,
+    });
+    let hasEnded = false;
+    const end = (): void => {
+      hasEnded = true;
+      rmSync(directory, { recursive: true, force: true });
+    };
+    master.on('error', end).on('exit', end);
+    const untilMs = performance.now() + loginWaitMs;
+    // ssh creates the socket once it has logged in.
+    while (!existsSync(`${directory}/socket`) && performance.now() < untilMs) {
+      if (hasEnded) return [];
+      await sleep(20);
+    }
+    return ['-oControlMaster=no', socket];
+  });
+}
+
 /** Logs in to an SFTP target and records its host key, unless the user gave one. Later connections accept no other key. */
 export async function withHostKey(target: Target): Promise<Target> {
   const { ssh } = target;
@@ -57,15 +126,7 @@ export async function logIn(
   { address, ssh = {} }: Target,
   overrides: readonly string[] = [],
 ): Promise<string> {
-  const { user, host = '', port } = sftpServerOf(address) ?? {};
-  const server = [
-    ...(user ? ['-l', user] : []),
-    ...(port ? ['-p', port] : []),
-    '-s',
-    '--',
-    host.replace(/[[\]]/g, ''),
-    'sftp',
-  ];
+  const server = ['-s', ...serverArguments(address), 'sftp'];
   return withSshOptions(ssh, async (options, knownHostsFile) => {
     // For each setting, ssh uses the first value.
     const login = promisify(execFile)('ssh', [...overrides, ...options, ...server], {

@@ -1,11 +1,23 @@
 /** What the cluster stores about its backup target. A restore rewrites both rows before any manager runs. */
-import { FeatureTable, type ClusterView, type ObjectMeta, type TargetBackupHealth } from '#libs/model';
+import {
+  FeatureTable,
+  historyOf,
+  type ClusterView,
+  type ObjectMeta,
+  type TargetBackupHealth,
+} from '#libs/model';
 import type { Target } from './target.js';
 
 export interface StoredTarget extends ObjectMeta, Target {
   id: string;
   recoveryKey: string;
+  /** Set once `--key-file` has replaced a key: the earlier targets and their keys. The first is the cluster's own. */
+  formerKeys?: { address: string; recoveryKey: string }[] | undefined;
 }
+
+/** What the credentials may do. `append-only`: they can delete restic's locks, but no backups. */
+export const targetAccesses = ['full', 'append-only', 'read-only'] as const;
+export type TargetAccess = (typeof targetAccesses)[number];
 
 /** A cluster has at most one target. */
 export const targetId = 'target';
@@ -23,18 +35,73 @@ export interface StateBackup extends ObjectMeta {
   failure?: { atMs: number; error: string } | undefined;
   /** `enxame restore --from` has not finished. A backup now would become the newest, and lack what is still missing. */
   isRestoring?: true | undefined;
+  restoreEndedAtMs?: number;
   prunedAtMs?: number | undefined;
+  /** Absent until the target has been tested. */
+  access?: TargetAccess | undefined;
 }
 
-export const stateBackups = new FeatureTable<StateBackup>({ name: 'backup-target/state-backup' });
+export const stateBackups = new FeatureTable<StateBackup>({
+  name: 'backup-target/state-backup',
+  isStatus: true,
+});
 
 export function stateBackupOf(view: ClusterView): Readonly<StateBackup> | undefined {
   return stateBackups.rows(view).get(targetId);
+}
+
+/** What the cluster knows about one repository at its target. */
+export interface RepositoryRecord extends ObjectMeta {
+  /** The repository's name: `cluster` or `volumes/NAME`. */
+  id: string;
+  /** The address of the target that the record is about. */
+  target: string;
+  /** When a check last ended, and why it could not be made. */
+  checkedAtMs?: number | undefined;
+  checkError?: string | undefined;
+  /** Set by a check until the next backup has uploaded the missing data. */
+  damage?: string | undefined;
+  /** Set by a backup: the older ones that stayed damaged, because their data exists nowhere else. */
+  lostBackups?: string[] | undefined;
+  /** The backup that was restored into the volume since its last backup. */
+  restoredFrom?: string | undefined;
+}
+
+export const repositoryRecords = new FeatureTable<RepositoryRecord>({
+  name: 'backup-lines/repository',
+  isStatus: true,
+});
+
+/**
+ * A restore of the cluster sends no alerts: every service is down, and its user is watching. They begin two minutes after its end, or after
+ * a day if it was abandoned. 0 if the cluster was never restored.
+ */
+export function restoreQuietUntilMs(view: ClusterView): number {
+  const { isRestoring, restoreEndedAtMs } = stateBackupOf(view) ?? {};
+  if (isRestoring) return historyOf(view.cluster).atMs + 86_400_000;
+  return restoreEndedAtMs === undefined ? 0 : restoreEndedAtMs + 120_000;
+}
+
+/** Undefined if the cluster may write to its target. */
+export function whyReadOnly(view: ClusterView): string | undefined {
+  if (view.cluster?.rehearsal !== undefined)
+    return 'this cluster is a rehearsal, and writes nothing to its backup target';
+  return stateBackupOf(view)?.access === 'read-only'
+    ? 'the credentials of the backup target are read-only'
+    : undefined;
 }
 
 export function targetBackupHealth(view: ClusterView): { targetBackup?: TargetBackupHealth } {
   const state = stateBackupOf(view);
   if (state === undefined) return {};
   const { last, updatedAtMs, failure, isRestoring } = state;
-  return { targetBackup: { sinceMs: last?.atMs ?? updatedAtMs, error: failure?.error, isRestoring } };
+  const readOnly = whyReadOnly(view);
+  return {
+    targetBackup: {
+      sinceMs: last?.atMs ?? updatedAtMs,
+      error: failure?.error,
+      isRestoring,
+      ...(readOnly && { readOnly }),
+    },
+  };
 }

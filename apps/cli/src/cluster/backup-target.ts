@@ -15,6 +15,23 @@ export interface TargetOptions {
 /** Longer than the manager waits for a silent target. */
 const testWaitMs = 180_000;
 
+const accessNotes = {
+  'append-only':
+    'The target does not allow deleting, so Enxame removes no old backups. Retention is up to you.',
+  'read-only':
+    'This cluster can list and restore the backups there, but makes none, because it may not write to the target.',
+};
+
+function printFormerKeys(
+  keys: readonly { address: string; recoveryKey: string }[] = [],
+  current: string,
+): void {
+  // On standard error, so that a file with this command's output holds one key and works as --key-file.
+  for (const { address, recoveryKey } of keys)
+    if (recoveryKey !== current)
+      console.error(`The earlier backups at ${address} still need their own key: ${recoveryKey}`);
+}
+
 /** PowerShell's `>` writes UTF-16. */
 export function readSecretFile(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
@@ -32,12 +49,18 @@ export async function setTarget(
     credentials: readSecretFile(credentials),
     recoveryKey: readSecretFile(keyFile),
   };
-  const { address, hostKey, recoveryKey } = await apiClient(undefined, testWaitMs).call('setBackupTarget', {
-    body,
-  });
+  const { address, hostKey, recoveryKey, access, formerKeys } = await apiClient(undefined, testWaitMs).call(
+    'setBackupTarget',
+    {
+      body,
+    },
+  );
   if (quiet) return console.log(recoveryKey);
-  console.log(`Backups now go to ${address}.`);
+  console.log(access === 'read-only' ? `Attached to ${address}.` : `Backups now go to ${address}.`);
+  if (access !== undefined && access !== 'full') console.log(accessNotes[access]);
   if (hostKey !== undefined) console.log(`The server's host key is ${hostKey}. The nodes accept no other.`);
+  printFormerKeys(formerKeys, recoveryKey);
+  if (access === 'read-only') return;
   if (keyFile === undefined)
     console.log(
       `\nRecovery key: ${recoveryKey}\n\nKeep this key outside the cluster. Without it, nobody can restore the backups.`,
@@ -52,10 +75,12 @@ export async function showTarget(): Promise<void> {
   const { target } = await apiClient().call('getBackupTarget');
   if (target === undefined)
     return console.log('This cluster has no backup target. Set one with: enxame backup target set TARGET');
-  const { address, hostKey, lastBackupAt: at, lastError } = target;
+  const { address, hostKey, lastBackupAt: at, lastError, access, line } = target;
   const rows = [
     ['Target:', address],
     ...(hostKey === undefined ? [] : [['Host key:', hostKey]]),
+    ...(access === undefined || access === 'full' ? [] : [['Access:', `${access}. ${accessNotes[access]}`]]),
+    ...(line === undefined ? [] : [['Line:', line]]),
     ['Cluster state:', at === undefined ? 'not backed up yet' : `backed up ${ageOf(at)}`],
     ...(lastError === undefined ? [] : [['Last error:', lastError]]),
   ];
@@ -83,8 +108,9 @@ export function ageOf(time: string | number): string {
 export async function removeTarget(): Promise<void> {
   const api = apiClient();
   // The cluster may have the only copy.
-  const { recoveryKey } = await api.call('revealRecoveryKey');
+  const { recoveryKey, formerKeys } = await api.call('revealRecoveryKey');
   await api.call('removeBackupTarget');
+  printFormerKeys(formerKeys, recoveryKey);
   console.log(
     `Removed the backup target, so nothing is backed up any more. The existing backups remain, and need this recovery key: ${recoveryKey}`,
   );
@@ -94,6 +120,7 @@ export async function printKey(repository: string | undefined): Promise<void> {
   // Any text yields a password, so a slip would show only when restic refuses it.
   if (repository !== undefined && !/^(cluster|volumes\/[\w.-]+)$/.test(repository))
     throw new UserError(`invalid repository "${repository}": expected "cluster" or volumes/VOLUME`);
-  const { recoveryKey } = await apiClient().call('revealRecoveryKey');
+  const { recoveryKey, formerKeys } = await apiClient().call('revealRecoveryKey');
+  if (repository === undefined) printFormerKeys(formerKeys, recoveryKey);
   console.log(repository === undefined ? recoveryKey : passwordOf(recoveryKey, repository));
 }

@@ -124,6 +124,7 @@ describe('enxame backup', () => {
     expect((await drill(file)).split('\n')).to.deep.equal([
       `The backup is good: cluster ${cluster.id} as of 2026-01-01T00:00:00.000Z.`,
       'It contains 0 nodes, 0 services, 0 tasks, 0 networks, 0 secrets, 0 configs.',
+      'Not tested: volumes and images, which a backup file does not contain.',
     ]);
     writeFileSync(file, backupOf({ cluster: { ...cluster, rootCa: { ...rootCa, keyPem: other.keyPem } } }));
     expect(await refusal(drill(file))).to.match(/cannot be restored: the cluster's CA key does not match/);

@@ -17,8 +17,17 @@ import { readBackupAt } from './backup-place.js';
 const id = 'd'.repeat(16);
 const tables = ['nodes', 'services', 'tasks', 'networks', 'secrets', 'configs'] as const;
 
-export async function drill(place: string, bytes?: Buffer): Promise<string> {
-  const { head, state } = parseBackup(bytes ?? (await readBackupAt(place)), place);
+export async function drill(place: string): Promise<string> {
+  const { title, contents } = await drillState(place, await readBackupAt(place));
+  const untested = 'Not tested: volumes and images, which a backup file does not contain.';
+  return [`The backup is good: ${title}`, ...contents, untested].join('\n');
+}
+
+export async function drillState(
+  place: string,
+  bytes: Buffer,
+): Promise<{ title: string; contents: string[] }> {
+  const { head, state } = parseBackup(bytes, place);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-drill-'));
   const keys = [makeStorageKey()];
   const { index, term, clusterId } = head;
@@ -57,11 +66,10 @@ export async function drill(place: string, bytes?: Buffer): Promise<string> {
   const view = machine.view();
   const counts = tables.map((table) => `${[...view[table].all()].length} ${table}`).join(', ');
   const names = [...view.services.all()].map(({ spec }) => spec.Name).join(', ');
-  return [
-    `The backup is good: cluster ${clusterId} as of ${new Date(head.atMs).toISOString()}.`,
-    `It contains ${counts}.`,
-    ...(names === '' ? [] : [`Services: ${names}.`]),
-  ].join('\n');
+  return {
+    title: `cluster ${clusterId} as of ${new Date(head.atMs).toISOString()}.`,
+    contents: [`It contains ${counts}.`, ...(names === '' ? [] : [`Services: ${names}.`])],
+  };
 }
 
 /** A cluster restored with a wrong root key could let no node join. The key is empty where only an external CA has it. */

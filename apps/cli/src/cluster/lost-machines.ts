@@ -8,6 +8,7 @@ import {
   type ClusterView,
   type Node,
   type NodeId,
+  type Service,
   type Task,
 } from '#libs/model';
 import {
@@ -90,9 +91,24 @@ function planServices(
     const constraints = template.Placement?.Constraints ?? [];
     if (mode?.Global === undefined && !nodes.some((node) => satisfiesConstraints(node, constraints)))
       loss.obstacles.push(
-        `Service ${name} waits for a node with ${constraints.join(' and ')}. Add such a node, or use: docker service update --constraint-rm`,
+        `Service ${name} waits for a node with ${constraints.join(' and ')}. ${howToPlace(service, nodes[0]!)}`,
       );
   }
+}
+
+/** The service's volumes are restored on this machine, so adding a matching node is not enough. */
+function howToPlace({ spec }: Readonly<Service>, node: Readonly<Node>): string {
+  const unmet = (spec.TaskTemplate.Placement?.Constraints ?? []).filter(
+    (each) => !satisfiesConstraints(node, [each]),
+  );
+  const commands = unmet.map((constraint) => {
+    const [, label, value] = /^\s*node\.labels\.([\w.-]+)\s*==\s*([\w.-]+)\s*$/.exec(constraint) ?? [];
+    return label === undefined
+      ? `docker service update --constraint-rm '${constraint}' ${spec.Name}`
+      : `docker node update --label-add ${label}=${value} ${node.description.hostname}`;
+  });
+  const volumes = [...fixedVolumesOf(spec.TaskTemplate).keys()].join(' ');
+  return `Add such a node${volumes && ` and run "enxame volume move ${volumes} --to NODE"`}, or run it on this machine: ${commands.join(' && ')}`;
 }
 
 const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);

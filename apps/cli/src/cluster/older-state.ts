@@ -1,6 +1,7 @@
 /** Keeps a restored cluster from repeating or undoing what happened after its backup was made. Pure. */
 import { isCommandRun, type Change, type ClusterView, type FeatureRow } from '#libs/model';
 import { cronRuns, cronStarts, isActiveMove, volumeLocks, volumeMoves } from '#libs/orchestrator';
+import { repositoryRecords } from '#libs/restic';
 
 /** The fields of the manager's table that a restore needs. */
 type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; isSession?: true };
@@ -8,6 +9,8 @@ type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; is
 const tokenTable = 'api-tokens/token';
 /** Work that was under way. Repeating the restore of a volume, for example, would replace newer data. */
 const tablesOfWork = [volumeLocks.name, 'volume-backups/operation', 'alerts/message'] as const;
+/** They describe the backups of the original cluster. The restored one begins lines of its own. */
+const tablesOfBackups = ['volume-backups/record', repositoryRecords.name] as const;
 const unknownOutcome = 'the cluster was restored from a backup that does not show how this ended';
 
 export interface Adjustment {
@@ -32,7 +35,7 @@ export function planOlderState(
 ): Adjustment {
   const changes: Change[] = [];
   const notes: string[] = [];
-  for (const table of tablesOfWork)
+  for (const table of [...tablesOfWork, ...tablesOfBackups])
     for (const { id } of view.table(table).all()) changes.push({ op: 'delete', table, id });
   for (const { id, spec } of view.services.all())
     if (isCommandRun(spec)) changes.push({ op: 'delete', table: 'services', id });

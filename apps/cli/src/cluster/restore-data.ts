@@ -1,6 +1,6 @@
 /** Brings images and volumes back to a restored node, and waits for the services. */
 import { jsonLines, type ApiClient } from '#libs/api-client';
-import { dumpFileName, formatBytes } from '#libs/model';
+import { dumpFileName, formatBytes, type VolumeBackup } from '#libs/model';
 import { imageFile, type ImageSnapshot, type Repository } from '#libs/restic';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -33,12 +33,8 @@ export interface RestoredVolume {
   dumpFile?: string;
 }
 
-/** Returns undefined for a volume that has its data already: restoring it again would discard newer writes. */
-export async function restoreVolume(
-  api: ApiClient,
-  volume: string,
-  choice: { node: string; at?: string; together: readonly string[] },
-): Promise<RestoredVolume | undefined> {
+/** False for a volume that has its data already: restoring it again would discard newer writes. */
+export async function isStillLost(api: ApiClient, volume: string): Promise<boolean> {
   // The cluster carries on with the restore of a command that was interrupted.
   while (
     (await api.call('listVolumeBackupStates')).volumes.some(
@@ -46,16 +42,17 @@ export async function restoreVolume(
     )
   )
     await sleep(pollMs);
-  if (!(await api.call('getBackupTarget')).lostVolumes.includes(volume)) return undefined;
-  const list = async (name: string) => (await api.call('listVolumeBackups', { params: { name } })).backups;
-  const [backups = [], ...others] = await Promise.all([volume, ...choice.together].map(list));
-  const backup = chooseBackup(backups, others, choice.at);
-  if (backup === undefined)
-    throw new Error(
-      backups.length === 0 ? 'the target has no backup of it' : 'it has no backup as old as --at',
-    );
-  const body = { volumes: [volume], node: choice.node, backupIds: [backup.id] };
-  const restored = { at: backup.at, size: formatBytes(backup.sizeBytes) };
+  return (await api.call('getBackupTarget')).lostVolumes.includes(volume);
+}
+
+export async function restoreVolume(
+  api: ApiClient,
+  volume: string,
+  backup: VolumeBackup,
+  node: string,
+): Promise<RestoredVolume> {
+  const body = { volumes: [volume], node, backupIds: [backup.id] };
+  const restored = { at: new Date(backup.atMs).toISOString(), size: formatBytes(backup.sizeBytes) };
   if (backup.kind === 'files') {
     await untilDone(api, await api.call('restoreVolumes', { body }));
     return restored;
@@ -64,23 +61,6 @@ export async function restoreVolume(
   if ((await directoryOf(api, as)) === undefined)
     await untilDone(api, await api.call('restoreVolumes', { body: { ...body, as } }));
   return { ...restored, dumpFile: `${await directoryOf(api, as)}/${dumpFileName}` };
-}
-
-/**
- * The latest backup up to `limit`; the lists are oldest first. A service's volumes are uploaded one by one, so the machine may have
- * died in between. Its data and its log must still come from the same instant.
- */
-export function chooseBackup<Backup extends { at: string; kind: string }>(
-  backups: readonly Backup[],
-  ofOtherVolumes: readonly (readonly Backup[])[],
-  limit?: string,
-): Backup | undefined {
-  const isInTime = ({ at }: Backup): boolean => limit === undefined || Date.parse(at) <= Date.parse(limit);
-  const own = backups.findLast(isInTime);
-  // A dump covers the whole service. The backups of its other volumes stopped when the dumps began, and may be months old.
-  if (own?.kind === 'command') return own;
-  const latest = [backups, ...ofOtherVolumes].map((list) => list.findLast(isInTime)?.at);
-  return backups.find(({ at }) => latest.includes(at));
 }
 
 async function directoryOf(api: ApiClient, volume: string): Promise<string | undefined> {

@@ -8,30 +8,38 @@ import { replaceDurablySync } from '#libs/files';
 import { useProxies } from '#libs/http';
 import {
   describeError,
+  formatBytes,
   joinHostPort,
+  lineOf,
   recoveryFile,
+  serviceLabels,
+  settingsOf,
   unfinishedRestoreFile,
+  writerOf,
+  type ClusterView,
   type NodeConfig,
 } from '#libs/model';
 import { parseLimitMs, servicesMounting } from '#libs/orchestrator';
 import { findLivingManager, findNodeAt } from '#libs/pki';
 import {
   backupTargets,
+  sharingConnections,
   stateBackupOf,
   stateBackups,
   targetId,
   type StateSnapshot,
   type Target,
 } from '#libs/restic';
+import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { apiClient } from '../api.js';
 import { UserError } from '../user-error.js';
-import { ageOf } from './backup-target.js';
-import { drill } from './drill.js';
+import { ageOf, readSecretFile } from './backup-target.js';
 import { planLoss } from './lost-machines.js';
 import { nodeOfState, readJson } from './node-of-state.js';
-import { restoreImage, restoreVolume, waitForServices } from './restore-data.js';
+import { planRehearsal } from './rehearsal.js';
+import { isStillLost, restoreImage, restoreVolume, waitForServices } from './restore-data.js';
 import { summaryOf, type Recovery } from './restore-summary.js';
 import {
   adjustToPresent,
@@ -44,27 +52,47 @@ import {
   type RestoreOptions,
 } from './restore.js';
 import { findRestoredNode, startNode } from './restored-node.js';
-import { chooseState, openTarget, readState, type TargetBackups } from './target-backups.js';
+import {
+  chooseState,
+  findVolumeBackup,
+  openTarget,
+  planLines,
+  readState,
+  type TargetBackups,
+} from './target-backups.js';
+import { drillTarget } from './target-drill.js';
 
 export interface RestoreFromOptions extends RestoreOptions {
   credentials?: string;
   keyFile?: string;
   at?: string;
   cluster?: string;
+  line?: string;
   drill?: boolean;
+  rehearse?: boolean;
+  allowOutside?: boolean;
 }
 
 /** A node is silent while it unpacks a large image. */
 const answerWaitMs = 1_800_000;
 const probesAtOnce = 64;
 
-export async function restoreFrom(address: string, options: RestoreFromOptions): Promise<void> {
+export function restoreFrom(address: string, options: RestoreFromOptions): Promise<void> {
+  return sharingConnections(() => restoreCluster(address, options));
+}
+
+async function restoreCluster(address: string, options: RestoreFromOptions): Promise<void> {
   const limitMs = options.at === undefined ? undefined : parseLimitMs(options.at, Date.now());
   // sudo drops the proxy variables, so the node's configuration is often the only place that names the proxy.
   useProxies(nodeOfState(options).proxies);
   const source = await openTarget(address, options);
-  const choose = (): StateSnapshot => chooseState(source.states, { cluster: options.cluster, limitMs });
-  if (options.drill) return console.log(await drill(address, await readState(source.repository, choose())));
+  const choose = (): Promise<StateSnapshot> =>
+    chooseState(source.states, { cluster: options.cluster, line: options.line, limitMs });
+  if (options.drill) {
+    const snapshot = await choose();
+    console.log([`Testing cluster ${snapshot.clusterId}`, ...planLines(source.states, snapshot)].join('\n'));
+    return drillTarget(source, snapshot, limitMs);
+  }
 
   const node = findRestoredNode(options);
   const { stateDir, apiSocket } = node.config;
@@ -77,11 +105,12 @@ export async function restoreFrom(address: string, options: RestoreFromOptions):
     throw new UserError(
       'a restore with other options has begun on this node. Repeat its command, or start over after: docker swarm leave --force',
     );
-  const snapshot = begun?.snapshot ?? choose();
+  const snapshot = begun?.snapshot ?? (await choose());
   const backup = openBackup(await readState(source.repository, snapshot), address);
   console.log(
     `${begun ? 'Continuing to restore' : 'Restoring'} cluster ${snapshot.clusterId}, backed up ${ageOf(backup.head.atMs)}`,
   );
+  if (begun === undefined) console.log(planLines(source.states, snapshot).join('\n'));
   const recovery =
     begun ?? (await begin(node.config, backup, { snapshot, target: source.target, limitMs }, options));
 
@@ -89,6 +118,11 @@ export async function restoreFrom(address: string, options: RestoreFromOptions):
   console.log('Starting the node');
   await startNode(node, backup);
   const save = (): void => replaceDurablySync(file, JSON.stringify(recovery));
+  if (recovery.access !== hashOf(source.target)) {
+    const [credentials, recoveryKey] = [options.credentials, options.keyFile].map(readSecretFile);
+    await api.call('setBackupTarget', { body: { address, credentials, recoveryKey } });
+    recovery.access = hashOf(source.target);
+  }
   const failures = await restoreData(api, source, backup, recovery, save);
   await api.call('finishClusterRestore', { params: { node: backup.head.nodeId } });
   // Obstacles are shown once, because the user may have removed them by the next run.
@@ -102,15 +136,17 @@ export async function restoreFrom(address: string, options: RestoreFromOptions):
       problems.push(`Service ${name} is not running yet. See: enxame why ${name}`);
     }
   }
-  console.log(summaryOf(backup, recovery, problems));
+  console.log(summaryOf(backup, recovery, problems, options.rehearse === true));
   if (problems.length > 0)
     throw new UserError(
       `the restore is incomplete${failures.length > 0 ? '. To retry what failed, run the same command again' : ''}`,
     );
 }
 
-const choiceOf = ({ at, cluster, revokeTokens }: RestoreFromOptions): string =>
-  JSON.stringify([at, cluster, revokeTokens]);
+const choiceOf = ({ at, cluster, revokeTokens, line, rehearse, allowOutside }: RestoreFromOptions): string =>
+  JSON.stringify([at, cluster, revokeTokens, ...(line || rehearse ? [line, rehearse, allowOutside] : [])]);
+
+const hashOf = (target: Target): string => createHash('sha256').update(JSON.stringify(target)).digest('hex');
 
 /** Writes the node's state. Nothing is changed before this. */
 async function begin(
@@ -120,38 +156,52 @@ async function begin(
   options: RestoreFromOptions,
 ): Promise<Recovery> {
   const { takeOver = false } = options;
+  const rehearsal = options.rehearse ? { allowsOutside: options.allowOutside === true } : undefined;
+  // A rehearsal runs beside the original cluster, and has nothing to do with its machines.
   const [answered, survivors] = await Promise.all([
-    takeOver ? undefined : findLivingManager(backup.managers, backup.cluster.id),
-    findSurvivors(backup),
+    takeOver || rehearsal ? undefined : findLivingManager(backup.managers, backup.cluster.id),
+    rehearsal ? new Set<string>() : findSurvivors(backup),
   ]);
   if (answered !== undefined)
     throw new UserError(
       `the original cluster is still running: its manager at ${answered} responded. Nothing was changed. If that cluster has lost its quorum, ` +
-        'run "docker swarm init --force-new-cluster" there, which loses nothing. To replace it with the backup, add --take-over',
+        'run "docker swarm init --force-new-cluster" there, which loses nothing. To replace it with the backup, add --take-over. To only try the restore, add --rehearse',
     );
   const older = await adjustToPresent(backup, options);
-  const adjusted = changed(backup, older.changes);
+  const present = changed(backup, older.changes);
+  const harmless = rehearsal ? planRehearsal(present.state, rehearsal) : { changes: [], notes: [] };
+  const adjusted = changed(present, harmless.changes);
   const { state } = adjusted;
   const own = { id: backup.head.nodeId, hostname: config.nodeName, address: config.address };
   const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors });
   // The address and the credentials that work now may not be those in the backup.
   changes.push(backupTargets.patch(backupTargets.rows(state).get(targetId)!, { ssh: undefined, ...target }));
   changes.push(
-    stateBackups.patch(stateBackupOf(state)!, { isRestoring: true, last: undefined, failure: undefined }),
+    stateBackups.patch(stateBackupOf(state)!, {
+      isRestoring: true,
+      last: undefined,
+      failure: undefined,
+      access: undefined,
+    }),
   );
   const recovery: Recovery = {
     snapshot,
     choice: choiceOf(options),
+    access: hashOf(target),
     at: limitMs === undefined ? undefined : new Date(limitMs).toISOString(),
     images: [],
     volumes: volumes.map((name) => ({ name })),
-    notes: [...notes, ...older.notes],
+    notes: [
+      ...notes,
+      ...older.notes.filter((note) => !rehearsal || !note.startsWith('Scheduled jobs')),
+      ...harmless.notes,
+    ],
     obstacles,
   };
   mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
   replaceDurablySync(join(config.stateDir, recoveryFile), JSON.stringify(recovery));
   // The managers were asked a moment ago, so the node need not ask them again.
-  await writeState(config, { ...changed(adjusted, changes), managers: [] }, { takeOver });
+  await writeState(config, { ...changed(adjusted, changes), managers: [] }, { takeOver, rehearsal });
   return recovery;
 }
 
@@ -172,7 +222,7 @@ async function findSurvivors({ state }: OpenBackup): Promise<Set<string>> {
 async function restoreData(
   api: ApiClient,
   source: TargetBackups,
-  { head, state }: OpenBackup,
+  { head, state, cluster }: OpenBackup,
   recovery: Recovery,
   save: () => void,
 ): Promise<string[]> {
@@ -196,20 +246,34 @@ async function restoreData(
     const { name } = volume;
     console.log(`Restoring volume ${name}`);
     try {
-      const users = servicesMounting(state, name).map(({ id }) => id);
-      const together = recovery.volumes
-        .map((other) => other.name)
-        .filter(
-          (other) => other !== name && servicesMounting(state, other).some(({ id }) => users.includes(id)),
+      if (!(await isStillLost(api, name))) continue;
+      const choice = {
+        writer: writerOf(cluster),
+        limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
+      };
+      const { backup, warnings = [] } = (await findVolumeBackup(source, state, name, choice)) ?? {};
+      if (backup === undefined) {
+        if (!needsNoBackup(state, name)) throw new Error('the target has no backup of it');
+        await api.call('forgetVolumeLocation', { params: { name } });
+        recovery.notes.push(
+          `Volume ${name} starts empty: it has no backup, and its services say that it needs none.`,
         );
-      const restored = await restoreVolume(api, name, { node: head.nodeId, at: recovery.at, together });
-      if (restored?.dumpFile === undefined) volume.restored = restored;
-      else
-        failures.push(
-          `The backup of volume ${name} is a command's output (${restored.size}, from ${ageOf(restored.at)}), which you must load yourself. ` +
-            `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
-            `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${restored.dumpFile}`,
+      } else {
+        console.log(
+          `  From line ${lineOf(backup)}: ${formatBytes(backup.sizeBytes)}, backed up ${ageOf(backup.atMs)}`,
         );
+        const restored = await restoreVolume(api, name, backup, head.nodeId);
+        if (restored.dumpFile === undefined) {
+          volume.restored = restored;
+          recovery.notes.push(...warnings.map((text) => `${text[0]!.toUpperCase()}${text.slice(1)}.`));
+        } else
+          failures.push(
+            `The backup of volume ${name} is a command's output (${restored.size}, from ${ageOf(restored.at)}), which you must load yourself. ` +
+              `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". ` +
+              `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
+              `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${restored.dumpFile}`,
+          );
+      }
     } catch (error) {
       failures.push(
         `Volume ${name} was not restored: ${describeError(error)}. Its services wait. To start them on an empty volume, run: enxame volume forget ${name}`,
@@ -218,4 +282,12 @@ async function restoreData(
     save();
   }
   return failures;
+}
+
+/** Whether all services that mount the volume have the label `enxame.backup=off`. */
+function needsNoBackup(view: ClusterView, volume: string): boolean {
+  return servicesMounting(view, volume).every(({ spec }) => {
+    const { schedule, error } = settingsOf(spec).backup;
+    return serviceLabels.backup.schedule.isSetOn(spec) && schedule === undefined && error === undefined;
+  });
 }

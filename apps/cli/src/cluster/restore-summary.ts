@@ -12,6 +12,8 @@ export interface Recovery {
   snapshot: StateSnapshot;
   /** The options that cannot change once the state is written. */
   choice: string;
+  /** A hash of the target's address and credentials, as the restored cluster has them. */
+  access?: string;
   /** No volume backup after this time is used. */
   at?: string | undefined;
   /** The images that have been loaded. */
@@ -25,6 +27,7 @@ export function summaryOf(
   { head, state, cluster }: OpenBackup,
   recovery: Recovery,
   problems: readonly string[],
+  isRehearsal: boolean,
 ): string {
   const counts = {
     service: state.services.size,
@@ -38,7 +41,7 @@ export function summaryOf(
   const notes = [
     ...volumes.flatMap(({ name, at }) => laterJobs(state, name, Date.parse(at))),
     ...recovery.notes,
-    ...(counts.certificate > 0
+    ...(counts.certificate > 0 && !isRehearsal
       ? ["If this machine has a new address, point your sites' DNS names to it."]
       : []),
     ...(cluster.unlockKey

@@ -13,6 +13,7 @@ import {
   restoredFile,
   supportedFeatures,
   unfinishedRestoreFile,
+  writerOf,
   type BackupHead,
   type Change,
   type Cluster,
@@ -108,10 +109,8 @@ export function openBackup(bytes: Buffer, from: string): OpenBackup {
 export function changed(backup: OpenBackup, changes: readonly Change[]): OpenBackup {
   const at = { index: backup.state.index, atMs: Date.now() };
   // One at a time, because a transaction has a size limit.
-  return {
-    ...backup,
-    state: changes.reduce((state, change) => applyChanges(state, [change], at).state, backup.state),
-  };
+  const state = changes.reduce((before, change) => applyChanges(before, [change], at).state, backup.state);
+  return { ...backup, state, cluster: state.cluster! };
 }
 
 /** Asks about the tokens before the cluster starts, so that a revoked one is never valid. */
@@ -126,13 +125,20 @@ export async function adjustToPresent({ state }: OpenBackup, options: RestoreOpt
 export async function writeState(
   config: NodeConfig,
   { head, managers, ...before }: OpenBackup,
-  { takeOver, answered }: { takeOver: boolean; answered?: string | undefined },
+  {
+    takeOver,
+    answered,
+    rehearsal,
+  }: { takeOver: boolean; answered?: string | undefined } & Pick<Cluster, 'rehearsal'>,
 ): Promise<void> {
   const { stateDir } = config;
   const raftId = randomBytes(8).toString('hex');
   const address = joinHostPort(config.address, config.clusterPort);
+  const original = writerOf(before.cluster);
   const cluster = {
     ...before.cluster,
+    ancestors: [original.id, ...original.ancestors],
+    rehearsal,
     restored: { atMs: Math.max(Date.now(), historyOf(before.cluster).atMs + 1), takesOver: takeOver },
   };
   const state = asOnlyManager(before.state, { nodeId: head.nodeId, raftId, address }, cluster);

@@ -1,26 +1,36 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
+import { formatBytes, type ClusterView, type VolumeBackup } from '#libs/model';
+import { fixedVolumesOf, servicesMounting } from '#libs/orchestrator';
 import {
+  backupsIn,
   clusterRepository,
   clusterSnapshotsOf,
+  latestOfEachLine,
   parseRecoveryKey,
   parseTarget,
   passwordOf,
   Repository,
+  stateCandidates,
   stateFile,
   withHostKey,
   type ImageSnapshot,
+  type StateChoice,
   type StateSnapshot,
   type Target,
 } from '#libs/restic';
 import { PassThrough } from 'node:stream';
+import { askWhichOne } from '../machines/prompts.js';
+import { printable } from '../output.js';
 import { UserError } from '../user-error.js';
 import { ageOf, readSecretFile } from './backup-target.js';
+import { chooseForCluster } from './volume-choice.js';
 
 export interface TargetBackups {
   target: Target;
   repository: Repository;
   states: StateSnapshot[];
   images: ImageSnapshot[];
+  volume(name: string): Repository;
 }
 
 export async function openTarget(
@@ -29,38 +39,78 @@ export async function openTarget(
 ): Promise<TargetBackups> {
   const keyText = readSecretFile(keyFile);
   if (keyText === undefined) throw new UserError('--from needs the recovery key: add --key-file FILE');
-  const password = passwordOf(parseRecoveryKey(keyText), clusterRepository);
+  const key = parseRecoveryKey(keyText);
   const target = await withHostKey(parseTarget(address, readSecretFile(credentials)));
-  const repository = new Repository({ target, name: clusterRepository, password });
+  const open = (name: string): Repository =>
+    new Repository({ target, name, password: passwordOf(key, name) });
+  const repository = open(clusterRepository);
   const snapshots = clusterSnapshotsOf(await repository.snapshots());
   if (snapshots.states.length === 0)
     throw new UserError(`there is no backup of a cluster at ${target.address}`);
-  return { target, repository, ...snapshots };
+  return { target, repository, ...snapshots, volume: (name) => open(`volumes/${name}`) };
 }
 
-/** `states` are oldest first. A cluster that was attached to the target only to look at it has no services, and is not what the user wants back. */
-export function chooseState(
-  states: readonly StateSnapshot[],
-  { cluster = '', limitMs = Infinity }: { cluster?: string; limitMs?: number },
-): StateSnapshot {
-  const newestOf = (list: readonly StateSnapshot[]): StateSnapshot[] => [
-    ...new Map(list.map((state) => [state.clusterId, state])).values(),
+export function describeState({ writer, ancestors, host, services, bytes, atMs }: StateSnapshot): string {
+  const facts = [
+    ...(ancestors.length > 0 ? [`restored from ${ancestors[0]}`] : []),
+    ...(host ? [`on ${host}`] : []),
+    `${services} service${services === 1 ? '' : 's'}`,
+    formatBytes(bytes),
+    `backed up ${ageOf(atMs)}`,
   ];
-  const matching = newestOf(
-    states.filter(({ clusterId, atMs }) => clusterId.startsWith(cluster) && atMs <= limitMs),
+  return printable(`line ${writer}: ${facts.join(', ')}`);
+}
+
+/** Asks if several lines could be meant, and stops if there is no terminal to ask on. */
+export async function chooseState(
+  states: readonly StateSnapshot[],
+  choice: StateChoice,
+): Promise<StateSnapshot> {
+  const candidates = stateCandidates(states, choice);
+  if (candidates.length === 1) return candidates[0]!;
+  const listed = (list: readonly StateSnapshot[]): string =>
+    list.map((each) => `\n  ${describeState(each)}`).join('');
+  if (candidates.length === 0)
+    throw new UserError(
+      `no backup matches --at, --cluster and --line. The oldest was made ${ageOf(states[0]!.atMs)}. The lines are:${listed(latestOfEachLine(states))}`,
+    );
+  const index = await askWhichOne(
+    'Several clusters have written to this target. Which one do you want?',
+    candidates.map(describeState),
   );
-  const [chosen, other] = matching.some(({ services }) => services > 0)
-    ? matching.filter(({ services }) => services > 0)
-    : matching;
-  if (chosen !== undefined && other === undefined) return chosen;
-  const lines = newestOf(states).map(
-    ({ clusterId, services, atMs }) => `  ${clusterId}: ${services} services, last backed up ${ageOf(atMs)}`,
+  if (index !== undefined) return candidates[index]!;
+  throw new UserError(
+    `the target has backups of several clusters. Choose one with --line LINE:${listed(candidates)}`,
   );
-  const reason =
-    chosen === undefined
-      ? `no backup matches --at and --cluster. The oldest was made ${ageOf(states[0]!.atMs)}. The clusters are:`
-      : 'the target has backups of several clusters. Choose one with --cluster ID:';
-  throw new UserError([reason, ...lines].join('\n'));
+}
+
+/** The chosen state, and the newer ones that are not used. */
+export function planLines(states: readonly StateSnapshot[], chosen: StateSnapshot): string[] {
+  const newer = latestOfEachLine(states.slice(states.findIndex(({ id }) => id === chosen.id) + 1));
+  return [
+    `  From ${describeState(chosen)}`,
+    ...newer.map((each) => `  Newer, and not used: ${describeState(each)}`),
+  ];
+}
+
+/** See `chooseForCluster`. */
+export async function findVolumeBackup(
+  source: TargetBackups,
+  view: ClusterView,
+  volume: string,
+  choice: Parameters<typeof chooseForCluster>[2],
+): Promise<ReturnType<typeof chooseForCluster>> {
+  const listed = new Map<string, VolumeBackup[]>();
+  const list = async (name: string): Promise<void> => {
+    if (!listed.has(name)) listed.set(name, backupsIn(await source.volume(name).snapshots()));
+  };
+  await list(volume);
+  const { set } = chooseForCluster(volume, listed, choice)?.backup ?? { set: { volumes: [] } };
+  const mounted = servicesMounting(view, volume).flatMap(({ spec }) => [
+    ...fixedVolumesOf(spec.TaskTemplate).keys(),
+  ]);
+  for (const name of set?.volumes ?? mounted) await list(name);
+  return chooseForCluster(volume, listed, choice);
 }
 
 export async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {

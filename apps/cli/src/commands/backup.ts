@@ -11,6 +11,7 @@ const { backup } = lazy(() => import('../cluster/backup.js'));
 const { backUpNow, printKey, removeTarget, setTarget, showTarget } = lazy(
   () => import('../cluster/backup-target.js'),
 );
+const { checkBackups, listLines, removeBackups } = lazy(() => import('../cluster/backup-lines.js'));
 const { drill } = lazy(() => import('../cluster/drill.js'));
 const { restoreFrom } = lazy(() => import('../cluster/restore-from.js'));
 const { restore } = lazy(() => import('../cluster/restore.js'));
@@ -83,6 +84,27 @@ function addTargetCommands(parent: CliCommand): void {
     .example('enxame backup now')
     .action(() => backUpNow());
   parent
+    .command('lines')
+    .description('List the lines of backups at the target. Each cluster and each restore has its own')
+    .argument('[volume]', "Volume name. Without one, list the lines of the cluster's state")
+    .option('--json', 'Print JSON', false)
+    .example('enxame backup lines shop_db')
+    .action(listLines);
+  parent
+    .command('rm')
+    .description('Delete an old line, or single backups, from the target')
+    .argument('<id...>', 'Lines, or IDs of backups')
+    .option('--volume <volume>', "Volume that they belong to (default: the cluster's state)")
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .example('enxame backup rm --volume shop_db 3kq0f9x1m2ab.1')
+    .action(removeBackups);
+  parent
+    .command('check')
+    .description('Check backups for missing or damaged files now. The cluster does this daily')
+    .argument('[volume]', "Volume name. Without one, check the cluster's state and images")
+    .example('enxame backup check shop_db')
+    .action(checkBackups);
+  parent
     .command('key')
     .description("Print the recovery key, or restic's password for one repository")
     .argument('[repository]', '"cluster" or volumes/VOLUME')
@@ -103,8 +125,19 @@ function addRestore(parent: CliCommand): void {
     .option('--key-file <file>', "File with the target's recovery key")
     .option('--at <time>', 'Use the latest backups up to this time (ISO 8601), or at least this old (2h)')
     .option('--cluster <id>', 'Cluster to restore, if the target has backups of several')
+    .option(
+      '--line <line>',
+      'Line to restore, if several clusters or restored copies have written to the target',
+    )
     .option('--revoke-tokens', 'Revoke all API tokens in the backup', false)
     .option('--drill', 'Only test that the backup can be restored; change nothing', false)
+    .addOption(
+      new Option(
+        '--rehearse',
+        'Start a copy that writes no backups, sends no alerts, orders no certificates and runs no scheduled jobs',
+      ).conflicts(['drill', 'takeOver']),
+    )
+    .option('--allow-outside', "Let a rehearsal's containers connect to the outside")
     .option('--state-dir <directory>', "Directory to restore into (default: this node's state directory)")
     .option(
       '--config <file>',
@@ -117,12 +150,15 @@ function addRestore(parent: CliCommand): void {
     .example('sudo enxame restore --drill /mnt/backups')
     .example('sudo enxame restore ssh://backup@10.0.1.20/srv/enxame')
     .action(async (source: string | undefined, options: RestoreFromOptions & { from?: string }) => {
-      const { from, credentials, keyFile, at, cluster } = options;
+      const { from, credentials, keyFile, at, cluster, line, rehearse, allowOutside } = options;
+      if (allowOutside && !rehearse) throw new UserError('--allow-outside needs --rehearse');
       if (from !== undefined && source === undefined) return restoreFrom(from, options);
       if (from !== undefined || source === undefined)
         throw new UserError('name either a backup file or directory, or a target with --from');
-      if (credentials ?? keyFile ?? at ?? cluster)
-        throw new UserError('--credentials, --key-file, --at and --cluster need --from TARGET');
+      if (credentials ?? keyFile ?? at ?? cluster ?? line ?? rehearse)
+        throw new UserError(
+          '--credentials, --key-file, --at, --cluster, --line and --rehearse need --from TARGET',
+        );
       console.log(await (options.drill ? drill(source) : restore(source, options)));
     });
 }

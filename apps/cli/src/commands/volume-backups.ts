@@ -41,6 +41,7 @@ export function addVolumeBackupCommands(volume: CliCommand): void {
       '--at <time>',
       'Use the latest backup up to this time (UTC unless it has an offset), or at least this old, such as 2h',
     )
+    .option('--line <line>', "Line of backups to use (default: this cluster's own). See: enxame backup lines")
     .option('--as <name>', 'Restore into a new volume, and leave the service alone')
     .option('--node <node>', "Node to restore on (default: the volume's node, or another if that is gone)")
     .option('-y, --yes', 'Do not ask for confirmation', false)

@@ -20,6 +20,16 @@ export async function offer(question: string): Promise<boolean> {
   return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
 }
 
+/** Returns the index of the chosen item, or undefined without a terminal. */
+export async function askWhichOne(question: string, items: readonly string[]): Promise<number | undefined> {
+  if (!process.stdin.isTTY || !process.stdout.isTTY) return undefined;
+  console.log([question, ...items.map((item, index) => `  ${index + 1}) ${item}`)].join('\n'));
+  for (;;) {
+    const index = Number(await ask(`Enter 1 to ${items.length}: `, process.stdout)) - 1;
+    if (items[index] !== undefined) return index;
+  }
+}
+
 export async function askForPassword(prompt: string): Promise<string> {
   // Echo is off once the question is asked, so the prompt is printed after that.
   const password = ask('', new Writable({ write: (_chunk, _encoding, done) => done() }), true);

@@ -24,13 +24,14 @@ export async function backUpVolume(name: string): Promise<void> {
   const client = apiClient();
   const operation = await client.call('backUpVolume', { params: { name } });
   console.log(`Backing up ${operation.volumes.join(', ')}.`);
-  for (const { volume, at, kind, sizeBytes, addedBytes, pauseMs, cleanupError } of (
+  for (const { volume, at, kind, sizeBytes, addedBytes, pauseMs, cleanupError, notice } of (
     await untilDone(client, operation)
   ).backups) {
     const how = kind === 'command' ? ' of command output' : `, paused for ${formatDuration(pauseMs)}`;
     console.log(
       `Backed up ${volume} at ${time(at)}: ${formatBytes(sizeBytes)}${how}, ${formatBytes(addedBytes)} added to the target.`,
     );
+    if (notice) warn(`volume ${volume}: ${printable(notice)}`);
     if (cleanupError) warn(`could not remove old backups: ${cleanupError}`);
   }
   await warnOfFailedStateBackup(client);
@@ -69,7 +70,7 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
   const state = states.volumes.find(({ volume }) => volume === name);
   const { backups } = await client.call('listVolumeBackups', { params: { name } });
   if (json) return printJson({ volume: name, ...state, backups });
-  const rows = backups.map(({ id, at, kind, sizeBytes, addedBytes, pauseMs }) => [
+  const rows = backups.map(({ id, at, kind, sizeBytes, addedBytes, pauseMs, line }) => [
     id.slice(0, 8),
     time(at),
     age(at, Date.now()),
@@ -77,11 +78,12 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
     formatBytes(sizeBytes),
     formatBytes(addedBytes),
     kind === 'files' ? formatDuration(pauseMs) : '-',
+    line ?? '',
   ]);
   if (rows.length === 0) console.log(`The backup target has no backup of volume ${name}.`);
   else
     console.log(
-      `${aligned([['ID', 'TIME', 'AGE', 'KIND', 'SIZE', 'ADDED', 'PAUSE'], ...rows]).join('\n')}\n`,
+      `${aligned([['ID', 'TIME', 'AGE', 'KIND', 'SIZE', 'ADDED', 'PAUSE', 'LINE'], ...rows]).join('\n')}\n`,
     );
   const { schedule = 'none', nextAt, running, failure, lastDrill } = state ?? {};
   console.log(
@@ -97,16 +99,16 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
 
 export async function restoreVolumes(
   volumes: string[],
-  { yes, ...choices }: { at?: string; as?: string; node?: string; yes: boolean },
+  { yes, ...choices }: { at?: string; line?: string; as?: string; node?: string; yes: boolean },
 ): Promise<void> {
   const client = apiClient();
   const { as } = choices;
   const { node, nodeId, backups, services, warnings } = await client.call('planVolumeRestore', {
     body: { volumes, ...choices },
   });
-  for (const { volume, at, sizeBytes } of backups)
+  for (const { volume, at, sizeBytes, line } of backups)
     console.log(
-      `Restore ${volume}${as ? ` as ${as}` : ''} on ${node}, from the backup of ${time(at)} (${age(at, Date.now())}, ${formatBytes(sizeBytes)}).`,
+      `Restore ${volume}${as ? ` as ${as}` : ''} on ${node}, from the backup of ${time(at)} (${age(at, Date.now())}, ${formatBytes(sizeBytes)}${line ? `, line ${printable(line)}` : ''}).`,
     );
   if (services.length > 0)
     console.log(

@@ -1,5 +1,6 @@
 /** What the cluster stores about alerts. Nothing is written before the first destination is added. */
 import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
+import { restoreQuietUntilMs } from '#libs/restic';
 import type { Notice, Subject } from './notice.js';
 
 export const chatKinds = ['teams', 'telegram', 'mattermost'] as const;
@@ -53,7 +54,7 @@ export interface OpenAlert extends ObjectMeta {
   sentRanks?: Record<string, number>;
 }
 
-export const openAlerts = new FeatureTable<OpenAlert>({ name: 'alerts/alert' });
+export const openAlerts = new FeatureTable<OpenAlert>({ name: 'alerts/alert', isStatus: true });
 
 /** Queued in the transaction that changes its alert, and deleted once delivered, so a new leader neither repeats nor forgets it. */
 export interface QueuedMessage extends ObjectMeta {
@@ -62,7 +63,7 @@ export interface QueuedMessage extends ObjectMeta {
   notice: Notice;
 }
 
-export const queuedMessages = new FeatureTable<QueuedMessage>({ name: 'alerts/message' });
+export const queuedMessages = new FeatureTable<QueuedMessage>({ name: 'alerts/message', isStatus: true });
 
 /** Oldest first. */
 export function queueOf(view: ClusterView, destinationId: string): readonly Readonly<QueuedMessage>[] {
@@ -88,6 +89,7 @@ export function mutedUntilMs(
 ): number {
   const names = [everything, key, service, stack, node, destination];
   return Math.max(
+    restoreQuietUntilMs(view),
     ...names.map((name) => (name === undefined ? 0 : (mutes.rows(view).get(name)?.untilMs ?? 0))),
   );
 }

@@ -1,9 +1,22 @@
-/** Backups of the cluster's state, on request and daily. */
-import { Module } from '@nestjs/common';
+/** The backup target, its repositories, and backups of the cluster's state. */
+import { Inject, Module } from '@nestjs/common';
+import { HealthModule } from '../health/health.module.js';
+import { ProblemWatch } from '../health/problem-watch.js';
 import { BackupController } from './backup.controller.js';
 import { DailyBackupLoop } from './daily-backup-loop.js';
+import { RepositoriesController } from './repositories.controller.js';
+import { RepositoryCheckLoop } from './repository-checks.js';
+import { repositoryFindings } from './repository-records.js';
 import { StateBackupLoop } from './state-backup-loop.js';
 import { TargetController } from './target.controller.js';
 
-@Module({ controllers: [BackupController, TargetController], providers: [DailyBackupLoop, StateBackupLoop] })
-export class BackupModule {}
+@Module({
+  imports: [HealthModule],
+  controllers: [BackupController, RepositoriesController, TargetController],
+  providers: [DailyBackupLoop, RepositoryCheckLoop, StateBackupLoop],
+})
+export class BackupModule {
+  constructor(@Inject(ProblemWatch) watch: ProblemWatch) {
+    watch.addSource(repositoryFindings);
+  }
+}

@@ -1,5 +1,5 @@
 import type { ClusterStore } from '#libs/model';
-import { stateBackupOf, stateBackups } from '#libs/restic';
+import { stateBackupOf, stateBackups, whyReadOnly } from '#libs/restic';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { fingerprintOf } from './state-schedule.js';
@@ -13,6 +13,7 @@ const pollMs = 200;
 export async function catchUpState(store: ClusterStore, signal: AbortSignal): Promise<void> {
   const read = () => stateBackupOf(store.view());
   const before = read();
+  if (whyReadOnly(store.view()) !== undefined) return;
   if (before === undefined || before.isRestoring || before.last?.fingerprint === fingerprintOf(store.view()))
     return;
   await proposeInSequence(store, () => {

@@ -1,5 +1,12 @@
 import type { HeldImage } from '#libs/model';
-import { clusterSnapshotsOf, parseTarget, Repository, stateFile, stateTags } from '#libs/restic';
+import {
+  clusterSnapshotsOf,
+  expiredStates,
+  parseTarget,
+  Repository,
+  stateFile,
+  stateTags,
+} from '#libs/restic';
 import { expect } from 'chai';
 import { mkdtempSync, rmSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
@@ -8,7 +15,6 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { World } from '../leader/testing/world.js';
 import { backUpImages } from './image-backup.js';
-import { removeOldBackups } from './state-backup-loop.js';
 
 describe("the images in the cluster's backup", function () {
   this.timeout(300_000);
@@ -36,7 +42,8 @@ describe("the images in the cluster's backup", function () {
       password: 'secret',
     });
     await repository.ensure();
-    const backUp = (digest: string, status = 200) => {
+    const list = async () => clusterSnapshotsOf(await repository.snapshots());
+    const backUp = async (digest: string, status = 200) => {
       const body = ['own', 'public'].map(
         (reference): HeldImage => ({ reference, digest, isInRegistry: reference === 'public', namedAtMs: 0 }),
       );
@@ -51,6 +58,8 @@ describe("the images in the cluster's backup", function () {
       return backUpImages({
         view: world.view,
         clusterId: 'c',
+        writer: 'c',
+        stored: (await list()).images,
         repository,
         engines,
         signal: new AbortController().signal,
@@ -66,11 +75,13 @@ describe("the images in the cluster's backup", function () {
       await repository.backup({
         stdin: Readable.from(['state']),
         filename: stateFile,
-        tags: stateTags({ clusterId: 'c', services: 2, images }),
+        tags: stateTags({ clusterId: 'c', writer: 'c', ancestors: [], services: 2, images }),
       });
-    await removeOldBackups(repository, 'c', { last: 1 });
+    await repository.forget(expiredStates(await list(), 'c', { last: 1 }));
     const { states, images } = clusterSnapshotsOf(await repository.snapshots());
     expect(states.map((state) => state.images)).to.deep.equal([second.images]);
-    expect(images).to.deep.equal([{ id: second.images[0], clusterId: 'c', reference: 'own', digest: '2' }]);
+    expect(images).to.deep.equal([
+      { id: second.images[0], clusterId: 'c', writer: 'c', reference: 'own', digest: '2' },
+    ]);
   });
 });

@@ -9,12 +9,15 @@ import {
   type HeldImage,
   type Node,
 } from '#libs/model';
-import { clusterSnapshotsOf, imageFile, imageTags, ResticError, type Repository } from '#libs/restic';
+import { imageFile, imageTags, ResticError, type ImageSnapshot, type Repository } from '#libs/restic';
 import type { EngineClient } from '../api/engine/engine-client.js';
 
 export interface ImageBackup {
   view: ClusterView;
   clusterId: string;
+  writer: string;
+  /** The images in the repository that can be used again. */
+  stored: readonly ImageSnapshot[];
   repository: Repository;
   engines: Pick<EngineClient, 'call' | 'open'>;
   signal: AbortSignal;
@@ -27,13 +30,11 @@ const silenceMsMax = 600_000;
 
 /** Returns the IDs of the images' snapshots. A missing image is returned as a failure, so that the state is stored all the same. */
 export async function backUpImages(backup: ImageBackup): Promise<{ images: string[]; failures: string[] }> {
-  const { view, clusterId, repository } = backup;
+  const { view, clusterId } = backup;
   const [images, failures]: [string[], string[]] = [[], []];
   const wanted = imagesOfServices(view);
   if (wanted.size === 0) return { images, failures };
-  const stored = clusterSnapshotsOf(await repository.snapshots()).images.filter(
-    (each) => each.clusterId === clusterId,
-  );
+  const stored = backup.stored.filter((each) => each.clusterId === clusterId);
   const { copies, silentNode } = await findCopies(backup, [...wanted.keys()]);
   for (const [reference, { isBuilt, isCurrent }] of wanted) {
     const copy = copies.get(reference);
@@ -102,7 +103,7 @@ function rankOf({ node, isInRegistry }: Copy): number {
 }
 
 async function upload(
-  { clusterId, repository, engines, signal }: ImageBackup,
+  { clusterId, writer, repository, engines, signal }: ImageBackup,
   { node, reference, digest }: Copy,
 ): Promise<string> {
   const query = new URLSearchParams({ names: reference, [keepDigestsParameter]: '1' });
@@ -116,7 +117,7 @@ async function upload(
       await repository.backup({
         stdin,
         filename: imageFile,
-        tags: imageTags({ clusterId, reference, digest }),
+        tags: imageTags({ clusterId, writer, reference, digest }),
       })
     ).id;
   } finally {

@@ -1,15 +1,21 @@
 /** Backs up the cluster's state and images to the target, and removes old backups. */
-import { describeError, type ClusterView } from '#libs/model';
+import { describeError, nextSequence, writerOf, type ClusterView } from '#libs/model';
 import {
   clusterRepository,
   clusterSnapshotsOf,
+  damagedSnapshots,
+  expiredStates,
+  findDamage,
+  prepareReupload,
+  probeAccess,
   Repository,
   ResticError,
+  sharingConnections,
   stateBackupOf,
   stateBackups,
   stateFile,
-  statesTagged,
   stateTags,
+  whyReadOnly,
   type StateBackup,
 } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
@@ -21,13 +27,12 @@ import { LeaderLoop } from '../leader-loop.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { dayMs } from './daily-backup.js';
 import { backUpImages } from './image-backup.js';
+import { changeRepository, repositoryRecordOf } from './repository-records.js';
 import { captureState } from './state-file.js';
 import { dueAtMs, fingerprintOf, mayChangeFingerprint } from './state-schedule.js';
 import { backupTargets, repositoryAccess, targetOf } from './target-table.js';
 
-const retention = { last: 10, daily: 7, weekly: 4, monthly: 6 };
-
-type Outcome = Pick<StateBackup, 'last' | 'failure' | 'prunedAtMs'>;
+type Outcome = Pick<StateBackup, 'last' | 'failure' | 'prunedAtMs' | 'access'> & { lostBackups?: string[] };
 
 @Injectable()
 export class StateBackupLoop extends LeaderLoop {
@@ -66,46 +71,46 @@ export class StateBackupLoop extends LeaderLoop {
     const { store, leaderStore, clock } = this.deps;
     const view = store.view();
     const state = stateBackupOf(view);
-    if (state === undefined) return;
-    const atMs = dueAtMs(state, this.#changedAtMs);
-    if (atMs > clock.nowMs()) return this.wakeAt(atMs);
+    if (state === undefined || whyReadOnly(view) !== undefined) return;
+    const nowMs = clock.nowMs();
+    const atMs = dueAtMs(state, this.#changedAtMs, nowMs);
+    if (atMs > nowMs) return this.wakeAt(atMs);
     this.#changedAtMs = undefined;
-    if (dueAtMs(state) > clock.nowMs() && fingerprintOf(view) === state.last?.fingerprint)
+    if (dueAtMs(state, Infinity, nowMs) > nowMs && fingerprintOf(view) === state.last?.fingerprint)
       return this.wakeAt(dueAtMs(state));
     const { signal } = (this.#running = new AbortController());
-    const outcome = await this.#backUp(view, state, signal);
+    const { lostBackups, ...outcome } = await sharingConnections(() => this.#backUp(view, state, signal));
     if (signal.aborted) return;
     await proposeInSequence(leaderStore, () => {
       const current = stateBackupOf(store.view());
       if (current === undefined || targetOf(store.view())?.version !== targetOf(view)?.version) return [];
-      return [stateBackups.patch(current, { ...outcome, answered: state.requested })];
+      const repaired = { damage: undefined, lostBackups: lostBackups?.length ? lostBackups : undefined };
+      return [
+        stateBackups.patch(current, { ...outcome, answered: state.requested }),
+        ...(lostBackups === undefined ? [] : changeRepository(store.view(), clusterRepository, repaired)),
+      ];
     });
   }
 
   async #backUp(view: ClusterView, state: Readonly<StateBackup>, signal: AbortSignal): Promise<Outcome> {
     const { clock, log } = this.deps;
     const atMs = clock.nowMs();
-    const clusterId = requireCluster(view).id;
     const repository = new Repository(repositoryAccess(view, clusterRepository), { signal });
     const outcome: Outcome = { failure: undefined };
     try {
       const lines = captureState(this.deps);
-      // This removes only the locks of processes that have died, because another cluster may share the target. It also finds a dead target quickly.
-      await repository.run(['unlock']);
-      const { images, failures } = await backUpImages({
-        view,
-        clusterId,
-        repository,
-        engines: this.engines,
-        signal,
-      });
-      const tags = stateTags({ clusterId, services: view.services.size, images });
-      await repository.backup({ stdin: Readable.from(lines), filename: stateFile, tags });
+      // Another cluster may share the target, so only stale locks go. This also finds a dead target quickly.
+      await repository.removeStaleLocks();
+      const { failures, lostBackups } = await this.#store(view, repository, lines, signal);
+      outcome.lostBackups = lostBackups;
       if (failures.length > 0) throw new Error(failures.slice(0, 3).join('; '));
       outcome.last = { atMs, fingerprint: fingerprintOf(view) };
-      if (atMs - (state.prunedAtMs ?? state.createdAtMs) >= dayMs) {
-        await removeOldBackups(repository, clusterId);
-        outcome.prunedAtMs = atMs;
+      if (Math.abs(atMs - (state.prunedAtMs ?? state.createdAtMs)) >= dayMs && lostBackups.length === 0) {
+        // The owner may have changed the bucket's policy since the target was set.
+        const access = await probeAccess(repository);
+        if (access === 'full' || access === 'append-only') outcome.access = access;
+        if (access === 'full') await removeOldBackups(repository, writerOf(requireCluster(view)).id);
+        if (access !== undefined) outcome.prunedAtMs = atMs;
       }
     } catch (error) {
       // A former leader's lock only postpones the removal of old backups.
@@ -116,18 +121,49 @@ export class StateBackupLoop extends LeaderLoop {
     }
     return outcome;
   }
+
+  /** Uploads the images and the state, and also what a damaged repository has lost of them. */
+  async #store(
+    view: ClusterView,
+    repository: Repository,
+    lines: Iterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<{ failures: string[]; lostBackups: string[] }> {
+    const cluster = requireCluster(view);
+    const { id: writer, ancestors, host } = writerOf(cluster, this.deps.config.nodeName);
+    const isSuspect = repositoryRecordOf(view, clusterRepository)?.damage !== undefined;
+    const damage = await findDamage(repository, isSuspect ? Infinity : 0);
+    if (damage !== undefined) await prepareReupload(repository, damage);
+    const damaged = damage === undefined ? [] : await damagedSnapshots(repository);
+    const { states, images: stored } = clusterSnapshotsOf(await repository.snapshots());
+    const common = { clusterId: cluster.id, writer };
+    const { images, failures } = await backUpImages({
+      ...common,
+      stored: stored.filter(({ id }) => !damaged.includes(id.slice(0, 8))),
+      view,
+      repository,
+      engines: this.engines,
+      signal,
+    });
+    const tags = stateTags({
+      ...common,
+      ancestors,
+      host,
+      sequence: nextSequence(states),
+      parent: states.findLast((each) => each.writer === writer)?.id,
+      services: view.services.size,
+      images,
+    });
+    const force = damage !== undefined;
+    const { id } = await repository.backup({ stdin: Readable.from(lines), filename: stateFile, tags, force });
+    const lostBackups = damage === undefined ? [] : await damagedSnapshots(repository);
+    if ([id, ...images].some((each) => lostBackups.includes(each.slice(0, 8))))
+      throw new ResticError('damaged', repository.location, 'even the new backup cannot be restored');
+    return { failures, lostBackups };
+  }
 }
 
-export async function removeOldBackups(
-  repository: Repository,
-  clusterId: string,
-  kept: Parameters<Repository['forget']>[0] = retention,
-): Promise<void> {
-  await repository.forget(kept, statesTagged(clusterId));
-  const { states, images } = clusterSnapshotsOf(await repository.snapshots());
-  const used = new Set(states.flatMap((state) => state.images));
-  await repository.forget(
-    images.filter((image) => image.clusterId === clusterId && !used.has(image.id)).map(({ id }) => id),
-  );
+async function removeOldBackups(repository: Repository, writer: string): Promise<void> {
+  await repository.forget(expiredStates(clusterSnapshotsOf(await repository.snapshots()), writer));
   await repository.prune();
 }

@@ -1,9 +1,14 @@
 /** When the cluster's state is backed up to the target: daily, on request, and soon after a change that a restore must know of. Pure. */
-import type { AppliedChange, ClusterView, ObjectMeta, Task } from '#libs/model';
-import { cronPauses, volumeHomes, volumeLocations } from '#libs/orchestrator';
+import {
+  featureOfTable,
+  isStatusTable,
+  type AppliedChange,
+  type ClusterView,
+  type ObjectMeta,
+  type Task,
+} from '#libs/model';
 import type { StateBackup } from '#libs/restic';
 import { createHash } from 'node:crypto';
-import { tokenTable } from '../tokens/token-table.js';
 import { dayMs } from './daily-backup.js';
 
 /** A deployment is many changes. */
@@ -13,16 +18,9 @@ const retryMs = 300_000;
 
 /** Only changes of the spec count in these tables, not what the leader's loops write. */
 const specTables = ['services', 'networks', 'secrets', 'configs', 'nodes'] as const;
-const rowTables = [
-  volumeHomes.name,
-  volumeLocations.name,
-  cronPauses.name,
-  tokenTable.name,
-  'alerts/destination',
-  'certificates/ca',
-  'certificates/certificate',
-  'gateway/settings',
-] as const;
+
+const holdsSettings = (table: string): boolean =>
+  featureOfTable(table) !== undefined && !isStatusTable(table);
 
 const specVersionOf = ({ specVersion, version }: Readonly<ObjectMeta>): number => specVersion ?? version;
 
@@ -35,7 +33,7 @@ export function mayChangeFingerprint(change: AppliedChange): boolean {
   if (change.table === 'tasks') return change.after !== undefined && isFinishedJob(change.after);
   if (specTables.some((name) => name === table))
     return !before || !after || specVersionOf(before) !== specVersionOf(after);
-  return table === 'clusters' || rowTables.some((name) => name === table);
+  return table === 'clusters' || holdsSettings(table);
 }
 
 /** Stored with each backup, so that a new leader can tell whether it is outdated. */
@@ -44,7 +42,7 @@ export function fingerprintOf(view: ClusterView): string {
   const parts = [JSON.stringify([spec, joinTokens, unlockKey])];
   for (const table of specTables)
     for (const object of view[table].all()) parts.push(`${object.id} ${specVersionOf(object)}`);
-  for (const table of rowTables)
+  for (const table of view.tableNames().filter(holdsSettings))
     for (const { id, version } of view.table(table).all()) parts.push(`${id} ${version}`);
   for (const task of view.tasks.all()) if (isFinishedJob(task)) parts.push(task.id);
   return createHash('sha256').update(parts.sort().join()).digest('hex');
@@ -54,10 +52,13 @@ export function fingerprintOf(view: ClusterView): string {
 export function dueAtMs(
   state: Omit<StateBackup, 'version' | 'createdAtMs' | 'updatedAtMs'>,
   changedAtMs = Infinity,
+  nowMs = Infinity,
 ): number {
   const { requested, answered, last, failure, isRestoring } = state;
   if (isRestoring) return Infinity;
   if (answered < requested) return 0;
+  // A clock that was ahead must not postpone backups until its time comes.
+  if (((failure ?? last)?.atMs ?? 0) > nowMs + pauseMs) return 0;
   if (failure !== undefined) return failure.atMs + retryMs;
   if (last === undefined) return 0;
   return Math.min(last.atMs + dayMs, Math.max(changedAtMs + settleMs, last.atMs + pauseMs));

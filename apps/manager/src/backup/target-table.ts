@@ -8,6 +8,7 @@ import {
   type StoredTarget,
   backupTargets,
   targetId,
+  whyReadOnly,
 } from '#libs/restic';
 
 export { backupTargets, targetId };
@@ -23,6 +24,11 @@ export function requireTarget(view: ClusterView): Readonly<StoredTarget> {
     'failed-precondition',
     'this cluster has no backup target. Set one with: enxame backup target set TARGET',
   );
+}
+
+export function requireWritable(view: ClusterView): void {
+  const reason = whyReadOnly(view);
+  if (reason !== undefined) throw new EnxameError('failed-precondition', reason);
 }
 
 /** What a node needs for one repository, such as `volumes/NAME`. It decrypts no other repository. */

@@ -1,25 +1,29 @@
-import { EnxameError, managersWithout, type ClusterStore, type ClusterView } from '#libs/model';
+import { EnxameError, managersWithout, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
 import { lostVolumes } from '#libs/orchestrator';
 import {
   clusterRepository,
-  createRecoveryKey,
   hostKeyFingerprint,
   parseRecoveryKey,
   parseTarget,
   passwordOf,
+  probeAccess,
   Repository,
   ResticError,
+  sharingConnections,
   stateBackupOf,
   stateBackups,
+  whyReadOnly,
   withHostKey,
   type StateBackup,
   type Target,
 } from '#libs/restic';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Put } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
-import { randomToken, storeToken, type RandomBytes } from '../api/edge/providers.js';
+import { clockToken, randomToken, storeToken, type RandomBytes } from '../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access } from '../api/routing/index.js';
-import { backupTargets, requireTarget, targetId, targetOf } from './target-table.js';
+import type { Clock } from '../clock.js';
+import { chooseKey } from './target-keys.js';
+import { backupTargets, requireTarget, requireWritable, targetId, targetOf } from './target-table.js';
 import {
   BackupTargetStatusDto,
   NewBackupTargetDto,
@@ -33,6 +37,7 @@ export class TargetController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(randomToken) private readonly randomBytes: RandomBytes,
+    @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
   @Get()
@@ -70,25 +75,33 @@ export class TargetController {
         `cannot set a backup target until manager ${old.description.hostname} is upgraded`,
       );
     const before = targetOf(this.store.view());
-    const recoveryKey = givenKey ?? before?.recoveryKey ?? createRecoveryKey(this.randomBytes);
+    const { recoveryKey, formerKeys } = chooseKey(before, parsed.address, givenKey, this.randomBytes);
     const target = await withHostKey(parsed);
-    await (givenKey === undefined ? prepare : testAccess)(target, recoveryKey);
+    const repository = repositoryAt(target, recoveryKey);
+    const granted = await sharingConnections(async () => {
+      // A rehearsal must not write even a lock.
+      if (this.store.view().cluster?.rehearsal)
+        return void (await repository.run(['cat', 'config', '--no-lock']));
+      if (givenKey === undefined) await createIfMissing(repository, target);
+      return probeAccess(repository);
+    });
     await proposeInSequence(this.store, () => {
       const state = stateBackupOf(this.store.view());
       return [
         before === undefined
           ? backupTargets.put({ id: targetId, ...target, recoveryKey })
-          : backupTargets.patch(before, { ssh: undefined, ...target, recoveryKey }),
+          : backupTargets.patch(before, { ssh: undefined, ...target, recoveryKey, formerKeys }),
         state === undefined
-          ? stateBackups.put({ id: targetId, requested: 1, answered: 0 })
+          ? stateBackups.put({ id: targetId, requested: 1, answered: 0, ...(granted && { access: granted }) })
           : stateBackups.patch(state, {
               requested: state.requested + 1,
               last: undefined,
               failure: undefined,
+              access: granted,
             }),
       ];
     });
-    return { ...present(this.store.view()), recoveryKey };
+    return { ...present(this.store.view()), recoveryKey, formerKeys };
   }
 
   @Delete()
@@ -109,6 +122,7 @@ export class TargetController {
   requestStateBackup(): Promise<void> {
     return proposeInSequence(this.store, () => {
       const state = requireState(this.store.view());
+      requireWritable(this.store.view());
       if (state.isRestoring)
         throw new EnxameError(
           'conflict',
@@ -128,7 +142,7 @@ export class TargetController {
     if (node === undefined) throw new EnxameError('not-found', `node ${id} not found`);
     if (!state.isRestoring) return;
     await this.store.propose([
-      stateBackups.patch(state, { isRestoring: undefined }),
+      stateBackups.patch(state, { isRestoring: undefined, restoreEndedAtMs: this.clock.nowMs() }),
       {
         op: 'patch',
         table: 'nodes',
@@ -144,7 +158,8 @@ export class TargetController {
   @Permission('admin')
   @Operation({ summary: 'Show the recovery key', response: RecoveryKeyDto })
   revealRecoveryKey(): RecoveryKeyDto {
-    return { recoveryKey: requireTarget(this.store.view()).recoveryKey };
+    const { recoveryKey, formerKeys } = requireTarget(this.store.view());
+    return { recoveryKey, formerKeys };
   }
 }
 
@@ -162,38 +177,26 @@ function repositoryAt(target: Target, recoveryKey: string): Repository {
   });
 }
 
-/** The command writes and removes a lock, so it tests writing too. */
-async function testAccess(target: Target, recoveryKey: string): Promise<void> {
-  const repository = repositoryAt(target, recoveryKey);
-  await repository.run(['cat', 'config']).catch((error: unknown) => {
-    // The key is right, or restic could not have read the lock.
-    if (!(error instanceof ResticError && error.kind === 'locked')) throw error;
+async function createIfMissing(repository: Repository, { address }: Target): Promise<void> {
+  await repository.ensure().catch((error: unknown) => {
+    if (!(error instanceof ResticError && error.kind === 'wrong-key')) throw error;
+    throw new EnxameError(
+      'conflict',
+      `${address} already has backups with another recovery key. Pass that key with --key-file, or choose another path`,
+    );
   });
-}
-
-async function prepare(target: Target, recoveryKey: string): Promise<void> {
-  try {
-    await testAccess(target, recoveryKey);
-  } catch (error) {
-    const kind = error instanceof ResticError && error.kind;
-    if (kind === 'wrong-key')
-      throw new EnxameError(
-        'conflict',
-        `${target.address} already has backups with another recovery key. Pass that key with --key-file, or choose another path`,
-      );
-    if (kind !== 'no-repository') throw error;
-    await repositoryAt(target, recoveryKey).run(['init']);
-  }
 }
 
 function present(view: ClusterView): BackupTargetDto {
   const target = requireTarget(view);
-  const { last, failure, requested = 0, answered = 0 } = stateBackupOf(view) ?? {};
+  const { last, failure, requested = 0, answered = 0, access } = stateBackupOf(view) ?? {};
   return {
     address: target.address,
     hostKey: hostKeyFingerprint(target),
     lastBackupAt: last && new Date(last.atMs).toISOString(),
     lastError: failure?.error,
-    isPending: answered < requested,
+    isPending: answered < requested && whyReadOnly(view) === undefined,
+    access: view.cluster?.rehearsal ? 'read-only' : access,
+    line: view.cluster && writerOf(view.cluster).id,
   };
 }

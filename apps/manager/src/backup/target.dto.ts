@@ -1,3 +1,4 @@
+import { targetAccesses, type TargetAccess } from '#libs/restic';
 import { MaxLength } from 'class-validator';
 import { Field } from '../api/routing/index.js';
 
@@ -29,6 +30,14 @@ export class BackupTargetDto {
   @Field('string', { optional: true, description: 'Why the latest attempt failed' }) lastError?: string;
   @Field('boolean', { description: 'A requested backup of the state has not finished yet' })
   isPending!: boolean;
+  @Field('string', {
+    optional: true,
+    values: targetAccesses,
+    description: 'What the credentials may do. With `append-only`, Enxame removes no old backups',
+  })
+  access?: TargetAccess;
+  @Field('string', { optional: true, description: "The line that this cluster's states are written to" })
+  line?: string;
 }
 
 export class BackupTargetStatusDto {
@@ -39,10 +48,61 @@ export class BackupTargetStatusDto {
   lostVolumes!: string[];
 }
 
+export class FormerKeyDto {
+  @Field('string') address!: string;
+  @Field('string') recoveryKey!: string;
+}
+
+const formerKeys = {
+  optional: true,
+  description: 'Earlier targets and their keys, if the key has ever changed',
+};
+
 export class RecoveryKeyDto {
   @Field('string') recoveryKey!: string;
+  @Field([FormerKeyDto], formerKeys) formerKeys?: FormerKeyDto[];
 }
 
 export class NewBackupTargetDto extends BackupTargetDto {
   @Field('string') recoveryKey!: string;
+  @Field([FormerKeyDto], formerKeys) formerKeys?: FormerKeyDto[];
+}
+
+export class RepositoryDto {
+  @Field('string', { optional: true, description: "Default: the cluster's state and images" })
+  volume?: string;
+}
+
+export class BackupLineDto {
+  @Field('string') id!: string;
+  @Field('string', { optional: true, description: 'The machine that made its latest backup' }) host?: string;
+  @Field('boolean', { description: "This cluster's next backup continues it" }) isCurrent!: boolean;
+  @Field('integer') backups!: number;
+  @Field('string') latestAt!: string;
+  @Field('integer', { description: 'The size of its latest backup' }) sizeBytes!: number;
+}
+
+export class BackupLineListDto {
+  @Field([BackupLineDto], { description: 'The line that was written last comes last' })
+  lines!: BackupLineDto[];
+}
+
+export class RemoveBackupsDto extends RepositoryDto {
+  @Field(['string'], { description: 'Lines, or IDs of backups with at least 8 characters' }) ids!: string[];
+  @Field('boolean', { optional: true, description: 'Only say what would be removed' }) dryRun?: boolean;
+}
+
+export class RemovedBackupDto {
+  @Field('string') id!: string;
+  @Field('string') line!: string;
+  @Field('string') at!: string;
+  @Field('integer') sizeBytes!: number;
+}
+
+export class RemovedBackupListDto {
+  @Field([RemovedBackupDto]) backups!: RemovedBackupDto[];
+}
+
+export class RepositoryCheckDto {
+  @Field('string', { optional: true, description: 'Absent if the repository is sound' }) damage?: string;
 }

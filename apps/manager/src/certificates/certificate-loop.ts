@@ -126,7 +126,7 @@ export class CertificateLoop extends LeaderLoop {
       ...(await this.#certificateChanges(view, plan)),
     ];
     if (changes.length > 0) await store.propose(changes);
-    if (settings !== undefined) {
+    if (settings !== undefined && view.cluster?.rehearsal === undefined) {
       const folder = legoFolderOf(this.config);
       this.#queue ??= new AcmeQueue({ store, clock, newId, settings, folder }, this.log);
       this.#queue.update(plan.acmeNames);

@@ -77,8 +77,8 @@ export const certificateTable = new FeatureTable<Certificate, 'acmeName'>({
   name: 'certificates/certificate',
   unique: { acmeName: ({ acme }) => acme?.name },
 });
-export const orderTable = new FeatureTable<Order>({ name: 'certificates/order' });
-export const problemTable = new FeatureTable<NameProblem>({ name: 'certificates/problem' });
+export const orderTable = new FeatureTable<Order>({ name: 'certificates/order', isStatus: true });
+export const problemTable = new FeatureTable<NameProblem>({ name: 'certificates/problem', isStatus: true });
 
 export const gatewayCaOf = (view: ClusterView): Readonly<GatewayCa> | undefined =>
   caTable.rows(view).get('ca');

@@ -17,7 +17,10 @@ export interface RebalanceState extends ObjectMeta {
   requestedAfter?: number | undefined;
 }
 
-export const rebalanceStates = new FeatureTable<RebalanceState>({ name: 'placement/rebalance' });
+export const rebalanceStates = new FeatureTable<RebalanceState>({
+  name: 'placement/rebalance',
+  isStatus: true,
+});
 
 export function rebalanceState(view: ClusterView): Readonly<RebalanceState> | undefined {
   return rebalanceStates.rows(view).get('state');
@@ -56,6 +59,7 @@ export interface TaskMove extends ObjectMeta {
 
 export const taskMoves = new FeatureTable<TaskMove>({
   name: 'placement/move',
+  isStatus: true,
   events: {
     type: 'rebalance',
     isHistory: true,

@@ -205,6 +205,7 @@ export function settingsItem(view: ClusterView): SettingsItem | undefined {
     id: 'settings',
     dataPathPort: cluster.dataPathPort,
     addressPools: cluster.addressPools,
+    ...(cluster.rehearsal?.allowsOutside === false ? { blocksOutside: true } : {}),
     ...(chosenSubnets.length === 0 ? {} : { chosenSubnets }),
     ...(encryption === 'auto' ? { encryptsPublicLinks: true } : {}),
     ...(encryption === 'on' ? { encryptsAllLinks: true } : {}),

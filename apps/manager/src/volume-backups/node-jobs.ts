@@ -1,8 +1,11 @@
 /** Sends backup jobs to nodes. A job carries the keys of its own volumes and no others, and the node does not store them. */
 import {
+  backupLinesFeature,
   EnxameError,
   isJob,
   settingsOf,
+  writerOf,
+  type ClusterStore,
   type BackupJob,
   type BackupResult,
   type ClusterView,
@@ -17,10 +20,13 @@ import {
 } from '#libs/model';
 import { forEachLimited } from '#libs/concurrency';
 import { isScheduled, referenceTo, servicesMounting, type NodeReference } from '#libs/orchestrator';
-import type { RepositoryAccess } from '#libs/restic';
+import { stateBackupOf, type RepositoryAccess } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../api/edge/self-node.js';
-import { repositoryAccess } from '../backup/target-table.js';
+import { storeToken } from '../api/edge/providers.js';
+import { repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
+import { repositoryAccess, requireWritable } from '../backup/target-table.js';
+import { requireCluster } from '../swarm/swarm.presenter.js';
 import { payloadsOf } from '../sessions/assignment-items.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
@@ -42,9 +48,10 @@ export class NodeJobs {
   constructor(
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
     @Inject(SelfNode) private readonly self: SelfNode,
+    @Inject(storeToken) private readonly store: ClusterStore,
   ) {}
 
-  /** Oldest first. This manager's own node reads the target, because the volume's node may be gone. */
+  /** All lines, in written order. This manager's own node reads the target, because the volume's node may be gone. */
   async list(view: ClusterView, volume: string): Promise<VolumeBackup[]> {
     const node = view.nodes.get(this.self.idIn(view) ?? '');
     if (node === undefined)
@@ -79,9 +86,12 @@ export class NodeJobs {
     signal: AbortSignal,
   ): Promise<BackupResult[]> {
     const { volumes, isManual } = operation;
+    requireWritable(view);
     const node = sourceNodeOf(view, volumes, await this.search(view, volumes[0]!));
     const service = view.serviceByName(operation.service ?? '');
     const { command, maxPauseMs } = settingsOf(service?.spec ?? {}).backup;
+    // An older node would remove the backups of other lines too.
+    const knowsLines = view.nodes.get(node.id)?.description.features?.includes(backupLinesFeature);
     const job: BackupJob<RepositoryAccess> = {
       volumes: volumes.map((name) => ({
         name,
@@ -89,7 +99,11 @@ export class NodeJobs {
         keep: retentionsOf(view, name),
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
         shouldPrune: isPruneDue(view, name, atMs),
+        ...historyOf(view, name),
+        ...(!knowsLines && { keep: [] }),
       })),
+      writer: writerOf(requireCluster(view), node.hostname),
+      isAppendOnly: stateBackupOf(view)?.access === 'append-only',
       isManual,
       maxPauseMs,
       command,
@@ -97,7 +111,12 @@ export class NodeJobs {
       image: service?.spec.TaskTemplate.ContainerSpec?.Image,
       taskId: service && runningTasksWith(view, service, volumes)[0]?.id,
     };
-    return this.#post(node, `/${volumes[0]}/backup`, job, signal);
+    const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
+    for (const { volume, lostBackups } of knowsLines ? results : []) {
+      const fields = { damage: undefined, lostBackups, restoredFrom: undefined };
+      await updateRepository(this.store, view, `volumes/${volume}`, fields);
+    }
+    return results;
   }
 
   drill(
@@ -114,6 +133,7 @@ export class NodeJobs {
         repository: repositoryOf(view, name),
         target: templatedTarget(mounts, name),
       })),
+      writer: writerOf(requireCluster(view)),
       revision,
       isJob: user !== undefined && (isJob(user.spec) || isScheduled(view, user)),
       payloads: revision === undefined ? [] : payloadsOf(view, revision),
@@ -126,7 +146,7 @@ export class NodeJobs {
     return Promise.all(volumes.map(async (name) => (await this.nodes.facts(node, name, signal)).volume));
   }
 
-  stage(
+  async stage(
     view: ClusterView,
     node: NodeReference,
     { volume, into, backupId }: RestorePlan['backups'][number],
@@ -137,7 +157,11 @@ export class NodeJobs {
       backupId,
       mustBeNew: into !== volume,
     };
-    return this.#post(node, `/${into}/restore`, job, signal);
+    const staged = await this.#post<StagedRestore>(node, `/${into}/restore`, job, signal);
+    // If the swap fails, the node ignores this, because the volume is still the copy that it backed up last.
+    if (into === volume)
+      await updateRepository(this.store, view, `volumes/${volume}`, { restoredFrom: backupId });
+    return staged;
   }
 
   /** A node that cannot be reached removes its staged copies at its next start. */
@@ -149,6 +173,21 @@ export class NodeJobs {
   #post<T>(node: NodeReference, path: string, body: object, signal: AbortSignal): Promise<T> {
     return this.nodes.ask({ node, method: 'POST', path, body, signal });
   }
+}
+
+/** What the cluster knows about the volume's repository, and the node does not. */
+function historyOf(
+  view: ClusterView,
+  volume: string,
+): Pick<BackupJob<unknown>['volumes'][number], 'hasBackups' | 'restoredFrom' | 'isSuspect'> {
+  const { lastBackup, lastDrill } = recordOf(view, volume) ?? {};
+  const { damage, restoredFrom } = repositoryRecordOf(view, `volumes/${volume}`) ?? {};
+  const hasFailedDrill = lastDrill?.result === 'failed' && lastDrill.atMs > (lastBackup?.atMs ?? 0);
+  return {
+    hasBackups: lastBackup !== undefined,
+    restoredFrom,
+    isSuspect: damage !== undefined || hasFailedDrill,
+  };
 }
 
 /** An invalid label reads as the default, which might delete what the user meant to keep. */

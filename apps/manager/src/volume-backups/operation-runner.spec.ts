@@ -50,7 +50,7 @@ describe('a restore of two volumes', () => {
     const locks = new VolumeLocks(store, nodes, countingIds(), clock);
     const runner = new OperationRunner(
       store,
-      new NodeJobs(nodes, {} as SelfNode),
+      new NodeJobs(nodes, {} as SelfNode, store),
       locks,
       clock,
       () => undefined,

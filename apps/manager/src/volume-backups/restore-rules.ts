@@ -1,39 +1,9 @@
 /** Chooses the backup and the node for a restore, before anything is changed. Pure. */
-import {
-  EnxameError,
-  isCommandRun,
-  satisfiesConstraints,
-  type ClusterView,
-  type Node,
-  type Service,
-  type VolumeBackup,
-} from '#libs/model';
-import {
-  fixedVolumesOf,
-  formatInstant,
-  resolveNode,
-  servicesMounting,
-  type NodeReference,
-} from '#libs/orchestrator';
+import { isCommandRun, satisfiesConstraints, type ClusterView, type Node, type Service } from '#libs/model';
+import { fixedVolumesOf, resolveNode, servicesMounting, type NodeReference } from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
-
-/** `backups` are oldest first. */
-export function chooseBackup(
-  volume: string,
-  backups: readonly VolumeBackup[],
-  limitMs: number,
-): VolumeBackup {
-  const backup = backups.findLast(({ atMs }) => atMs <= limitMs);
-  if (backup !== undefined) return backup;
-  throw new EnxameError(
-    'not-found',
-    backups[0] === undefined
-      ? `the backup target has no backup of volume ${volume}`
-      : `volume ${volume} has no backup that old: the oldest is from ${formatInstant(backups[0].atMs)}`,
-  );
-}
 
 /** Leaves out the jobs of `enxame run`: they are bound to the data's old node, and end with the restore. */
 function servicesOf(view: ClusterView, volumes: readonly string[]): Readonly<Service>[] {

@@ -24,7 +24,10 @@ export interface BackupSchedule extends ObjectMeta {
   drillAtMs: number;
 }
 
-export const backupSchedules = new FeatureTable<BackupSchedule>({ name: `${volumeBackupsFeature}/schedule` });
+export const backupSchedules = new FeatureTable<BackupSchedule>({
+  name: `${volumeBackupsFeature}/schedule`,
+  isStatus: true,
+});
 
 /** How a volume's latest backup and drill went. */
 export interface BackupRecord extends ObjectMeta {
@@ -42,7 +45,10 @@ export interface BackupRecord extends ObjectMeta {
   isUnlocked?: true;
 }
 
-export const backupRecords = new FeatureTable<BackupRecord>({ name: `${volumeBackupsFeature}/record` });
+export const backupRecords = new FeatureTable<BackupRecord>({
+  name: `${volumeBackupsFeature}/record`,
+  isStatus: true,
+});
 
 /** Backups on an earlier target do not count, because the cluster can no longer restore them. */
 export function recordOf(view: ClusterView, volume: string): Readonly<BackupRecord> | undefined {
@@ -94,6 +100,7 @@ export interface BackupOperation extends ObjectMeta {
 
 export const backupOperations = new FeatureTable<BackupOperation>({
   name: `${volumeBackupsFeature}/operation`,
+  isStatus: true,
 });
 
 export function isActive(operation: Readonly<BackupOperation> | undefined): boolean {

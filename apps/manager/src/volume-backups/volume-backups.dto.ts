@@ -14,6 +14,11 @@ export class VolumeBackupDto extends BackupSummaryDto {
   @Field('string', { description: "restic's ID of the snapshot" }) id!: string;
   @Field('string') volume!: string;
   @Field('string', { optional: true }) image?: string;
+  @Field('string', {
+    description: 'Retention works inside one line. It begins with the ID of the cluster that wrote it',
+  })
+  line!: string;
+  @Field('string', { optional: true, description: 'The machine that made the backup' }) host?: string;
 }
 
 export class VolumeBackupListDto {
@@ -63,6 +68,8 @@ export class RestoreRequestDto {
     description: 'Use the latest backup up to this time (ISO 8601), or at least this old (`2h`)',
   })
   at?: string;
+  @Field('string', { optional: true, description: "Use this line instead of the cluster's own" })
+  line?: string;
   @Field('string', { optional: true, description: 'Restore one volume into a new volume of this name' })
   as?: string;
   @Field('string', { optional: true }) node?: string;
@@ -85,6 +92,8 @@ export class BackupResultDto extends BackupSummaryDto {
   @Field('string') volume!: string;
   @Field('string', { optional: true, description: 'Why old backups could not be removed' })
   cleanupError?: string;
+  @Field('string', { optional: true, description: 'Something unusual, such as the start of a new line' })
+  notice?: string;
 }
 
 export class VolumeOperationDto {

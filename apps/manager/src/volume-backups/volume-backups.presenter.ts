@@ -1,6 +1,7 @@
 import {
   isJob,
   isWanted,
+  lineOf,
   taskNameOf,
   type BackupResult,
   type ClusterView,
@@ -42,7 +43,14 @@ function presentDrill(access: Access, { result, detail }: DrillResult, atMs: num
 }
 
 export function presentBackup(volume: string, backup: VolumeBackup): VolumeBackupDto {
-  return { id: backup.id, volume, ...presentSummary(backup), image: backup.image?.reference };
+  return {
+    id: backup.id,
+    volume,
+    ...presentSummary(backup),
+    image: backup.image?.reference,
+    line: lineOf(backup),
+    host: backup.writer?.host,
+  };
 }
 
 export function presentState(
@@ -106,10 +114,11 @@ export function presentOperation(
     volumes,
     state,
     error: error && shownError(access, error),
-    backups: backups.map(({ volume, backup, cleanupError }) => ({
+    backups: backups.map(({ volume, backup, cleanupError, notice }) => ({
       volume,
       ...presentSummary(backup),
       cleanupError,
+      notice,
     })),
     drill: drill && presentDrill(access, drill, endedAtMs),
     replacedVolumes,

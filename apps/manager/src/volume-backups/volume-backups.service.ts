@@ -1,8 +1,10 @@
 /** Checks and stores requests for backups, drills and restores, on any manager. */
 import {
+  chooseVolumeBackup,
   dumpFileName,
   EnxameError,
   invalidArgument,
+  writerOf,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -15,11 +17,12 @@ import { clockToken, idSourceToken, storeToken } from '../api/edge/providers.js'
 import type { Access } from '../api/routing/index.js';
 import { requireTarget } from '../backup/target-table.js';
 import type { Clock } from '../clock.js';
+import { requireCluster } from '../swarm/swarm.presenter.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { findNode } from '../volumes/volumes.service.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
 import { NodeJobs } from './node-jobs.js';
-import { checkRestore, chooseBackup, chooseNode, parseLimitMs, requireUsable } from './restore-rules.js';
+import { checkRestore, chooseNode, parseLimitMs, requireUsable } from './restore-rules.js';
 import { activeOperationsOn, backupOperations, type BackupOperation, type RestorePlan } from './tables.js';
 import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js';
 import { presentBackup } from './volume-backups.presenter.js';
@@ -77,7 +80,9 @@ export class VolumeBackupsService {
       );
       if (request.backupIds && listed.length === 0)
         throw refusal(`the chosen backup of volume ${volume} no longer exists`);
-      const backup = chooseBackup(volume, listed, limitMs);
+      const choice = { writer: writerOf(requireCluster(view)), limitMs, line: request.line ?? undefined };
+      const { backup, warnings: aboutChoice } = chooseVolumeBackup(volume, listed, choice);
+      warnings.push(...aboutChoice);
       if (backup.kind === 'command' && (as ?? volume) === volume)
         throw refusal(
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,

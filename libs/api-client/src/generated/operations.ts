@@ -138,6 +138,23 @@ export interface BackupFailure {
   error: string;
 }
 
+export interface BackupLine {
+  id: string;
+  /** The machine that made its latest backup */
+  host?: string;
+  /** This cluster's next backup continues it */
+  isCurrent: boolean;
+  backups: number;
+  latestAt: string;
+  /** The size of its latest backup */
+  sizeBytes: number;
+}
+
+export interface BackupLineList {
+  /** The line that was written last comes last */
+  lines: Array<BackupLine>;
+}
+
 export interface BackupResult {
   /** The instant that the backup shows */
   at: string;
@@ -150,6 +167,8 @@ export interface BackupResult {
   volume: string;
   /** Why old backups could not be removed */
   cleanupError?: string;
+  /** Something unusual, such as the start of a new line */
+  notice?: string;
 }
 
 export interface BackupSummary {
@@ -173,6 +192,10 @@ export interface BackupTarget {
   lastError?: string;
   /** A requested backup of the state has not finished yet */
   isPending: boolean;
+  /** What the credentials may do. With `append-only`, Enxame removes no old backups */
+  access?: 'full' | 'append-only' | 'read-only';
+  /** The line that this cluster's states are written to */
+  line?: string;
 }
 
 export interface BackupTargetStatus {
@@ -422,6 +445,11 @@ export interface FitRequest {
   remove?: Array<string>;
 }
 
+export interface FormerKey {
+  address: string;
+  recoveryKey: string;
+}
+
 export interface ForwardPort {
   port: number;
   /** Check the caller's permission, and connect to nothing */
@@ -620,7 +648,13 @@ export interface NewBackupTarget {
   lastError?: string;
   /** A requested backup of the state has not finished yet */
   isPending: boolean;
+  /** What the credentials may do. With `append-only`, Enxame removes no old backups */
+  access?: 'full' | 'append-only' | 'read-only';
+  /** The line that this cluster's states are written to */
+  line?: string;
   recoveryKey: string;
+  /** Earlier targets and their keys, if the key has ever changed */
+  formerKeys?: Array<FormerKey>;
 }
 
 export interface NodeCommand {
@@ -761,12 +795,44 @@ export interface RebalanceStatus {
 
 export interface RecoveryKey {
   recoveryKey: string;
+  /** Earlier targets and their keys, if the key has ever changed */
+  formerKeys?: Array<FormerKey>;
 }
 
 export interface Refusal {
   /** The error code that the write would fail with, such as forbidden */
   code: string;
   message: string;
+}
+
+export interface RemoveBackups {
+  /** Default: the cluster's state and images */
+  volume?: string;
+  /** Lines, or IDs of backups with at least 8 characters */
+  ids: Array<string>;
+  /** Only say what would be removed */
+  dryRun?: boolean;
+}
+
+export interface RemovedBackup {
+  id: string;
+  line: string;
+  at: string;
+  sizeBytes: number;
+}
+
+export interface RemovedBackupList {
+  backups: Array<RemovedBackup>;
+}
+
+export interface Repository {
+  /** Default: the cluster's state and images */
+  volume?: string;
+}
+
+export interface RepositoryCheck {
+  /** Absent if the repository is sound */
+  damage?: string;
 }
 
 export interface Restarts {
@@ -792,6 +858,8 @@ export interface RestoreRequest {
   volumes: Array<string>;
   /** Use the latest backup up to this time (ISO 8601), or at least this old (`2h`) */
   at?: string;
+  /** Use this line instead of the cluster's own */
+  line?: string;
   /** Restore one volume into a new volume of this name */
   as?: string;
   node?: string;
@@ -1303,6 +1371,10 @@ export interface VolumeBackup {
   id: string;
   volume: string;
   image?: string;
+  /** Retention works inside one line. It begins with the ID of the cluster that wrote it */
+  line: string;
+  /** The machine that made the backup */
+  host?: string;
 }
 
 export interface VolumeBackupList {
@@ -1494,10 +1566,34 @@ export interface Operations {
     request: object;
     response: void;
   };
+  /** Check the repository of the cluster's state, or of a volume, for damage now */
+  checkBackups: {
+    request: {
+      body: Repository;
+    };
+    response: RepositoryCheck;
+  };
   /** Show the recovery key */
   revealRecoveryKey: {
     request: object;
     response: RecoveryKey;
+  };
+  /** List the lines of backups of the cluster's state, or of a volume */
+  listBackupLines: {
+    request: {
+      query?: {
+        /** Default: the cluster's state and images */
+        volume?: string;
+      };
+    };
+    response: BackupLineList;
+  };
+  /** Remove old lines or single backups from the target */
+  removeBackups: {
+    request: {
+      body: RemoveBackups;
+    };
+    response: RemovedBackupList;
   };
   /** End a restore of the cluster: let the restored node run tasks, and resume backups */
   finishClusterRestore: {
@@ -2208,7 +2304,10 @@ export const routes = {
   listAutoscaling: ['GET', '/enxame/v1/autoscaling'],
   recordBackup: ['POST', '/enxame/v1/backup-made'],
   requestStateBackup: ['POST', '/enxame/v1/backup-target/backup'],
+  checkBackups: ['POST', '/enxame/v1/backup-target/check'],
   revealRecoveryKey: ['POST', '/enxame/v1/backup-target/key'],
+  listBackupLines: ['GET', '/enxame/v1/backup-target/lines'],
+  removeBackups: ['POST', '/enxame/v1/backup-target/removals'],
   finishClusterRestore: ['POST', '/enxame/v1/backup-target/restored/{node}'],
   removeBackupTarget: ['DELETE', '/enxame/v1/backup-target'],
   getBackupTarget: ['GET', '/enxame/v1/backup-target'],

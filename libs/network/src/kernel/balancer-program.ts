@@ -171,7 +171,10 @@ export function ipv6ProgramOf(
   },
   { networks, endpoints }: LocalProgram,
   program: Pick<NetworkProgram, 'networks'>,
-  balancer: Pick<BalancerProgram, 'virtualAddresses' | 'localBackends' | 'lostBackends' | 'dataPathPort'>,
+  balancer: Pick<
+    BalancerProgram,
+    'virtualAddresses' | 'localBackends' | 'lostBackends' | 'dataPathPort' | 'blocksOutside'
+  >,
 ): Ipv6Program {
   const overlays = program.networks.filter(({ ipv6Subnet }) => ipv6Subnet !== undefined);
   const twinsOf = (addresses: readonly string[]): string[] =>
@@ -180,6 +183,7 @@ export function ipv6ProgramOf(
     tag,
     containerPrefix: containerPrefix(tag),
     dataPathPort: balancer.dataPathPort,
+    ...(balancer.blocksOutside ? { blocksOutside: true } : {}),
     bridgePrefix: bridgePrefix(tag),
     bridges: namedBridges(tag, networks),
     networks: [
@@ -275,6 +279,7 @@ export function balancerProgramOf(
     ...(local.adoptsConnections ? { adoptsConnections: true } : {}),
     ...(local.flowTable === undefined ? {} : { flowTable: local.flowTable }),
     dataPathPort: program.settings.dataPathPort,
+    ...(program.settings.blocksOutside ? { blocksOutside: true } : {}),
     ...(encrypted.length === 0 && !local.linked?.size
       ? {}
       : {

@@ -28,6 +28,7 @@ export interface CronRun extends ObjectMeta {
 
 export const cronRuns = new FeatureTable<CronRun>({
   name: 'cron/run',
+  isStatus: true,
   events: {
     type: 'cron',
     isHistory: true,
@@ -64,7 +65,7 @@ export interface CronStart extends ObjectMeta {
   sinceMs: number;
 }
 
-export const cronStarts = new FeatureTable<CronStart>({ name: 'cron/start' });
+export const cronStarts = new FeatureTable<CronStart>({ name: 'cron/start', isStatus: true });
 
 /** Exists while a service's schedule is paused. It is no part of the spec, so a deployment does not end the pause. Writer: user. */
 export interface CronPause extends ObjectMeta {

@@ -43,6 +43,7 @@ interface PastSpec extends ObjectMeta, HistoryEntry {
 
 export const pastSpecs = new FeatureTable<PastSpec, never, 'service'>({
   name: 'rollouts/spec',
+  isStatus: true,
   indexes: { service: ({ serviceId }) => serviceId },
 });
 

@@ -25,7 +25,10 @@ interface RequestCounts extends ObjectMeta, Comparison {
   earlier: RevisionTraffic;
 }
 
-export const requestCounts = new FeatureTable<RequestCounts>({ name: 'rollouts/request-counts' });
+export const requestCounts = new FeatureTable<RequestCounts>({
+  name: 'rollouts/request-counts',
+  isStatus: true,
+});
 
 const none = emptyTraffic();
 

@@ -27,7 +27,7 @@ export interface VolumeLock extends ObjectMeta {
   stopsTasksOn?: NodeId[];
 }
 
-export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock` });
+export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock`, isStatus: true });
 
 /** A move outlives the manager that started it, so its own row serves as its lock. */
 export function operationOn(view: ClusterView, volume: string): VolumeOperation | undefined {

@@ -109,7 +109,10 @@ export interface ReplicaNode extends ObjectMeta {
   nodeId: NodeId;
 }
 
-export const replicaNodes = new FeatureTable<ReplicaNode>({ name: `${homesFeature}/replica` });
+export const replicaNodes = new FeatureTable<ReplicaNode>({
+  name: `${homesFeature}/replica`,
+  isStatus: true,
+});
 
 export const moveStates = ['stopping', 'copying', 'verifying', 'done', 'failed'] as const;
 
@@ -137,7 +140,7 @@ export interface VolumeMove extends ObjectMeta {
   sourceCreatedByMs?: number | undefined;
 }
 
-export const volumeMoves = new FeatureTable<VolumeMove>({ name: `${volumesFeature}/move` });
+export const volumeMoves = new FeatureTable<VolumeMove>({ name: `${volumesFeature}/move`, isStatus: true });
 
 type ActiveMove = Readonly<VolumeMove> & { state: 'stopping' | 'copying' | 'verifying' };
 

@@ -33,6 +33,7 @@ export function targetBackupAge({ targetBackup, nowMs }: ClusterFacts): Found[] 
         'The restore of this cluster has not finished. If "enxame restore --from" was interrupted, run it again.',
       ),
     ];
+  if (targetBackup.readOnly !== undefined) return [advice(`Nothing is backed up: ${targetBackup.readOnly}.`)];
   if (error !== undefined)
     return [problem(`The last backup of the cluster's state failed: ${error}`, 'enxame backup now')];
   if (nowMs - sinceMs < backupAgeMsMax) return [];

@@ -1,31 +1,38 @@
 /** Backs up volumes of this node, each to its own repository. */
-import { describeError, dumpFileName, EnxameError, type BackupJob, type BackupResult } from '#libs/model';
-import { Repository, ResticError, type RepositoryAccess } from '#libs/restic';
+import {
+  describeError,
+  dumpFileName,
+  EnxameError,
+  lineOf,
+  type BackupJob,
+  type BackupResult,
+} from '#libs/model';
+import {
+  abandonedIn,
+  backupsIn,
+  damagedSnapshots,
+  expiredBackups,
+  Repository,
+  ResticError,
+  tagsOf,
+  type RepositoryAccess,
+} from '#libs/restic';
 import { containerIdOf } from '#libs/rpc';
-import type { ContainerRuntime, ContainerState, LocalVolume, VolumeStore } from '#libs/runtime';
-import { readdir } from 'node:fs/promises';
+import type { ContainerRuntime, ContainerState, LocalVolume } from '#libs/runtime';
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
-import type { Snapshots } from '../volumes/snapshots.js';
-import { readTopAttributes } from '../volumes/tree-archive.js';
-import { measureTree } from '../volumes/volume-tree.js';
-import { backupsIn, incompleteTag, tagsOf, type Manifest } from './backup-tags.js';
 import { withCommandOutput } from './command-output.js';
-import { whyNotNext } from './succession.js';
-import { expiredBackups } from './retention.js';
+import { prepareSource, type Source } from './prepare-source.js';
+import { uploadFiles, type Upload, type UploadDependencies } from './upload-files.js';
 
-export interface BackupDependencies {
-  volumes: Pick<VolumeStore, 'get'>;
+export interface BackupDependencies extends UploadDependencies {
   runtime: Pick<ContainerRuntime, 'get' | 'exec'>;
-  snapshots: Pick<Snapshots, 'withSnapshot'>;
   stateDir: string;
   lowerWeight: (pid: number) => void;
   nowMs(): number;
 }
 
 type Job = BackupJob<RepositoryAccess>;
-type Source = Omit<Job['volumes'][number], 'repository'> & { repository: Repository; volume: LocalVolume };
-type Upload = { source: Source; id: string } & Omit<Manifest, 'isManual' | 'labels' | 'service' | 'image'>;
 
 const refusal = (message: string): EnxameError => new EnxameError('failed-precondition', message);
 
@@ -35,13 +42,14 @@ export async function backUp(
   signal: AbortSignal,
 ): Promise<BackupResult[]> {
   const cacheDirectory = join(deps.stateDir, 'backup-cache');
-  const sources = job.volumes.map((each) => ({
+  const wantedSources = job.volumes.map((each) => ({
     ...each,
     volume: currentVolume(deps, each.name),
     repository: new Repository(each.repository, { signal, cacheDirectory, lowerWeight: deps.lowerWeight }),
   }));
   // This comes first, so that a dead target or a wrong key never pauses the service.
-  for (const source of sources) await prepare(source, job);
+  const sources: Source[] = [];
+  for (const source of wantedSources) sources.push(await prepareSource(source, job, deps.nowMs()));
   const container = job.taskId && deps.runtime.get(containerIdOf(job.taskId));
   let uploads: Upload[];
   try {
@@ -52,19 +60,24 @@ export async function backUp(
   } catch (error) {
     // The daily prune follows only a good backup, so a failed upload would keep the target full for every volume.
     if (error instanceof ResticError && error.kind === 'full')
-      for (const { repository } of sources) await repository.makeRoom().catch(() => undefined);
+      for (const { repository, isShared } of sources)
+        if (!isShared) await repository.makeRoom().catch(() => undefined);
     throw error;
   }
   const { isManual, service } = job;
   const wanted = job.image === undefined ? undefined : { reference: job.image };
+  const set = { id: randomUUID(), volumes: uploads.map(({ source }) => source.name) };
+  const lost = new Map<Source, string[]>();
+  for (const upload of uploads) lost.set(upload.source, await lostBackupsAfter(upload));
   for (const { source, id, ...facts } of uploads) {
     const { labels, notes, createdAtMs: volumeCreatedAtMs } = source.volume;
     const image = container?.config.image ?? notes?.images?.[service ?? ''] ?? wanted;
-    const tags = tagsOf({ ...facts, isManual, labels, volumeCreatedAtMs, service, image });
-    await source.repository.run(['tag', `--set=${tags.join()}`, id]);
+    const manifest = { ...facts, ...source.place, set, isManual, labels, volumeCreatedAtMs, service, image };
+    await source.repository.setTags(id, tagsOf(manifest));
   }
   const results: BackupResult[] = [];
-  for (const upload of uploads) results.push(await confirmAndCleanUp(upload));
+  for (const upload of uploads)
+    results.push(await confirmAndCleanUp(upload, job, set.id, lost.get(upload.source)!));
   return results;
 }
 
@@ -81,57 +94,6 @@ function currentVolume({ volumes }: BackupDependencies, name: string): LocalVolu
   return volume;
 }
 
-async function prepare({ volume, repository, mayBeLocked }: Source, { isManual }: Job): Promise<void> {
-  const latest = backupsIn(await repository.snapshots()).at(-1);
-  if (latest === undefined) await repository.ensure();
-  const objection = latest === undefined || isManual ? undefined : whyNotNext(volume, latest);
-  if (objection !== undefined) throw refusal(objection);
-  if (mayBeLocked) await repository.unlock();
-}
-
-function uploadFiles(
-  deps: BackupDependencies,
-  sources: readonly Source[],
-  { maxPauseMs }: Job,
-  signal: AbortSignal,
-): Promise<Upload[]> {
-  const request = { volumes: sources.map(({ name }) => name), maxPauseMs, signal };
-  return deps.snapshots.withSnapshot(request, async ({ takenAtMs, pauseMs, volumes }) => {
-    const replaced = sources.find(
-      ({ name, volume }) => deps.volumes.get(name)?.createdAtMs !== volume.createdAtMs,
-    );
-    if (replaced !== undefined)
-      throw refusal(`volume ${replaced.name} was replaced or removed during the backup`);
-    const atMs = Math.floor(takenAtMs);
-    const uploads: Upload[] = [];
-    for (const source of sources) {
-      const { directory, root } = volumes.find(({ name }) => name === source.name)!;
-      const { files, bytes: sizeBytes, diskBytes } = await measureTree(directory, signal);
-      const attributes = await readTopAttributes(directory, signal);
-      const isEmpty =
-        files === 0 && (await readdir(directory, { withFileTypes: true })).every((entry) => entry.isSocket());
-      const content = isEmpty
-        ? { stdin: Readable.from(['The volume was empty.\n']), filename: 'empty' }
-        : { directory };
-      const { id, addedBytes } = await source.repository.backup({ ...content, tags: [incompleteTag], atMs });
-      uploads.push({
-        source,
-        id,
-        kind: 'files',
-        atMs,
-        files,
-        sizeBytes,
-        diskBytes,
-        addedBytes,
-        pauseMs: Math.round(pauseMs),
-        root: { ...root, attributes },
-        isEmpty,
-      });
-    }
-    return uploads;
-  });
-}
-
 async function uploadOutput(
   deps: BackupDependencies,
   source: Source,
@@ -144,7 +106,7 @@ async function uploadOutput(
     deps.runtime,
     container.config,
     command,
-    (stdin) => source.repository.backup({ stdin, filename: dumpFileName, tags: [incompleteTag], atMs }),
+    (stdin) => source.repository.backup({ stdin, filename: dumpFileName, ...source.uploadOptions, atMs }),
   );
   return {
     source,
@@ -159,28 +121,47 @@ async function uploadOutput(
   };
 }
 
-/** A backup counts only once the target lists it: `restic tag` can exit with 0 although it has changed nothing. */
-async function confirmAndCleanUp({
-  source,
-  atMs,
-  kind,
-  sizeBytes,
-  addedBytes,
-  pauseMs,
-}: Upload): Promise<BackupResult> {
-  const { name: volume, repository, keep, shouldPrune } = source;
+/** In a damaged repository: the snapshots that the upload has not made whole. Throws if the new one is among them. */
+async function lostBackupsAfter({ source, id }: Upload): Promise<string[]> {
+  if (!source.wasDamaged) return [];
+  const damaged = await damagedSnapshots(source.repository);
+  if (damaged.some((start) => id.startsWith(start)))
+    throw new ResticError('damaged', source.repository.location, 'even the new backup cannot be restored');
+  return damaged;
+}
+
+/** A backup counts only once the target lists it. */
+async function confirmAndCleanUp(
+  { source, atMs, kind, sizeBytes, addedBytes, pauseMs }: Upload,
+  { writer, isAppendOnly }: Job,
+  setId: string,
+  damaged: readonly string[],
+): Promise<BackupResult> {
+  const { name: volume, repository, keep, keepsAllBelowBytes = 0, shouldPrune } = source;
   const snapshots = await repository.snapshots();
   const backups = backupsIn(snapshots);
-  const made = backups.find((backup) => backup.atMs === atMs);
+  const made = backups.find(({ set }) => set?.id === setId);
   if (made === undefined) throw refusal(`the target does not list the new backup of volume ${volume}`);
-  const result = { volume, backup: { atMs, kind, sizeBytes, addedBytes, pauseMs } };
+  const lostBackups = damaged.filter((start) => backups.some(({ id }) => id.startsWith(start)));
+  const notice = source.wasDamaged
+    ? 'its repository was damaged, so the missing data was uploaded again'
+    : source.notice;
+  const result: BackupResult = {
+    volume,
+    backup: { atMs, kind, sizeBytes, addedBytes, pauseMs },
+    ...(notice && { notice }),
+    ...(lostBackups.length > 0 && { lostBackups }),
+  };
+  if (isAppendOnly) return result;
+  const line = backups.filter((backup) => lineOf(backup) === lineOf(made));
+  const keepsAll = lostBackups.length > 0 || sizeBytes < keepsAllBelowBytes;
   const unwanted = [
-    ...expiredBackups(backups, made, keep),
-    ...snapshots.filter(({ tags }) => tags.includes(incompleteTag)),
+    ...expiredBackups(line, made, keepsAll ? [] : keep),
+    ...abandonedIn(snapshots, writer?.id),
   ];
   try {
     await repository.forget(unwanted.map(({ id }) => id));
-    if (shouldPrune) await repository.prune();
+    if (shouldPrune && lostBackups.length === 0) await repository.prune();
     return result;
   } catch (error) {
     return { ...result, cleanupError: describeError(error) };

@@ -1,11 +1,10 @@
 /** The node's part in volume backups. Only managers may call these routes, and a job stops when its request is closed. */
 import type { ApiRequest, Route } from '#libs/docker-api';
 import { EnxameError, type BackupJob, type DrillJob, type RestoreJob } from '#libs/model';
-import { Repository, type RepositoryAccess } from '#libs/restic';
+import { backupsIn, Repository, sharingConnections, type RepositoryAccess } from '#libs/restic';
 import { Limiter } from '#libs/concurrency';
 import { slowRoute } from '../volumes/slow-route.js';
 import { backUp, type BackupDependencies } from './back-up.js';
-import { backupsIn } from './backup-tags.js';
 import { drill, stageRestore, type RestoreDependencies } from './restore.js';
 
 /** Any viewer can ask for a list, and each run of restic takes tens of megabytes. */
@@ -23,7 +22,9 @@ export function backupRoutes(deps: BackupDependencies & RestoreDependencies): Ro
       earlier?.controller.abort(new EnxameError('conflict', `another job on volume ${name} has started`));
       const controller = new AbortController();
       const signal = AbortSignal.any([request.signal, controller.signal]);
-      const ended = Promise.allSettled([earlier?.ended]).then(() => work(job, signal, name));
+      const ended = Promise.allSettled([earlier?.ended]).then(() =>
+        sharingConnections(() => work(job, signal, name)),
+      );
       jobs.set(name, { controller, ended });
       return ended.finally(() => jobs.get(name)?.ended === ended && jobs.delete(name));
     };

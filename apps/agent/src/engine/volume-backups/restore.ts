@@ -1,6 +1,7 @@
 /** Restores backups into new directories: beside a volume for a restore, or in scratch space for a drill. Neither touches the volume. */
 import { parseReference, type ImageStore } from '#libs/images';
 import {
+  chooseVolumeBackup,
   EnxameError,
   type DrillJob,
   type DrillResult,
@@ -8,7 +9,7 @@ import {
   type StagedRestore,
   type VolumeBackup,
 } from '#libs/model';
-import { Repository, type RepositoryAccess } from '#libs/restic';
+import { backupsIn, explainFailedRead, Repository, type RepositoryAccess } from '#libs/restic';
 import type { VolumeStore } from '#libs/runtime';
 import { chmod, chown } from 'node:fs/promises';
 import type { Drills } from '../../tasks/drills.js';
@@ -16,7 +17,7 @@ import { requireSpace } from '../volumes/disk-space.js';
 import { writeTopAttributes } from '../volumes/tree-archive.js';
 import type { VolumeStaging } from '../volumes/volume-staging.js';
 import { measureTree } from '../volumes/volume-tree.js';
-import { backupsIn } from './backup-tags.js';
+import { unnamedWriter } from './prepare-source.js';
 
 export interface RestoreDependencies {
   /** For drills only: somebody is waiting for a restore. */
@@ -53,15 +54,13 @@ export async function stageRestore(
 
 export async function drill(
   { drills, images, staging, lowerWeight }: RestoreDependencies,
-  { volumes, revision, isJob, payloads }: DrillJob<RepositoryAccess>,
+  { volumes, revision, isJob, payloads, writer = unnamedWriter }: DrillJob<RepositoryAccess>,
   signal: AbortSignal,
 ): Promise<DrillResult> {
   const chosen: Chosen[] = [];
   for (const { name, repository: access } of volumes) {
     const repository = new Repository(access, { signal, lowerWeight });
-    const backup = backupsIn(await repository.snapshots()).at(-1);
-    if (backup === undefined)
-      throw new EnxameError('not-found', `the backup target has no backup of volume ${name}`);
+    const { backup } = chooseVolumeBackup(name, backupsIn(await repository.snapshots()), { writer });
     chosen.push({ name, repository, backup });
   }
   const spec = revision?.taskTemplate.ContainerSpec;
@@ -104,7 +103,10 @@ async function restoreInto(
   signal: AbortSignal,
 ): Promise<void> {
   await requireSpace(directory, backup.diskBytes, `restore volume ${name}`);
-  if (!backup.isEmpty) await repository.restore(backup.id, directory);
+  if (!backup.isEmpty)
+    await repository.restore(backup.id, directory).catch(async (error: unknown) => {
+      throw await explainFailedRead(repository, error);
+    });
   const { files, bytes } = await measureTree(directory, signal);
   if (files !== backup.files || bytes !== backup.sizeBytes)
     throw new EnxameError(

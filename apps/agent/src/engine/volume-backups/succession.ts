@@ -1,16 +1,109 @@
-/** A new backup becomes the one that a restore picks, so a scheduled one must continue the data of the latest. Pure. */
-import type { VolumeBackup } from '#libs/model';
+/** Where a new backup goes: which line it continues or begins, and whether a scheduled job may make it at all. Pure. */
+import {
+  lineOf,
+  nextSequence,
+  ownBackups,
+  restoreCandidates,
+  writerGoneAfterMs,
+  type VolumeBackup,
+  type Writer,
+} from '#libs/model';
 import type { LocalVolume } from '#libs/runtime';
 
-export function whyNotNext(
-  { name, createdAtMs, moveId }: Pick<LocalVolume, 'name' | 'createdAtMs' | 'moveId'>,
-  { atMs, volumeCreatedAtMs }: Pick<VolumeBackup, 'atMs' | 'volumeCreatedAtMs'>,
+export interface Situation {
+  volume: Pick<LocalVolume, 'name' | 'createdAtMs' | 'moveId'>;
+  /** All that the repository has, in written order. */
+  backups: readonly VolumeBackup[];
+  writer: Writer;
+  nowMs: number;
+  hasBackups?: boolean | undefined;
+  restoredFrom?: string | undefined;
+}
+
+export interface Succession {
+  /** For the manifest. */
+  place: Pick<VolumeBackup, 'writer' | 'line' | 'sequence' | 'parent' | 'isBranch'>;
+  /** Why only a user may ask for this backup: it would become the one that a restore picks, or hide a loss. */
+  objection?: string | undefined;
+  notice?: string | undefined;
+}
+
+export function planSuccession(situation: Situation): Succession {
+  const { volume, backups, writer, restoredFrom, hasBackups } = situation;
+  const latest = ownBackups(backups, writer).at(-1);
+  const sequence = nextSequence(backups);
+  const continues = latest !== undefined && continuesData(situation, latest);
+  const isSameCopy = latest?.volumeCreatedAtMs === volume.createdAtMs;
+  const place = {
+    writer: { id: writer.id, host: writer.host },
+    line: continues ? lineOf(latest) : `${writer.id}.${sequence}`,
+    sequence,
+    parent: continues ? latest.id : isSameCopy ? undefined : restoredFrom,
+    ...(isBranch(situation) && { isBranch: true as const }),
+  };
+  if (continues) return { place };
+  const family = [writer.id, ...writer.ancestors];
+  if (hasBackups && !backups.some((backup) => family.includes(backup.writer?.id ?? writer.id)))
+    return {
+      place,
+      objection: `the backups of volume ${volume.name} have vanished from the target. Find out why, and put them back if you can. To start again without them, run "enxame volume backup ${volume.name}"`,
+      notice: 'its earlier backups have vanished from the target',
+    };
+  const before = latest ?? restoreCandidates(backups, { writer }).at(-1);
+  return {
+    place,
+    objection: before && whyNotNext(volume, before, family),
+    notice:
+      latest && `this backup begins a new line. Those of line ${lineOf(latest)} stay until you remove them`,
+  };
+}
+
+/** A move brings the data along, and so does a restore of the latest backup. Any other copy has data of its own. */
+function continuesData({ volume, restoredFrom }: Situation, latest: VolumeBackup): boolean {
+  if (latest.volumeCreatedAtMs === volume.createdAtMs) return true;
+  // Nobody knows which cluster made a backup without a writer, so only the same copy may take over its line.
+  if (latest.writer === undefined || volume.moveId === undefined) return false;
+  return restoredFrom === undefined ? volume.createdAtMs > latest.atMs : restoredFrom === latest.id;
+}
+
+function whyNotNext(
+  { name, createdAtMs, moveId }: Situation['volume'],
+  { atMs, volumeCreatedAtMs, writer }: VolumeBackup,
+  family: readonly string[],
 ): string | undefined {
-  if (volumeCreatedAtMs === createdAtMs) return undefined;
-  // A service that lost its data starts on a new volume. Moves, imports and restores bring their data with them.
-  if (createdAtMs > atMs && moveId === undefined)
-    return `volume ${name} was created after its latest backup, so it may lack the data. Restore it with "enxame volume restore ${name}", or accept the new data with "enxame volume backup ${name}"`;
-  if (createdAtMs <= atMs && volumeCreatedAtMs !== undefined)
-    return `the latest backup of volume ${name} was made from another copy of it. If another cluster uses this target, give it its own. Then continue from this copy with "enxame volume backup ${name}"`;
-  return undefined;
+  // Moves, imports and restores bring their data with them. A service that lost its data starts on a new volume.
+  if (volumeCreatedAtMs === createdAtMs || moveId !== undefined) return undefined;
+  const choices = `Restore it with "enxame volume restore ${name}", or accept the present data with "enxame volume backup ${name}"`;
+  if (createdAtMs > atMs)
+    return `volume ${name} was created after its latest backup, so it may lack the data. ${choices}`;
+  const isOfFamily = writer === undefined ? volumeCreatedAtMs !== undefined : family.includes(writer.id);
+  return isOfFamily
+    ? `the latest backup of volume ${name} was made from another copy of it. ${choices}`
+    : undefined;
+}
+
+/** Plain restic finds the data of the cluster that backed the volume up first. A restored copy takes that place once its original is gone. */
+function isBranch({ volume, backups, writer, nowMs }: Situation): boolean {
+  const main = backups.filter((backup) => !backup.isBranch);
+  const holder = main.at(-1);
+  if (holder === undefined || holder.writer?.id === writer.id) return false;
+  const isRecent = nowMs - holder.atMs < writerGoneAfterMs;
+  if (holder.writer === undefined) {
+    if (holder.volumeCreatedAtMs === volume.createdAtMs) return false;
+    return !ownBackups(backups, writer).includes(holder) || (writer.ancestors.length > 0 && isRecent);
+  }
+  if (writer.ancestors.includes(holder.writer.id)) return isRecent;
+  const isCopyOfThis = holder.writer.id.startsWith(`${writer.id}-`);
+  return !isCopyOfThis && !main.some((backup) => backup.writer?.id === writer.id);
+}
+
+/** Whether another cluster may be working in the repository, so that its locks must be respected. */
+export function isShared({
+  backups,
+  writer,
+  nowMs,
+}: Pick<Situation, 'backups' | 'writer' | 'nowMs'>): boolean {
+  return backups.some(
+    (backup) => (backup.writer?.id ?? writer.id) !== writer.id && nowMs - backup.atMs < writerGoneAfterMs,
+  );
 }

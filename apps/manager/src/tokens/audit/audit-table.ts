@@ -21,4 +21,4 @@ export interface AuditEntry extends ObjectMeta {
   refusal?: string;
 }
 
-export const auditTable = new FeatureTable<AuditEntry>({ name: 'api-tokens/audit-entry' });
+export const auditTable = new FeatureTable<AuditEntry>({ name: 'api-tokens/audit-entry', isStatus: true });

@@ -1,7 +1,7 @@
 import type { Retention, VolumeBackup } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { backupsIn, incompleteTag, tagsOf } from './backup-tags.js';
+import { backupsIn, incompleteTag, tagsOf } from './volume-snapshots.js';
 import { expiredBackups } from './retention.js';
 
 const sizes = { files: 1, sizeBytes: 1, diskBytes: 1, addedBytes: 1, pauseMs: 1 };

@@ -1,7 +1,7 @@
 /** Which backups to remove. The periods work like those of `restic forget`, in UTC, but only complete backups count. Pure. */
 import type { Retention, VolumeBackup } from '#libs/model';
 
-type Dated = Pick<VolumeBackup, 'atMs' | 'kind' | 'isManual'>;
+type Dated = Pick<VolumeBackup, 'atMs'> & Partial<Pick<VolumeBackup, 'kind' | 'isManual' | 'isKept'>>;
 
 const dayMs = 86_400_000;
 
@@ -15,7 +15,7 @@ const periodOf = {
   yearly: (atMs) => new Date(atMs).getUTCFullYear(),
 } satisfies Record<keyof Retention, (atMs: number) => number>;
 
-/** `made` is the new backup. Backups of another kind stay, and so do those that a wrong clock has dated after it. */
+/** `backups` are one line, and `made` is its new backup. Those of another kind stay, and so do those that a wrong clock has dated after it. */
 export function expiredBackups<T extends Dated>(
   backups: readonly T[],
   made: Dated,
@@ -23,7 +23,9 @@ export function expiredBackups<T extends Dated>(
 ): T[] {
   if (retentions.length === 0) return [];
   const newestFirst = backups
-    .filter(({ kind, atMs }) => kind === made.kind && atMs <= made.atMs)
+    .filter(({ kind, atMs, isKept }) => kind === made.kind && atMs <= made.atMs && !isKept)
+    // Of two with the same time, the later one must come first.
+    .reverse()
     .sort((a, b) => b.atMs - a.atMs);
   const kept = new Set(retentions.flatMap((retention) => keptBy(retention, newestFirst, made.atMs)));
   return newestFirst.filter((backup) => !kept.has(backup));

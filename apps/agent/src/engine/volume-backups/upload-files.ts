@@ -1,0 +1,70 @@
+/** Uploads the files of volumes, as they were at one instant. */
+import { EnxameError, type BackupJob } from '#libs/model';
+import type { Manifest } from '#libs/restic';
+import type { VolumeStore } from '#libs/runtime';
+import { readdir } from 'node:fs/promises';
+import { Readable } from 'node:stream';
+import type { Snapshots } from '../volumes/snapshots.js';
+import { readTopAttributes } from '../volumes/tree-archive.js';
+import { measureTree } from '../volumes/volume-tree.js';
+import type { Source } from './prepare-source.js';
+
+export interface UploadDependencies {
+  volumes: Pick<VolumeStore, 'get'>;
+  snapshots: Pick<Snapshots, 'withSnapshot'>;
+}
+
+export type Upload = { source: Source; id: string } & Omit<
+  Manifest,
+  'isManual' | 'labels' | 'service' | 'image'
+>;
+
+export function uploadFiles(
+  deps: UploadDependencies,
+  sources: readonly Source[],
+  { maxPauseMs }: Pick<BackupJob<unknown>, 'maxPauseMs'>,
+  signal: AbortSignal,
+): Promise<Upload[]> {
+  const request = { volumes: sources.map(({ name }) => name), maxPauseMs, signal };
+  return deps.snapshots.withSnapshot(request, async ({ takenAtMs, pauseMs, volumes }) => {
+    const replaced = sources.find(
+      ({ name, volume }) => deps.volumes.get(name)?.createdAtMs !== volume.createdAtMs,
+    );
+    if (replaced !== undefined)
+      throw new EnxameError(
+        'failed-precondition',
+        `volume ${replaced.name} was replaced or removed during the backup`,
+      );
+    const atMs = Math.floor(takenAtMs);
+    const uploads: Upload[] = [];
+    for (const source of sources) {
+      const { directory, root } = volumes.find(({ name }) => name === source.name)!;
+      const { files, bytes: sizeBytes, diskBytes } = await measureTree(directory, signal);
+      const attributes = await readTopAttributes(directory, signal);
+      const isEmpty =
+        files === 0 && (await readdir(directory, { withFileTypes: true })).every((entry) => entry.isSocket());
+      const content = isEmpty
+        ? { stdin: Readable.from(['The volume was empty.\n']), filename: 'empty' }
+        : { directory };
+      const { id, addedBytes } = await source.repository.backup({
+        ...content,
+        ...source.uploadOptions,
+        atMs,
+      });
+      uploads.push({
+        source,
+        id,
+        kind: 'files',
+        atMs,
+        files,
+        sizeBytes,
+        diskBytes,
+        addedBytes,
+        pauseMs: Math.round(pauseMs),
+        root: { ...root, attributes },
+        isEmpty,
+      });
+    }
+    return uploads;
+  });
+}

@@ -1,0 +1,48 @@
+/** Makes a restored state harmless to the cluster that it is a copy of, for `enxame restore --rehearse`. Pure. */
+import type { Change, ClusterView, Service } from '#libs/model';
+import { dataMountsOf, isScheduled, pauseSchedule } from '#libs/orchestrator';
+import type { Adjustment } from './older-state.js';
+
+const destinationTable = 'alerts/destination';
+
+/** The managers and the nodes see to the rest, because of `cluster.rehearsal`: no backups, no certificate orders, and the firewall. */
+export function planRehearsal(view: ClusterView, { allowsOutside }: { allowsOutside: boolean }): Adjustment {
+  const changes: Change[] = [
+    { op: 'patch', table: 'clusters', id: view.cluster!.id, fields: { backup: undefined } },
+  ];
+  const notes = [
+    'This is a rehearsal. It writes nothing to the backup target and orders no certificates. Its alert destinations were removed, and its scheduled jobs are paused.',
+    allowsOutside
+      ? "Its containers have production's secrets, and can reach the outside."
+      : 'Its containers cannot connect to anything outside the cluster.',
+  ];
+  for (const { id } of view.table(destinationTable).all())
+    changes.push({ op: 'delete', table: destinationTable, id });
+  for (const service of view.services.all()) {
+    const way = allowsOutside ? undefined : wayOutOf(view, service);
+    if (way !== undefined) {
+      changes.push({ op: 'delete', table: 'services', id: service.id });
+      notes.push(`Service ${service.spec.Name} was left out, because ${way}. --allow-outside includes it.`);
+    } else if (isScheduled(view, service)) changes.push(...pauseSchedule(view, service, 'the rehearsal'));
+  }
+  return { changes, notes: [...notes, 'To end the rehearsal, run: docker swarm leave --force'] };
+}
+
+/** How the service would get past the firewall. */
+function wayOutOf(view: ClusterView, { spec, revisionId }: Readonly<Service>): string | undefined {
+  const { ContainerSpec: container, Networks: networks = spec.Networks ?? [] } = spec.TaskTemplate;
+  if (container === undefined) return 'it is a plugin';
+  const isOverlay = (target = ''): boolean => {
+    const network = view.networks.get(target) ?? view.networkByName(target);
+    return ['overlay', 'bridge'].includes(network?.spec.Driver || (network ? 'overlay' : target));
+  };
+  if (!networks.every(({ Target }) => isOverlay(Target)))
+    return "it uses the host's network or another that has no firewall";
+  const hasDriver = container.Mounts?.some(
+    ({ VolumeOptions: options }) => (options?.DriverConfig?.Name || 'local') !== 'local',
+  );
+  const hasDevice = dataMountsOf(view, { id: '' as never, revisionId, slot: 1 }).some(({ key }) =>
+    key.startsWith('device:'),
+  );
+  return hasDriver || hasDevice ? "it mounts a volume that may be production's own" : undefined;
+}

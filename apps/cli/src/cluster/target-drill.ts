@@ -1,0 +1,87 @@
+/** `enxame restore --from --drill`: reads all that a restore would read, and stores none of it. */
+import { describeError, formatBytes, settingsOf, writerOf, type ClusterView } from '#libs/model';
+import { servicesMounting } from '#libs/orchestrator';
+import { explainFailedRead, imageFile, type Repository, type StateSnapshot } from '#libs/restic';
+import { Writable } from 'node:stream';
+import { printable } from '../output.js';
+import { UserError } from '../user-error.js';
+import { ageOf } from './backup-target.js';
+import { drillState } from './drill.js';
+import { planLoss } from './lost-machines.js';
+import { openBackup } from './restore.js';
+import { findVolumeBackup, readState, type TargetBackups } from './target-backups.js';
+
+export async function drillTarget(
+  source: TargetBackups,
+  snapshot: StateSnapshot,
+  limitMs?: number,
+): Promise<void> {
+  const { address } = source.target;
+  const bytes = await readState(source.repository, snapshot);
+  const { title, contents } = await drillState(address, bytes);
+  console.log([`The state can be restored: ${title}`, ...contents].join('\n'));
+  const { state, cluster, head } = openBackup(bytes, address);
+  const [failures, untested]: [string[], string[]] = [[], []];
+
+  for (const id of snapshot.images) {
+    const image = source.images.find((each) => each.id === id);
+    if (image === undefined) failures.push('An image has been deleted from the target.');
+    else
+      await readAll(source.repository, id, imageFile).then(
+        () => console.log(`Image ${image.reference} is whole.`),
+        (error: unknown) => failures.push(`Image ${image.reference}: ${describeError(error)}`),
+      );
+  }
+
+  const loss = planLoss(state, { own: { id: head.nodeId, hostname: '', address: '' }, survivors: new Set() });
+  for (const volume of loss.volumes)
+    try {
+      const choice = { writer: writerOf(cluster), limitMs };
+      const { backup, warnings = [] } = (await findVolumeBackup(source, state, volume, choice)) ?? {};
+      if (backup === undefined) {
+        if (isExpected(state, volume)) throw new Error('the target has no backup of it');
+        untested.push(`Volume ${volume} has no backup.`);
+        continue;
+      }
+      await readAll(source.volume(volume), backup.id, '/');
+      console.log(`Volume ${volume} is whole: ${formatBytes(backup.sizeBytes)}, from ${ageOf(backup.atMs)}.`);
+      for (const warning of warnings) console.log(`  Note: ${printable(warning)}`);
+    } catch (error) {
+      failures.push(`Volume ${volume}: ${describeError(error)}`);
+    }
+
+  untested.push(
+    'Host paths, anonymous volumes and the images in registries are in no backup.',
+    'No service was started. To test that, use --rehearse on a spare machine.',
+  );
+  console.log(['', 'Not tested:', ...untested.map((line) => `  ${line}`)].join('\n'));
+  if (failures.length > 0)
+    throw new UserError(
+      ['this backup cannot be restored completely:', ...failures.map((line) => `  ${printable(line)}`)].join(
+        '\n',
+      ),
+    );
+  console.log('\nThe backup is good.');
+}
+
+/** A command's output is stored under one of its service's volumes, and stands for all of them. */
+function isExpected(view: ClusterView, volume: string): boolean {
+  return servicesMounting(view, volume).some(({ spec }) => {
+    const { schedule, command } = settingsOf(spec).backup;
+    const first = spec.TaskTemplate.ContainerSpec?.Mounts?.find(
+      ({ Type, Source, ReadOnly }) => Type === 'volume' && Source && !ReadOnly,
+    );
+    return (
+      schedule !== undefined &&
+      (command === undefined || first?.Source === volume || first?.Source?.includes('{{'))
+    );
+  });
+}
+
+/** restic verifies the checksum of everything that it reads. */
+async function readAll(repository: Repository, snapshot: string, path: string): Promise<void> {
+  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+  await repository.dump(snapshot, path, nowhere).catch(async (error: unknown) => {
+    throw await explainFailedRead(repository, error);
+  });
+}

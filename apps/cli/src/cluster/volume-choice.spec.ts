@@ -1,0 +1,64 @@
+import type { VolumeBackup } from '#libs/model';
+import { expect } from 'chai';
+import { chooseForCluster } from './volume-choice.js';
+
+const writer = { id: 'prod', host: '', ancestors: [], sinceMs: 0 };
+const sizes = { files: 1, sizeBytes: 1, diskBytes: 1, addedBytes: 1, pauseMs: 1 };
+
+function choose(data: VolumeBackup[], log: VolumeBackup[], limitMs?: number) {
+  return chooseForCluster('data', new Map(Object.entries({ data, log })), { writer, limitMs });
+}
+
+for (const version of ['0.6', '0.7'])
+  describe(`the backup of version ${version} that a restored cluster gets of a volume`, () => {
+    const at = (times: readonly number[], more: Partial<VolumeBackup> = {}, volumes = ['data', 'log']) =>
+      times.map(
+        (atMs): VolumeBackup => ({
+          id: `${atMs}`,
+          atMs,
+          kind: 'files',
+          isManual: false,
+          labels: {},
+          service: 'db',
+          ...sizes,
+          ...(version === '0.7' && { writer, line: 'prod.1', set: { id: `${atMs}`, volumes } }),
+          ...more,
+        }),
+      );
+
+    for (const [title, other, limitMs, chosen] of [
+      ['is the latest', [2, 4, 6], undefined, 6],
+      ["is the one before, if the upload of the service's other volume was cut off", [2, 4], undefined, 4],
+      ['ignores a volume that was backed up separately', [3, 5], undefined, 6],
+      ['ignores a volume without backups', [], undefined, 6],
+      ['is not newer than --at', [2, 4, 6], 5, 4],
+    ] as const)
+      it(title, () => {
+        const { backup, warnings } = choose(at([2, 4, 6]), at(other), limitMs)!;
+        expect([backup.atMs, warnings.length]).to.deep.equal([chosen, chosen === 6 ? 0 : 1]);
+      });
+
+    it('does not exist before the first one', () => {
+      expect(() => choose(at([2]), [], 1)).to.throw('no backup that old');
+      expect(choose([], at([2]))).to.equal(undefined);
+    });
+
+    it('is the latest dump, if the service changed from snapshots to dumps', () => {
+      const backups = [...at([2]), ...at([4, 6], { kind: 'command' }, ['data'])];
+      expect([undefined, 3].map((limitMs) => choose(backups, at([2]), limitMs)?.backup.atMs)).to.deep.equal([
+        6, 2,
+      ]);
+    });
+
+    it('is the latest, if the label has moved to a service with only this volume', () => {
+      expect(
+        choose([...at([2]), ...at([4], { service: 'worker' }, ['data'])], at([2]))?.backup.atMs,
+      ).to.equal(4);
+    });
+
+    it("is never another cluster's", () => {
+      const staging = at([8], { writer: { id: 'staging', host: '' }, line: 'staging.9' });
+      expect(choose([...at([2]), ...staging], [])?.backup.atMs).to.equal(2);
+      expect(() => choose(staging, [])).to.throw('enxame volume restore data --line staging.9');
+    });
+  });

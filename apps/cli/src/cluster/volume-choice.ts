@@ -1,0 +1,49 @@
+/** Which backup of each volume a restore of the whole cluster takes. Pure. */
+import {
+  chooseVolumeBackup,
+  lineOf,
+  ownBackups,
+  warningsAbout,
+  type VolumeBackup,
+  type Writer,
+} from '#libs/model';
+
+/**
+ * The latest backup in the lines of `writer`, the cluster that is being restored. `listed` has the backups of this volume and of those
+ * that its services mount with it. Undefined if the target has no backup of the volume, and throws if none of them fits.
+ */
+export function chooseForCluster(
+  volume: string,
+  listed: ReadonlyMap<string, readonly VolumeBackup[]>,
+  { writer, limitMs = Infinity }: { writer: Writer; limitMs?: number | undefined },
+): { backup: VolumeBackup; warnings: string[] } | undefined {
+  const all = listed.get(volume) ?? [];
+  if (all.length === 0) return undefined;
+  const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
+  const id = [writer.id, ...writer.ancestors].find((each) =>
+    ownBackups(all, { ...writer, id: each }).includes(latest),
+  );
+  if (id === undefined)
+    throw new Error(
+      `only another cluster has backed it up. To use that backup, run: enxame volume restore ${volume} --line ${lineOf(latest)}`,
+    );
+  const ofWriter = (name: string): VolumeBackup[] =>
+    ownBackups(listed.get(name) ?? [], { ...writer, id }).filter(({ atMs }) => atMs <= limitMs);
+  const own = ofWriter(volume);
+  const others = [...listed.keys()].filter(
+    (name) => name !== volume && (latest.set?.volumes.includes(name) ?? true),
+  );
+  // A service's volumes are completed one by one, so the machine may have died in between. Its data and its log must still match.
+  const matching = others.flatMap((name) => {
+    const theirs = ofWriter(name).at(-1);
+    return own.filter((each) => theirs !== undefined && wereTakenTogether(each, theirs, latest));
+  });
+  const backup = own.find((each) => matching.includes(each)) ?? latest;
+  return { backup, warnings: warningsAbout(volume, backup, all, writer) };
+}
+
+function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {
+  if (own.set !== undefined) return own.set.id === theirs.set?.id;
+  // Version 0.6.0 recorded no sets. The backups of a service's other volumes stop when it changes to dumps, or loses the label.
+  return own.atMs === theirs.atMs && latest.kind === 'files' && own.service === latest.service;
+}

@@ -1,0 +1,53 @@
+/** The lines in one repository, for the states and for a volume alike, and what a request to remove backups means. Pure. */
+import { currentLine, EnxameError, lineOf, type Writer } from '#libs/model';
+import { backupsIn, clusterSnapshotsOf, type Snapshot } from '#libs/restic';
+
+export interface Entry {
+  id: string;
+  line: string;
+  atMs: number;
+  sizeBytes: number;
+  host?: string | undefined;
+  isKept?: boolean | undefined;
+}
+
+export interface Listing {
+  /** In written order. */
+  entries: Entry[];
+  /** Only their IDs select them, because the states of several lines share them. */
+  images: Entry[];
+  current: string | undefined;
+}
+
+export function listingOf(snapshots: readonly Snapshot[], writer: Writer, isVolume: boolean): Listing {
+  if (isVolume) {
+    const backups = backupsIn(snapshots);
+    const entries = backups.map((each) => ({ ...each, line: lineOf(each), host: each.writer?.host }));
+    return { entries, images: [], current: currentLine(backups, writer).map(lineOf)[0] };
+  }
+  const { states, images } = clusterSnapshotsOf(snapshots);
+  return {
+    entries: states.map((state) => ({ ...state, line: state.writer, sizeBytes: state.bytes })),
+    images: images.map(({ id, writer: line }) => {
+      const { atMs, bytes } = snapshots.find((each) => each.id === id)!;
+      return { id, line, atMs, sizeBytes: bytes };
+    }),
+    current: writer.id,
+  };
+}
+
+export function selectForRemoval({ entries, images, current }: Listing, ids: readonly string[]): Entry[] {
+  const selected = ids.flatMap((wanted) => {
+    if (wanted === current)
+      throw new EnxameError(
+        'conflict',
+        `line ${wanted} is this cluster's current line. Name single backups instead`,
+      );
+    const line = entries.filter((entry) => entry.line === wanted);
+    if (line.length > 0) return line.filter(({ isKept }) => !isKept);
+    const found = [...entries, ...images].filter(({ id }) => wanted.length >= 8 && id.startsWith(wanted));
+    if (found.length !== 1) throw new EnxameError('not-found', `there is no line or backup ${wanted}`);
+    return found;
+  });
+  return [...new Set(selected)];
+}

@@ -1,0 +1,119 @@
+/** Checks each repository at the target once a day, within a budget of downloads. A check only reads: the next backup repairs. */
+import type { Log } from '#libs/log';
+import {
+  backupLinesFeature,
+  describeError,
+  managersWithout,
+  type ClusterStore,
+  type ClusterView,
+} from '#libs/model';
+import { servicesMounting } from '#libs/orchestrator';
+import {
+  clusterRepository,
+  findDamage,
+  Repository,
+  sharingConnections,
+  stateBackupOf,
+  whyReadOnly,
+} from '#libs/restic';
+import { Inject, Injectable } from '@nestjs/common';
+import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { activeOperationsOn, backupRecords, recordOf } from '../volume-backups/tables.js';
+import { dayMs } from './daily-backup.js';
+import { repositoryNameOf, repositoryRecordOf, updateRepository } from './repository-records.js';
+import { repositoryAccess } from './target-table.js';
+
+/** For each repository and day, besides its index and directory listings. */
+const readBytesMax = 100_000_000;
+const retryMs = 3_600_000;
+
+/** Returns the damage. A failure is stored too, because an unchecked repository must not count as sound. */
+export async function checkRepository(
+  store: ClusterStore,
+  name: string,
+  clock: Clock,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  const view = store.view();
+  const repository = new Repository(repositoryAccess(view, name), { signal });
+  const { damage: known, lostBackups } = repositoryRecordOf(view, name) ?? {};
+  try {
+    // A sample could miss the damage that an earlier one has found.
+    const found = await sharingConnections(() =>
+      findDamage(repository, known === undefined ? readBytesMax : Infinity),
+    );
+    const isReported = lostBackups !== undefined && found?.brokenPacks.length === 0;
+    await updateRepository(store, view, name, {
+      checkedAtMs: clock.nowMs(),
+      checkError: undefined,
+      damage: isReported ? known : found?.description,
+      ...(found === undefined && { lostBackups: undefined }),
+    });
+    return found?.description;
+  } catch (error) {
+    if (!signal?.aborted)
+      await updateRepository(store, view, name, {
+        checkedAtMs: clock.nowMs(),
+        checkError: describeError(error),
+      });
+    throw error;
+  }
+}
+
+/** The first repository whose check is due. Pure. */
+export function dueRepository(view: ClusterView, nowMs: number): string | undefined {
+  const state = stateBackupOf(view);
+  if (state === undefined || state.isRestoring || whyReadOnly(view) !== undefined) return undefined;
+  if (managersWithout(view, backupLinesFeature).length > 0) return undefined;
+  const volumes = [...backupRecords.rows(view).all()].filter(
+    ({ id }) =>
+      recordOf(view, id)?.lastBackup &&
+      servicesMounting(view, id).length > 0 &&
+      activeOperationsOn(view, [id]).length === 0,
+  );
+  return [
+    ...(state.last === undefined ? [] : [{ name: clusterRepository, sinceMs: state.createdAtMs }]),
+    ...volumes.map(({ id, createdAtMs }) => ({ name: repositoryNameOf(id), sinceMs: createdAtMs })),
+  ].find(({ name, sinceMs }) => {
+    const { checkedAtMs = sinceMs, checkError, damage } = repositoryRecordOf(view, name) ?? {};
+    // Known damage waits for the next backup. A time in the future comes from a wrong clock.
+    return (
+      damage === undefined && Math.abs(nowMs - checkedAtMs) >= (checkError === undefined ? dayMs : retryMs)
+    );
+  })?.name;
+}
+
+@Injectable()
+export class RepositoryCheckLoop extends LeaderLoop {
+  #term = new AbortController();
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'backup checks',
+      failure: 'cannot check a repository at the backup target',
+      everyMs: 60_000,
+      mayOutlastTerm: true,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    const term = (this.#term = new AbortController());
+    return [() => term.abort()];
+  }
+
+  protected async run(): Promise<void> {
+    const name = dueRepository(this.store.view(), this.clock.nowMs());
+    if (name === undefined) return;
+    await checkRepository(this.store, name, this.clock, this.#term.signal);
+    this.reconciler.kick('a check ended');
+  }
+}

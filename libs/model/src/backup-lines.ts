@@ -1,0 +1,178 @@
+/**
+ * Who wrote a backup, and which backup a restore takes. Several clusters can share a target: production, staging, and copies that were
+ * restored from either. Each is a writer. A line is a run of backups by one writer in which each continues the data of the one before.
+ * Retention works inside one line, and a restore never prefers another writer's line to its own. Pure.
+ */
+import { EnxameError } from './errors.js';
+import { historyOf, type Cluster } from './objects.js';
+import { formatBytes } from './units.js';
+import type { VolumeBackup, Writer } from './volume-backups.js';
+
+export const backupLinesFeature = 'backup-lines';
+
+/** A writer that has stored nothing for this long, while a copy of it has, is taken to be gone. The state is backed up daily. */
+export const writerGoneAfterMs = 8 * 86_400_000;
+
+/** Stands for the unknown writer of backups that version 0.6.0 made. */
+const unknownWriter = '0.6';
+
+export const originalWriterId = (clusterId: string): string => clusterId.slice(0, 12);
+
+export function writerOf(
+  cluster: Pick<Cluster, 'id' | 'createdAtMs' | 'restored' | 'ancestors'>,
+  host = '',
+): Writer {
+  const original = originalWriterId(cluster.id);
+  const { atMs } = historyOf(cluster);
+  return {
+    id: atMs === 0 ? original : `${original}-${Math.floor(atMs).toString(36)}`,
+    host,
+    // A restore by version 0.6.0 recorded no ancestors.
+    ancestors: cluster.ancestors ?? (atMs === 0 ? [] : [original]),
+    sinceMs: cluster.createdAtMs,
+  };
+}
+
+/** The backups of version 0.6.0 form one line for each copy of the volume. */
+export function lineOf({
+  line,
+  volumeCreatedAtMs = 0,
+}: Pick<VolumeBackup, 'line' | 'volumeCreatedAtMs'>): string {
+  return line ?? `${unknownWriter}-${Math.floor(volumeCreatedAtMs).toString(36)}`;
+}
+
+/** Oldest first. Only backups without a sequence number are placed by their time. */
+export function inWrittenOrder<T extends { atMs: number; sequence?: number | undefined }>(
+  backups: readonly T[],
+): T[] {
+  const byTime = backups.toSorted((a, b) => a.atMs - b.atMs);
+  const numbered = byTime
+    .filter(({ sequence }) => sequence !== undefined)
+    .sort((a, b) => a.sequence! - b.sequence!);
+  const places = new Map(numbered.map((backup, index) => [backup, index]));
+  for (const backup of byTime)
+    if (!places.has(backup))
+      places.set(backup, numbered.findLastIndex(({ atMs }) => atMs <= backup.atMs) + 0.5);
+  return byTime.sort((a, b) => places.get(a)! - places.get(b)!);
+}
+
+export function nextSequence(backups: readonly { sequence?: number | undefined }[]): number {
+  return backups.reduce((highest, { sequence = 0 }) => Math.max(highest, sequence), 0) + 1;
+}
+
+/**
+ * Groups the backups by writer, and keeps their order. A backup of version 0.6.0 belongs to the writer that continued its line. If none
+ * did, it is taken for the asking cluster's own if that existed at the time.
+ */
+function byWriter(backups: readonly VolumeBackup[], asking: Writer): Map<string, VolumeBackup[]> {
+  const heirs = new Map(backups.flatMap((each) => (each.writer ? [[lineOf(each), each.writer.id]] : [])));
+  const firstHeir = [...heirs].find(([line]) => line.startsWith(`${unknownWriter}-`))?.[1];
+  const groups = new Map<string, VolumeBackup[]>();
+  for (const backup of backups) {
+    const id =
+      backup.writer?.id ??
+      heirs.get(lineOf(backup)) ??
+      (asking.sinceMs <= backup.atMs ? asking.id : (firstHeir ?? unknownWriter));
+    if (!groups.has(id)) groups.set(id, []);
+    groups.get(id)!.push(backup);
+  }
+  return groups;
+}
+
+/** What this cluster wrote. Here and below, `backups` are all those of one volume, in written order. */
+export function ownBackups(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
+  return byWriter(backups, writer).get(writer.id) ?? [];
+}
+
+/** The line of this cluster's latest backup. */
+export function currentLine(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
+  const own = ownBackups(backups, writer);
+  return own.filter((backup) => lineOf(backup) === lineOf(own.at(-1)!));
+}
+
+export interface BackupChoice {
+  writer: Writer;
+  /** No backup after this time is used. */
+  limitMs?: number | undefined;
+  /** A line, or a writer for all of its lines. */
+  line?: string | undefined;
+}
+
+/** The latest backup of each line that a restore could mean: one if that is clear, and none if nothing matches. */
+export function restoreCandidates(
+  backups: readonly VolumeBackup[],
+  { writer, limitMs = Infinity, line }: BackupChoice,
+): VolumeBackup[] {
+  const inTime = (list: readonly VolumeBackup[] = []): VolumeBackup[] =>
+    list.filter(({ atMs }) => atMs <= limitMs);
+  const groups = byWriter(backups, writer);
+  if (line !== undefined)
+    return inTime(groups.get(line) ?? backups.filter((backup) => lineOf(backup) === line)).slice(-1);
+  const family = [writer.id, ...writer.ancestors];
+  for (const id of family) {
+    const own = inTime(groups.get(id));
+    const [latest, signed] = [own.at(-1), own.findLast((backup) => backup.writer !== undefined)];
+    if (latest === undefined) continue;
+    // Version 0.6.0 has written since, from another copy: on an older node of this cluster, or in another cluster.
+    const isUnclear = signed !== undefined && signed.volumeCreatedAtMs !== latest.volumeCreatedAtMs;
+    return isUnclear ? [signed, latest] : [latest];
+  }
+  // A cluster with backups of its own does not fall back to a stranger's just because those are older.
+  if (family.some((id) => groups.has(id) && id !== writer.id)) return [];
+  if (ownBackups(backups, writer).some(({ parent }, index) => index === 0 && parent === undefined)) return [];
+  return [...groups.values()].flatMap((list) => inTime(list).slice(-1));
+}
+
+/** The backup that a restore takes, and what the user should know about it. Throws if there is none, or if the line is unclear. */
+export function chooseVolumeBackup(
+  volume: string,
+  backups: readonly VolumeBackup[],
+  choice: BackupChoice,
+): { backup: VolumeBackup; warnings: string[] } {
+  const [backup, ...others] = restoreCandidates(backups, choice);
+  if (backup === undefined) throw new EnxameError('not-found', whyNone(volume, backups, choice));
+  if (others.length > 0)
+    throw new EnxameError(
+      'conflict',
+      [
+        `volume ${volume} has backups from several clusters. Choose one with --line:`,
+        ...[backup, ...others].map((each) => `  ${describeBackup(each)}`),
+      ].join('\n'),
+    );
+  return { backup, warnings: warningsAbout(volume, backup, backups, choice.writer) };
+}
+
+/** Names a writer other than this cluster, and the newer backups that are not used. */
+export function warningsAbout(
+  volume: string,
+  backup: VolumeBackup,
+  backups: readonly VolumeBackup[],
+  writer: Writer,
+): string[] {
+  const groups = byWriter(backups, writer);
+  const isOwn = [writer.id, ...writer.ancestors].some((id) => groups.get(id)?.includes(backup));
+  const newer = new Map(backups.slice(backups.indexOf(backup) + 1).map((each) => [lineOf(each), each]));
+  return [
+    ...(isOwn ? [] : [`another cluster made this backup of ${volume}: ${describeBackup(backup)}`]),
+    ...Array.from(
+      newer.values(),
+      (each) => `a newer backup of ${volume} is not used: ${describeBackup(each)}`,
+    ),
+  ];
+}
+
+function whyNone(volume: string, backups: readonly VolumeBackup[], choice: BackupChoice): string {
+  if (backups.length === 0) return `the backup target has no backup of volume ${volume}`;
+  const [latest] = restoreCandidates(backups, { ...choice, limitMs: Infinity });
+  if (latest === undefined)
+    return `volume ${volume} has no line ${choice.line}. List them with: enxame backup lines ${volume}`;
+  const oldest = [...byWriter(backups, choice.writer).values()].find((list) => list.includes(latest))![0]!;
+  return `volume ${volume} has no backup that old: the oldest is from ${instant(oldest.atMs)}`;
+}
+
+const instant = (atMs: number): string => new Date(atMs).toISOString().replace(/\.\d+/, '');
+
+function describeBackup(backup: VolumeBackup): string {
+  const by = backup.writer === undefined ? 'by Enxame 0.6' : `on ${backup.writer.host}`;
+  return `line ${lineOf(backup)}, made ${by} at ${instant(backup.atMs)} (${formatBytes(backup.sizeBytes)})`;
+}

@@ -1,0 +1,85 @@
+/** Finds damage in a repository, and lets the next upload replace what is missing. No snapshot is changed or removed here. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Repository } from './repository.js';
+import { ResticError } from './restic-error.js';
+
+export interface Damage {
+  description: string;
+  /** Data files whose contents are wrong. Files that are missing are not listed. */
+  brokenPacks: string[];
+}
+
+interface CheckSummary {
+  message_type?: string;
+  num_errors?: number;
+  broken_packs?: string[] | null;
+}
+
+/**
+ * Tests that the target has every file that a snapshot needs, and verifies a random part of their contents, up to `readBytesMax`. It takes no
+ * lock, so that it works with read-only credentials. Undefined if the repository is sound.
+ */
+export async function findDamage(repository: Repository, readBytesMax = 0): Promise<Damage | undefined> {
+  const damage = await check(repository, readBytesMax);
+  // A prune by another cluster removes files during the check. Real damage is still there a moment later.
+  return damage === undefined || damage.brokenPacks.length > 0 ? damage : check(repository, 0);
+}
+
+async function check(repository: Repository, readBytesMax: number): Promise<Damage | undefined> {
+  let summary: CheckSummary = {};
+  const onLine = (line: string): void => {
+    const message = line.startsWith('{') && line.endsWith('}') ? (JSON.parse(line) as CheckSummary) : {};
+    if (message.message_type === 'summary') summary = message;
+  };
+  const reading = Number.isFinite(readBytesMax)
+    ? `--read-data-subset=${Math.ceil(readBytesMax / 1024)}K`
+    : '--read-data';
+  try {
+    await repository.run(['check', '--json', '--no-lock', readBytesMax === 0 ? '--with-cache' : reading], {
+      onLine,
+    });
+    return undefined;
+  } catch (error) {
+    const { num_errors: errors = 0, broken_packs: broken } = summary;
+    // restic also counts downloads that failed because the target went away.
+    if (errors === 0 || !(error instanceof ResticError && error.kind === 'failed')) throw error;
+    const brokenPacks = broken ?? [];
+    const description =
+      brokenPacks.length > 0 ? 'some files have the wrong contents' : 'some files are missing';
+    return { description, brokenPacks };
+  }
+}
+
+/** Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again. */
+export async function prepareReupload(repository: Repository, { brokenPacks }: Damage): Promise<void> {
+  await repository.run(['repair', 'index', '--quiet']);
+  if (brokenPacks.length === 0) return;
+  // restic saves a copy of each broken file in its working directory.
+  const cwd = await mkdtemp(join(tmpdir(), 'enxame-repair-'));
+  await repository
+    .run(['repair', 'packs', '--quiet', ...brokenPacks], { cwd })
+    .finally(() => rm(cwd, { recursive: true, force: true }));
+}
+
+/** The first eight characters of the IDs of the snapshots that cannot be restored. Only valid after `prepareReupload`. */
+export async function damagedSnapshots(repository: Repository): Promise<string[]> {
+  const report = await repository.run(['repair', 'snapshots', '--dry-run', '--no-lock']);
+  return report
+    .split(/^snapshot /m)
+    .filter((part) => /^would (save new|delete empty) snapshot/m.test(part))
+    .map((part) => part.slice(0, 8));
+}
+
+/** Replaces restic's message about a failed download, such as "lchown: no such file", if the cause is damage. */
+export async function explainFailedRead(repository: Repository, error: unknown): Promise<unknown> {
+  if (!(error instanceof ResticError && error.kind === 'failed')) return error;
+  const isDamaged =
+    /ciphertext verification failed|invalid data returned/.test(error.message) ||
+    (await findDamage(repository).catch(() => undefined)) !== undefined;
+  const advice = 'An older backup may be whole. The next backup uploads again what the volume still has';
+  return isDamaged
+    ? new ResticError('damaged', repository.location, `this backup cannot be read. ${advice}`)
+    : error;
+}

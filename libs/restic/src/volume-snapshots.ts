@@ -1,0 +1,56 @@
+/**
+ * Keeps a backup's description in the tags of its restic snapshot. restic also stores a snapshot when files were unreadable or its input
+ * ended early. So a snapshot is uploaded as `incomplete`, and becomes a backup only when the whole job has succeeded. Pure.
+ */
+import { backupKinds, inWrittenOrder, type VolumeBackup } from '#libs/model';
+import type { Snapshot } from './repository.js';
+
+export type Manifest = Omit<VolumeBackup, 'id' | 'isKept'>;
+
+export const incompleteTag = 'incomplete';
+export const keepTag = 'keep';
+const completeTag = 'complete';
+const branchTag = 'branch';
+const manifestPrefix = 'manifest=';
+
+export const writerTag = (id: string): string => `writer=${id}`;
+
+/** restic splits tags at commas, which base64url does not have. */
+export function tagsOf(manifest: Manifest): string[] {
+  return [
+    manifest.isBranch ? branchTag : completeTag,
+    ...(manifest.writer === undefined ? [] : [writerTag(manifest.writer.id)]),
+    manifestPrefix + Buffer.from(JSON.stringify(manifest)).toString('base64url'),
+  ];
+}
+
+/** In written order. Snapshots that others have put into the repository are neither listed nor removed. */
+export function backupsIn(snapshots: readonly Pick<Snapshot, 'id' | 'tags'>[]): VolumeBackup[] {
+  return inWrittenOrder(
+    snapshots.flatMap(({ id, tags }): VolumeBackup[] => {
+      const manifest = tags.includes(completeTag) || tags.includes(branchTag) ? manifestIn(tags) : undefined;
+      return manifest === undefined
+        ? []
+        : [{ ...manifest, id, ...(tags.includes(keepTag) && { isKept: true }) }];
+    }),
+  );
+}
+
+/** What failed jobs have left. Another cluster's incomplete snapshot may belong to a job that still runs. */
+export function abandonedIn<T extends Pick<Snapshot, 'tags'>>(snapshots: readonly T[], writerId = ''): T[] {
+  const isOfOther = (tag: string): boolean => tag.startsWith(writerTag('')) && tag !== writerTag(writerId);
+  return snapshots.filter(({ tags }) => tags.includes(incompleteTag) && !tags.some(isOfOther));
+}
+
+function manifestIn(tags: readonly string[]): Manifest | undefined {
+  const encoded = tags.find((tag) => tag.startsWith(manifestPrefix))?.slice(manifestPrefix.length) ?? '';
+  try {
+    const manifest = JSON.parse(Buffer.from(encoded, 'base64url').toString()) as Manifest;
+    const { kind, atMs, files, sizeBytes, diskBytes } = manifest;
+    return backupKinds.includes(kind) && [atMs, files, sizeBytes, diskBytes].every(Number.isFinite)
+      ? manifest
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
