@@ -93,17 +93,17 @@ export class BackedUpDatabase {
     ]);
   }
 
-  async backups(): Promise<{ id: string; at: string; kind: string }[]> {
-    return (JSON.parse(await this.enxame('volume backups data --json')) as { backups: [] }).backups;
+  async backups(volume = 'data'): Promise<{ id: string; at: string; kind: string; sizeBytes: number }[]> {
+    return (JSON.parse(await this.enxame(`volume backups ${volume} --json`)) as { backups: [] }).backups;
   }
 
-  async state(): Promise<BackupState> {
+  async state(name = 'data'): Promise<BackupState> {
     const { body } = await this.cluster.ask<{ volumes: BackupState[] }>(
       1,
       'GET',
       '/enxame/v1/volume-backups',
     );
-    return body.volumes.find(({ volume }) => volume === 'data')!;
+    return body.volumes.find(({ volume }) => volume === name)!;
   }
 
   pathOf(volume: string, node = this.node): Promise<string> {

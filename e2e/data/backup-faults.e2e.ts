@@ -35,6 +35,7 @@ describe('failures during volume backups', function () {
     await db.enxame(`backup target set ${db.target}`);
     await db.client.query('create table kept as select 42 as id');
     await db.label('add', 'enxame.backup=@every 24h', 'enxame.backup.keep=1');
+    await eventually('the first backup', 300_000, async () => (await db.state()).lastBackup);
   });
   after(() => db.end());
 
@@ -44,7 +45,7 @@ describe('failures during volume backups', function () {
     await eventually('the problem', 60_000, async () =>
       (await db.tryEnxame('status')).stdout.includes('The backup of volume data failed'),
     );
-    await expectBackups();
+    await expectBackups('files');
   });
 
   it('fails when restic is killed, and can be cancelled', async () => {
@@ -63,7 +64,7 @@ describe('failures during volume backups', function () {
       await eventually('the end of restic', 30_000, async () => !existsSync(`/proc/${pid}`));
     };
     expect(await duringUpload(backUp, cancel)).to.contain('cancelled');
-    await expectBackups();
+    await expectBackups('files');
   });
 
   it('finishes under a new leader, despite the stale lock', async () => {
@@ -73,7 +74,7 @@ describe('failures during volume backups', function () {
       await eventually('the second upload', 300_000, async () => existsSync(join(volume, 'sent')));
     };
     await duringUpload(() => db.enxame('volume backup data'), killLeader);
-    await expectBackups('command');
+    await expectBackups('files', 'command');
     expect(readdirSync(inRepository('locks'))).to.deep.equal([]);
     expect(await db.state()).not.to.have.property('failure');
   });

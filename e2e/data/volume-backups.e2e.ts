@@ -1,6 +1,7 @@
 /** Backs up a real PostgreSQL while a client writes, and gets the rows back. `backup-faults.e2e.ts` has the failures. */
 import { expect } from 'chai';
-import { existsSync, statSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
@@ -106,11 +107,77 @@ describe('backups of a volume', function () {
     await cluster.docker(['swarm', 'leave'], { node: 2 });
     await cluster.docker(['node', 'rm', '--force', 'node-2']);
     await cluster.docker(['node', 'update', '--label-add', 'db=yes', 'node-3']);
+    await eventually('the offer to restore', 60_000, async () =>
+      /restore the backup of .*: enxame volume restore data/.test((await db.tryEnxame('why db')).stdout),
+    );
     expect(await db.enxame('volume restore data --yes')).to.contain('Restored data on node-3');
     const read = (): Promise<string> =>
       db.clientOn(3).query('select count(*), (select id from later) from rows');
     expect(await eventually('the port', 30_000, () => read().catch(() => undefined))).to.equal(
       `${db.client.acknowledged}|42`,
     );
+  });
+
+  describe('that is emptied by mistake', () => {
+    const orders = randomBytes(2_000_000);
+    const file = async (name: string): Promise<string> => join(await db.pathOf('notes', 3), name);
+    let goodId = '';
+
+    before(async () => {
+      await loadBusybox(cluster, 3);
+      await db.enxame(`backup target set ${db.target}`);
+    });
+
+    it('is backed up at once, and keeps that backup although only one is to be kept', async () => {
+      await cluster.docker(['volume', 'create', 'notes'], { node: 3 });
+      writeFileSync(await file('orders'), orders);
+      writeFileSync(await file('format'), '1');
+      const options = '--constraint node.hostname==node-3 --stop-grace-period 0s --restart-delay 0s';
+      const labels = '-l enxame.volumes=pinned -l enxame.backup=@yearly -l enxame.backup.keep=1';
+      await cluster.docker([
+        ...`service create -d --no-resolve-image --name notes ${options} ${labels} --mount source=notes,target=/d`.split(
+          ' ',
+        ),
+        busyboxImage,
+        'sh',
+        '-c',
+        'grep -qs 2 /d/format && exit 7; sleep 9999',
+      ]);
+      await eventually('the first backup', 120_000, async () => (await db.state('notes'))?.lastBackup);
+      rmSync(await file('orders'));
+      writeFileSync(await file('format'), '2');
+      const { code, stderr } = await db.tryEnxame('volume backup notes');
+      expect([code, stderr.includes('may have lost data')], stderr).to.deep.equal([0, true]);
+      const backups = await db.backups('notes');
+      expect(backups.map(({ sizeBytes }) => sizeBytes)).to.deep.equal([orders.length + 1, 1]);
+      goodId = backups[0]!.id.slice(0, 8);
+      expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
+    });
+
+    it('gets its data back by the ID, which settles the problem', async () => {
+      await db.enxame(`volume restore notes --id ${goodId} --yes`);
+      expect(readFileSync(await file('orders')).equals(orders)).to.equal(true);
+      expect(await db.state('notes')).to.include({ protection: 'protected' });
+    });
+
+    it('fails a restore that the service cannot read, and undoes it', async () => {
+      writeFileSync(await file('later'), 'in no backup');
+      const error = await db.refused('volume restore notes --yes');
+      expect(error).to.match(
+        /a task is not running: .*\b7\b.*To undo the restore: enxame volume restore notes --undo/,
+      );
+      await db.enxame('volume restore notes --undo --yes');
+      expect(readdirSync(await db.pathOf('notes', 3)).sort()).to.deep.equal(['format', 'later', 'orders']);
+      expect(statSync(await file('later')).nlink).to.equal(1);
+    });
+
+    it('notices that the target has lost its backups', async () => {
+      rmSync(join(db.target, 'volumes/notes'), { recursive: true });
+      await db.enxame('volume backup notes');
+      expect(await status()).to.contain('The backup target has lost backups of volume notes');
+      await db.enxame('volume backup notes --accept');
+      expect(await db.state('notes')).to.include({ protection: 'protected' });
+      await cluster.docker(['service', 'rm', 'notes']);
+    });
   });
 });

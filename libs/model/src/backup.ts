@@ -62,6 +62,7 @@ export interface BackupHead {
 export interface TargetBackupHealth {
   /** The time of the last backup, or else of the request for the first. */
   sinceMs: number;
+  lastAtMs?: number | undefined;
   error?: string | undefined;
   isRestoring?: true | undefined;
   /** Why the cluster writes nothing to the target. */

@@ -31,6 +31,8 @@ export const features = {
   'volume-backups': '0.6.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
+  // What the target has of each volume and the last restore, in the records of `volume-backups`. Nodes can undo a restore.
+  'volume-protection': '0.7.0',
   // Locks on volumes, and the fields of a move that copies while its tasks run.
   'volume-transfers': '0.6.0',
   stats: '0.3.0',

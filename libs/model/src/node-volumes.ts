@@ -1,4 +1,5 @@
 /** What a manager and a node exchange to list and guard volumes, and to copy one to another node. */
+import type { ErrorCode } from './errors.js';
 import type { NodeId } from './ids.js';
 
 /** Root of the routes, on the engine port. Only managers may call them. */
@@ -52,8 +53,8 @@ export interface TransferFacts {
   };
 }
 
-/** The last line of a slow response. Empty lines before it show that the node is still working. */
-export type SlowAnswer<T> = { result: T } | { error: string };
+/** The last line of a slow response. Empty lines before it show that the node is still working. Nodes before 0.7.0 send no code. */
+export type SlowAnswer<T> = { result: T } | { error: string; code?: ErrorCode };
 
 /** A pinned volume of a task. The task must not use a copy that a move has left behind. */
 export interface GuardedVolume {

@@ -99,6 +99,7 @@ export function targetBackupHealth(view: ClusterView): { targetBackup?: TargetBa
   return {
     targetBackup: {
       sinceMs: last?.atMs ?? updatedAtMs,
+      lastAtMs: last?.atMs,
       error: failure?.error,
       isRestoring,
       ...(readOnly && { readOnly }),

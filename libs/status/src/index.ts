@@ -13,3 +13,4 @@ export * from './observations.js';
 export { gateway } from './findings/gateway.js';
 export { displacedVolumes, splitVolumes } from './findings/volumes.js';
 export { republish } from './findings/ports.js';
+export { addLabel } from './findings/add-label.js';

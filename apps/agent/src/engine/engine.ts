@@ -38,6 +38,7 @@ import { Snapshots } from './volumes/snapshots.js';
 import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
+import { undoRoutes } from './volumes/undo-routes.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
 import { archiveRoutes } from './volumes/archive-routes.js';
 import { liveMoveRoutes } from './volumes/live-move-routes.js';
@@ -243,6 +244,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...liveMoveRoutes({ ...options, staging }),
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
+      ...undoRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
         lowerWeight: (pid) =>
           void joinBackupCgroup(options.node.cgroupParent, pid).catch((error: unknown) =>

@@ -39,6 +39,6 @@ export async function findVolumeFault(
 
 export function describeFault({ volume, movedTo }: VolumeFault, hostname: string): string {
   return movedTo === undefined
-    ? `waiting for volume ${volume}, whose data is missing on ${hostname}. Put the data back, or start without it: enxame volume forget ${volume}`
+    ? `waiting for volume ${volume}, whose data is missing on ${hostname}. Restore it with "enxame volume restore ${volume}", or start without it: enxame volume forget ${volume}`
     : `waiting for volume ${volume}, which was moved to ${movedTo}: ${hostname} has only the old copy. Use the moved data: enxame volume use ${volume} --on ${movedTo}`;
 }

@@ -11,6 +11,11 @@ export function addVolumeBackupCommands(volume: CliCommand): void {
     .command('backup')
     .description("Back up a volume now, together with its service's other volumes. The service keeps running")
     .argument('<volume>', 'Volume name')
+    .option(
+      '--accept',
+      'Accept data that looks like a loss, so that its older backups may expire again',
+      false,
+    )
     .example('enxame volume backup shop_db')
     .action(backUpVolume);
 
@@ -42,10 +47,13 @@ export function addVolumeBackupCommands(volume: CliCommand): void {
       'Use the latest backup up to this time (UTC unless it has an offset), or at least this old, such as 2h',
     )
     .option('--line <line>', "Line of backups to use (default: this cluster's own). See: enxame backup lines")
+    .option('--id <ids>', 'Use the backup with this ID. For several volumes, separate their IDs with commas')
+    .option('--undo', 'Bring back the data that the last restore has replaced', false)
     .option('--as <name>', 'Restore into a new volume, and leave the service alone')
     .option('--node <node>', "Node to restore on (default: the volume's node, or another if that is gone)")
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame volume restore shop_db')
     .example('enxame volume restore shop_db --at 2026-03-29T14:00 --as shop_db-before')
+    .example('enxame volume restore shop_db --undo')
     .action(restoreVolumes);
 }

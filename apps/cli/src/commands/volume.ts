@@ -71,6 +71,7 @@ export function addVolumeCommands(program: CliCommand): void {
     .description("Make all tasks use one node's copy of a pinned volume. No data is copied or deleted")
     .argument('<volume>', 'Volume name')
     .requiredOption('--on <node>', 'Node that has the copy')
+    .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame volume use shop_db --on node-2')
     .action(useVolume);
 
@@ -80,6 +81,7 @@ export function addVolumeCommands(program: CliCommand): void {
       "Forget which node has a volume's data, so that tasks can start on another node with an empty volume. No data is deleted",
     )
     .argument('<volume>', 'Volume name')
+    .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame volume forget shop_db')
     .action(forgetVolume);
 }

@@ -6,9 +6,12 @@ import { dataLines } from './data-report.js';
 
 describe("checking the plan's data against the nodes", () => {
   let calls = 0;
+  let backup: object | undefined;
+  afterEach(() => (backup = undefined));
   const lineOf = async (state: 'kept' | 'new', places: Parameters<typeof checkData>[2], list?: object) => {
     calls = 0;
-    const call = () => {
+    const call = (name: string) => {
+      if (name === 'getVolumeData') return Promise.resolve({ backup });
       calls++;
       return list ? Promise.resolve({ volumes: [], unreachable: [], ...list }) : Promise.reject(new Error());
     };
@@ -52,6 +55,14 @@ describe("checking the plan's data against the nodes", () => {
         },
       ),
     ).to.match(/starts empty.*first task$/);
+  });
+
+  it('offers the backup of a volume that starts empty, and not of one that is kept', async () => {
+    backup = { description: 'the backup of noon', command: 'enxame volume restore db' };
+    expect(await lineOf('new', {}, {})).to.match(
+      /starts empty.* To restore the backup of noon: enxame volume restore db$/,
+    );
+    expect(await lineOf('kept', {})).not.to.include('restore');
   });
 
   it('says when it could not ask every node', async () => {

@@ -17,12 +17,21 @@ export async function checkData(
   const list = data.some(isNewVolume)
     ? await api.call('listVolumes', { signal: AbortSignal.timeout(listWaitMs) }).catch(() => undefined)
     : undefined;
-  return data.map((each) => {
+  const checked = data.map((each): DataPlan => {
     if (!isNewVolume(each)) return withLoss(each, places);
     const copies = list?.volumes.filter(({ name, sizeBytes }) => name === each.name && sizeBytes !== 0) ?? [];
     if (copies.length > 0) return { ...each, state: 'found', nodes: copies.map(({ node }) => node) };
     return list?.unreachable.length === 0 ? each : { ...each, isUnchecked: true };
   });
+  return Promise.all(checked.map((each) => withBackup(api, each)));
+}
+
+/** The cluster may have no record of a backup that the target has, for example after it was attached. */
+async function withBackup(api: ApiClient, data: DataPlan): Promise<DataPlan> {
+  if (data.kind !== 'volume' || !['new', 'missing', 'node-removed'].includes(data.state)) return data;
+  const request = { params: { name: data.name }, signal: AbortSignal.timeout(listWaitMs) };
+  const { backup } = (await api.call('getVolumeData', request).catch(() => undefined)) ?? {};
+  return backup ? { ...data, backup: { description: backup.description, command: backup.command } } : data;
 }
 
 function withLoss(data: DataPlan, { volumes, hostnames }: Places): DataPlan {

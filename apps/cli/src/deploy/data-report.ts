@@ -3,7 +3,13 @@ import type { DataPlan } from '#libs/compose';
 import { columns } from '../output.js';
 
 export function dataLines(data: readonly DataPlan[]): string[] {
-  return data.length === 0 ? [] : ['Data:', ...columns(data.map((each) => [each.name, describe(each)]))];
+  return data.length === 0
+    ? []
+    : ['Data:', ...columns(data.map((each) => [each.name, describe(each) + offer(each)]))];
+}
+
+function offer({ backup }: DataPlan): string {
+  return backup ? `. To restore ${backup.description}: ${backup.command}` : '';
 }
 
 function describe({ kind, state, nodes, isPerNode, hasFirstFiles, isUnchecked }: DataPlan): string {

@@ -69,7 +69,10 @@ function left(ms: number): string {
   return ms > 0 ? `${formatSpan(ms)}, auto-renews` : 'expired';
 }
 
-function backupLine({ backup, nowMs }: ClusterFacts): string {
+function backupLine({ backup, targetBackup, nowMs }: ClusterFacts): string {
+  const { lastAtMs } = targetBackup ?? {};
+  if (lastAtMs !== undefined && lastAtMs >= (backup?.lastAtMs ?? 0))
+    return `Last backup of the cluster's state: ${formatSpan(Math.max(nowMs - lastAtMs, 0))} ago, to the backup target.`;
   if (backup?.lastAtMs === undefined) return 'Last backup: none.';
   const repeated = backup.daily ? ', repeated daily' : '';
   return `Last backup: ${formatSpan(Math.max(nowMs - backup.lastAtMs, 0))} ago, to ${backup.to}${repeated}.`;

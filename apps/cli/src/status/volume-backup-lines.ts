@@ -10,13 +10,24 @@ export const age = (at: string, nowMs: number): string =>
 
 const drillWords = { healthy: 'passed', restored: 'restored, not started', failed: 'failed' };
 
+const doubtWords: Record<string, string> = {
+  replaced: ' (the volume is new since the good one)',
+  collapsed: ' (much smaller than before)',
+  vanished: ' (the target has lost backups)',
+  damaged: ' (damaged)',
+  unknown: ' (cannot read the target)',
+  future: ' (dated in the future)',
+};
+
 export function volumeBackupLines(states: readonly BackupState[], nowMs: number): string[] {
-  const rows = states.map(({ volume, schedule = '-', lastBackup, failure, isLate, lastDrill }) => [
-    volume,
-    schedule,
-    (lastBackup ? age(lastBackup.at, nowMs) : 'never') +
-      (failure ? ' (last attempt failed)' : isLate ? ' (late)' : ''),
-    lastDrill ? `${age(lastDrill.at, nowMs)}, ${drillWords[lastDrill.result]}` : 'never',
-  ]);
+  const rows = states.map(
+    ({ volume, schedule = '-', lastBackup, failure, isLate, protection, lastDrill }) => [
+      volume,
+      schedule,
+      (lastBackup ? age(lastBackup.at, nowMs) : 'never') +
+        (doubtWords[protection ?? ''] ?? (failure ? ' (last attempt failed)' : isLate ? ' (late)' : '')),
+      lastDrill ? `${age(lastDrill.at, nowMs)}, ${drillWords[lastDrill.result]}` : 'never',
+    ],
+  );
   return aligned([['VOLUME', 'SCHEDULE', 'LAST BACKUP', 'LAST DRILL'], ...rows]);
 }

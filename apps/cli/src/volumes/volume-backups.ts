@@ -9,20 +9,32 @@ import { printJson } from '../print-json.js';
 import { age, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
+import { askOnTerminal } from './volume-data.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
 
 const pollMs = 250;
 const startWaitMs = 120_000;
+/** As long as a rolling update watches a new task by default. */
+const steadyMs = 5_000;
+const failuresMax = 2;
 /** Every operation waits for a moment, which is not worth a line. */
 const quietPolls = 12;
 
 const time = (at: string): string => at.replace(/\.\d+Z$/, 'Z');
 const indented = (text: string): string => text.split('\n').map(printable).join('\n  ');
 
-export async function backUpVolume(name: string): Promise<void> {
+export async function backUpVolume(name: string, options: { accept: boolean }): Promise<void> {
   const client = apiClient();
-  const operation = await client.call('backUpVolume', { params: { name } });
+  const [doubted] = await doubtedOf(client, [name]);
+  const isAsked = doubted !== undefined && !options.accept && process.stdin.isTTY && process.stdout.isTTY;
+  if (doubted !== undefined && (isAsked || options.accept)) {
+    console.log(`${doubted.doubt} If you accept the present state, the older backups expire as usual.`);
+    if (isAsked && doubted.restorable) console.log(`To restore it instead: ${doubted.restorable.command}`);
+    await askOnTerminal(options.accept, 'Accept the present state?');
+  }
+  const query = options.accept || isAsked ? { accept: true } : {};
+  const operation = await client.call('backUpVolume', { params: { name }, query });
   console.log(`Backing up ${operation.volumes.join(', ')}.`);
   for (const { volume, at, kind, sizeBytes, addedBytes, pauseMs, cleanupError, notice } of (
     await untilDone(client, operation)
@@ -34,7 +46,16 @@ export async function backUpVolume(name: string): Promise<void> {
     if (notice) warn(`volume ${volume}: ${printable(notice)}`);
     if (cleanupError) warn(`could not remove old backups: ${cleanupError}`);
   }
+  for (const { volume, doubt, restorable } of await doubtedOf(client, operation.volumes))
+    warn(
+      `${doubt} Its older backups are kept.${restorable ? ` To restore: ${restorable.command}.` : ''} To accept the present state: enxame volume backup ${volume} --accept`,
+    );
   await warnOfFailedStateBackup(client);
+}
+
+async function doubtedOf(client: ApiClient, names: readonly string[]): Promise<BackupState[]> {
+  const { volumes } = await throughOutage(() => client.call('listVolumeBackupStates'));
+  return volumes.filter(({ volume, doubt }) => names.includes(volume) && doubt !== undefined);
 }
 
 /** The volume's backup is good by itself, but a restore of the whole cluster also needs the state. */
@@ -85,10 +106,11 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
     console.log(
       `${aligned([['ID', 'TIME', 'AGE', 'KIND', 'SIZE', 'ADDED', 'PAUSE', 'LINE'], ...rows]).join('\n')}\n`,
     );
-  const { schedule = 'none', nextAt, running, failure, lastDrill } = state ?? {};
+  const { schedule = 'none', nextAt, running, failure, lastDrill, doubt } = state ?? {};
   console.log(
     `Schedule: ${printable(schedule)}${nextAt ? `, next in ${formatSpan(Math.max(0, Date.parse(nextAt) - Date.now()))}` : ''}`,
   );
+  if (doubt) console.log(`${doubt} No backup is removed until this is settled.`);
   if (running) console.log(`A ${running} is in progress.`);
   if (failure)
     console.log(`Last attempt: ${age(failure.at, Date.now())}, failed: ${indented(failure.error)}`);
@@ -99,42 +121,75 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
 
 export async function restoreVolumes(
   volumes: string[],
-  { yes, ...choices }: { at?: string; line?: string; as?: string; node?: string; yes: boolean },
+  {
+    yes,
+    id,
+    undo,
+    ...choices
+  }: { at?: string; id?: string; line?: string; as?: string; node?: string; undo: boolean; yes: boolean },
 ): Promise<void> {
   const client = apiClient();
   const { as } = choices;
-  const { node, nodeId, backups, services, warnings } = await client.call('planVolumeRestore', {
-    body: { volumes, ...choices },
+  if (id !== undefined && choices.at !== undefined) throw new UserError('use either --id or --at');
+  const {
+    node,
+    backups,
+    undoes = [],
+    services,
+    warnings,
+  } = await client.call('planVolumeRestore', {
+    body: { volumes, ...choices, backupIds: id?.split(','), undo: undo || undefined },
   });
+  for (const { volume, fromVolume, restoredAt } of undoes)
+    console.log(
+      `Give ${volume} on ${node} the data that it had before the restore of ${time(restoredAt)} (${fromVolume}).`,
+    );
   for (const { volume, at, sizeBytes, line } of backups)
     console.log(
       `Restore ${volume}${as ? ` as ${as}` : ''} on ${node}, from the backup of ${time(at)} (${age(at, Date.now())}, ${formatBytes(sizeBytes)}${line ? `, line ${printable(line)}` : ''}).`,
     );
   if (services.length > 0)
     console.log(
-      `Once the files are verified, ${services.join(', ')} will restart on them. The present data is kept.`,
+      `${undo ? 'Then' : 'Once the files are verified,'} ${services.join(', ')} will restart on ${undo ? 'it' : 'them'}. The present data is kept.`,
     );
   for (const warning of warnings) warn(warning);
   // A new volume replaces nothing.
   await askWhetherToGoOn({ yes: yes || as !== undefined });
-  const body = { volumes, as, node: nodeId, backupIds: backups.map(({ id }) => id) };
+  const body = undo
+    ? { volumes, undo }
+    : { volumes, as, node: choices.node, backupIds: backups.map((backup) => backup.id) };
   const started = await client.call('restoreVolumes', { body });
   console.log(
     `The restore continues if you interrupt this command. To cancel it: enxame volume cancel ${volumes[0]}`,
   );
-  let operation = await untilDone(client, started);
-  console.log(`Restored ${as ?? volumes.join(', ')} on ${node}.`);
+  const operation = await untilDone(client, started);
+  console.log(`Restored ${as ?? volumes.join(', ')} on ${operation.node ?? node}.`);
   if (backups[0]?.kind === 'command')
     console.log(`The command's output is the file "${dumpFileName}" in that volume.`);
   for (const name of operation.replacedVolumes)
-    console.log(`The previous data is kept. To remove it, run on ${node}: docker volume rm ${name}`);
+    console.log(
+      `The previous data is kept. To remove it, run on ${operation.node ?? node}: docker volume rm ${name}`,
+    );
+  if (operation.undoCommand) console.log(`To go back to it: ${operation.undoCommand}`);
+  await untilServicesRun(client, operation);
+}
+
+/** A program that cannot read the restored files often starts, and exits a moment later. */
+async function untilServicesRun(client: ApiClient, done: Operation): Promise<void> {
   const untilMs = performance.now() + startWaitMs;
-  while (operation.waitingTasks.length > 0) {
-    if (operation.needsUser || performance.now() > untilMs)
-      throw new UserError(
-        `the data was restored, but a task is not running: ${printable(operation.waitingTasks[0]!)}`,
-      );
-    operation = await readAgain(client, operation);
+  let steady = { sinceMs: performance.now(), failures: 0 };
+  for (let operation = done; ; operation = await readAgain(client, operation)) {
+    const { waitingTasks, failedTasks = [], hasTasks, needsUser, undoCommand } = operation;
+    const nowMs = performance.now();
+    if (waitingTasks.length > 0 || failedTasks.length !== steady.failures)
+      steady = { sinceMs: nowMs, failures: failedTasks.length };
+    if (waitingTasks.length === 0 && (!hasTasks || nowMs - steady.sinceMs >= steadyMs)) return;
+    const isCrashing = failedTasks.length > failuresMax && waitingTasks.length > 0;
+    if (!needsUser && !isCrashing && nowMs < untilMs + (waitingTasks.length === 0 ? steadyMs : 0)) continue;
+    const task = (needsUser ? waitingTasks[0] : undefined) ?? failedTasks.at(-1) ?? waitingTasks[0]!;
+    throw new UserError(
+      `the data was restored, but a task is not running: ${printable(task)}${undoCommand ? `. To undo the restore: ${undoCommand}` : ''}`,
+    );
   }
 }
 

@@ -8,6 +8,7 @@ import { printJson } from '../print-json.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 import { cancelOperations } from './volume-backups.js';
+import { askOnTerminal, backupLines, describeCopy, readVolumeData } from './volume-data.js';
 
 type Move = Operations['getVolumeMove']['response'];
 
@@ -81,15 +82,35 @@ export async function cancelMove(name: string): Promise<void> {
   console.log(`Cancelled the move of volume ${name}.`);
 }
 
-export async function useVolume(name: string, { on: node }: { on: string }): Promise<void> {
-  await apiClient().call('setVolumeHome', { params: { name }, body: { node } });
+export async function useVolume(
+  name: string,
+  { on: node, yes }: { on: string; yes: boolean },
+): Promise<void> {
+  const client = apiClient();
+  const copies = (await readVolumeData(client, name))?.copies ?? [];
+  const left = copies.filter((copy) => copy.node !== node && copy.role === 'current');
+  if (left.length > 0) {
+    console.log(`Tasks will no longer see what was written only to:`);
+    for (const copy of left) console.log(`  ${describeCopy(copy)}`);
+    await askOnTerminal(yes);
+  }
+  await client.call('setVolumeHome', { params: { name }, body: { node } });
   console.log(
     `The home of volume ${name} is now ${node}. Tasks on other nodes move there at once if the volume is pinned, and otherwise when they are next replaced. The other copies are kept.`,
   );
 }
 
-export async function forgetVolume(name: string): Promise<void> {
-  await apiClient().call('forgetVolumeLocation', { params: { name } });
+export async function forgetVolume(name: string, { yes }: { yes: boolean }): Promise<void> {
+  const client = apiClient();
+  const data = await readVolumeData(client, name);
+  const copies = data?.copies.filter(({ role }) => role === 'current') ?? [];
+  if (data !== undefined && (copies.length > 0 || data.backup !== undefined)) {
+    console.log(`Tasks may then start with an empty volume ${name}${copies.length > 0 ? ', without:' : '.'}`);
+    for (const copy of copies) console.log(`  ${describeCopy(copy)}`);
+    console.log(backupLines(data, Date.now()).join('\n'));
+    await askOnTerminal(yes);
+  }
+  await client.call('forgetVolumeLocation', { params: { name } });
   console.log(
     `Forgot the location of volume ${name}. If a task is using the volume now, that task's node becomes the new location. Otherwise, the next task to use the volume sets the location.`,
   );
@@ -109,7 +130,9 @@ async function showProgress(client: ApiClient, first: Move): Promise<Move> {
   return move;
 }
 
-function progressLine({ state, isLive, copiedBytes, totalBytes }: Move): string {
+function progressLine({ state, isLive, waitsFor, copiedBytes, totalBytes }: Move): string {
+  if (waitsFor !== undefined)
+    return `Waiting for a ${waitsFor === 'backup' ? 'backup or drill' : waitsFor} of the volume to end`;
   if (state === 'stopping') return 'Stopping the tasks that use the volume';
   if (state === 'verifying') return 'Finishing the copy';
   // The archive is a little larger than the files.

@@ -12,8 +12,19 @@ import { VolumeActions } from './volume-actions.js';
 const operations = { backup: 'Backing up…', restore: 'Restoring…', drill: undefined };
 const drillResults = { healthy: 'Healthy', restored: 'Files intact', failed: 'Failed' };
 
-function LastBackup({ lastBackup, failure, isLate, running }: VolumeBackupState) {
-  const trouble = failure ? `Failed attempt: ${failure.error}` : isLate ? 'Late' : undefined;
+const faults: Record<string, string> = {
+  'no-target': 'No backup target',
+  replaced: 'The volume is newer than its good backup',
+  collapsed: 'Much smaller than before',
+  vanished: 'The target has lost backups',
+  damaged: 'Damaged',
+  unknown: 'Cannot read the target',
+  future: 'Dated in the future',
+};
+
+function LastBackup({ lastBackup, failure, isLate, protection, running }: VolumeBackupState) {
+  const trouble =
+    faults[protection ?? ''] ?? (failure ? `Failed attempt: ${failure.error}` : isLate ? 'Late' : undefined);
   return (
     <TwoLines
       note={trouble ?? (running && operations[running]) ?? (lastBackup && bytes(lastBackup.sizeBytes))}

@@ -61,8 +61,10 @@ function ofRestore({ before, after }: RowChange<BackupOperation>): VolumeWork[] 
   if (after?.restore === undefined || after.state === before?.state) return [];
   const { state, service, restore, error = '' } = after;
   if (state !== 'done' && state !== 'failed') return [];
-  return restore.backups.map(({ volume, into, at }) => {
-    const subject = `A restore of volume ${volume}${into === volume ? '' : ` into ${into}`} from the backup of ${at}`;
+  return restore.backups.map(({ volume, into, at, fromVolume }) => {
+    const subject = fromVolume
+      ? `An undo of the restore of volume ${volume}`
+      : `A restore of volume ${volume}${into === volume ? '' : ` into ${into}`} from the backup of ${at}`;
     return state === 'failed'
       ? { volume, service, message: `${subject} failed.`, error }
       : { volume, service, message: `${subject} succeeded.` };

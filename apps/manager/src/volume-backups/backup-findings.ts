@@ -1,123 +1,134 @@
 /** What `enxame status`, the alerts and the metrics say about volume backups. Pure. */
 import {
+  formatBytes,
   formatSpan,
   isCommandRun,
   serviceLabels,
   settingsOf,
+  stackLabel,
   type ClusterView,
   type Gauge,
 } from '#libs/model';
-import { isLostVolume, resolveNode, servicesMounting, usesAnonymousVolumes } from '#libs/orchestrator';
-import { about, advice, problem, type Found, type Identified } from '#libs/status';
+import {
+  describeBackup,
+  isLostVolume,
+  servicesMounting,
+  usesAnonymousVolumes,
+  volumeDataOf,
+} from '#libs/orchestrator';
+import { about, addLabel, advice, problem, type Found, type Identified } from '#libs/status';
 import { targetOf } from '../backup/target-table.js';
-import { dataNodesOf, setWith } from './backup-sources.js';
-import { backupStates, type BackupState } from './backup-states.js';
+import { setWith, sharedVolumesOf, volumeSetsOf } from './backup-sources.js';
+import { backupStates, protectionOf, type BackupState } from './backup-states.js';
+import type { Fault } from './protection.js';
+import { backupSchedules, type BackupRecord } from './tables.js';
+
+type Check = [check: string, Found];
 
 const setTarget = 'enxame backup target set --help';
+const labels = serviceLabels.backup;
 
 /** The later lines are a container's output, which viewers must not see. */
 const firstLine = (error = ''): string => error.split('\n')[0]!;
 
 export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
-  return backupStates(view, nowMs).flatMap((state) => {
+  const ofVolumes = backupStates(view, nowMs).flatMap((state) => {
     const { volume: name, schedule } = state;
     const users = servicesMounting(view, name).filter(({ spec }) => !isCommandRun(spec));
     const service = schedule?.service ?? setWith(view, name).service ?? users[0]?.spec.Name;
     if (service === undefined || isLostVolume(view, name)) return [];
-    return Array.from(findingsOf(view, state, service, nowMs), ([check, found]) =>
-      about(check, { type: 'volume', name }, { ...found, service }),
-    );
+    const checks = [
+      ...(schedule ? ofScheduled(view, state, service, nowMs) : ofUnscheduled(view, state, service, nowMs)),
+      ...ofDrill(state, nowMs),
+    ];
+    return checks.map(([check, found]) => about(check, { type: 'volume', name }, { ...found, service }));
   });
+  return [...ofVolumes, ...ofIdleLabels(view)];
 }
 
-function* findingsOf(
+function lastGood(view: ClusterView, volume: string, nowMs: number): string {
+  const { backup } = volumeDataOf(view, volume);
+  return backup
+    ? `The last good backup is ${formatSpan(Math.max(0, nowMs - backup.atMs))} old.`
+    : 'This cluster knows of no good backup of it.';
+}
+
+function* ofUnscheduled(
   view: ClusterView,
-  { volume, record, schedule, dropped, isLate }: BackupState,
+  { volume, dropped }: BackupState,
   service: string,
   nowMs: number,
-): Iterable<[check: string, Found]> {
-  const { lastBackup, failure, cleanupError, lastDrill } = record ?? {};
-  const { schedule: label, command } = serviceLabels.backup;
-  const hasTarget = targetOf(view) !== undefined;
-  const backUp = `enxame volume backup ${volume}`;
-  const lastGood = lastBackup
-    ? `The last good backup is ${formatSpan(Math.max(0, nowMs - lastBackup.atMs))} old.`
-    : 'This cluster has made no good backup of it.';
-  const causeNode = dataNodesOf(view, volume).find(
-    (node) => resolveNode(view, node)?.status.state === 'down',
-  )?.hostname;
-  if (schedule === undefined && dropped !== undefined)
+): Iterable<Check> {
+  const spec = view.serviceByName(service)?.spec ?? {};
+  const schedule = (name: string, expression: string) =>
+    addLabel(
+      [{ name, stack: view.serviceByName(name)?.spec.Labels?.[stackLabel] }],
+      labels.schedule.name,
+      expression,
+    );
+  if (dropped !== undefined) {
+    const { commands, details } = schedule(dropped.service, dropped.expression);
     yield [
       'backup-stopped',
       {
         ...problem(
-          `Volume ${volume} is no longer backed up, because service ${dropped.service} has lost the label ${label.name}.`,
-          `docker service update --label-add '${label.name}=${dropped.expression.replaceAll("'", '')}' ${dropped.service}`,
+          `Volume ${volume} is no longer backed up, because service ${dropped.service} has lost the label ${labels.schedule.name}.`,
+          ...commands,
         ),
         details: [
-          lastGood,
-          `For a stack, put the label under deploy.labels in the Compose file. If the volume needs no backup, set ${label.name}=off.`,
+          lastGood(view, volume, nowMs),
+          ...details,
+          `If the volume needs no backup, set ${labels.schedule.name}=off.`,
         ],
       },
     ];
-  else if (schedule === undefined) {
-    const spec = view.serviceByName(service)?.spec ?? {};
-    const addLabel = `docker service update --label-add ${label.name}=@daily ${service}`;
-    if (!label.isSetOn(spec))
-      yield [
-        'no-backup',
-        advice(
-          `Volume ${volume} has no scheduled backup, and its data is on one disk.`,
-          ...(hasTarget ? [] : [setTarget]),
-          addLabel,
-        ),
-      ];
-    else if (command.isSetOn(spec) && settingsOf(spec).backup.schedule !== undefined)
-      yield [
-        'no-backup',
-        advice(
-          `The files in volume ${volume} have no scheduled backup, because service ${service} stores a command's output instead.`,
-          backUp,
-        ),
-      ];
-  } else if (!hasTarget)
+  } else if (!labels.schedule.isSetOn(spec)) {
+    const { commands, details } = schedule(service, '@daily');
+    const found = advice(
+      `Volume ${volume} has no scheduled backup, and its data is on one disk.`,
+      ...(targetOf(view) ? [] : [setTarget]),
+      ...commands,
+    );
+    yield ['no-backup', { ...found, details }];
+  } else if (labels.command.isSetOn(spec) && settingsOf(spec).backup.schedule !== undefined)
     yield [
-      'backup-failed',
-      problem(`Volume ${volume} is not backed up, because the cluster has no backup target.`, setTarget),
+      'no-backup',
+      advice(
+        `The files in volume ${volume} have no scheduled backup, because service ${service} stores a command's output instead.`,
+        `enxame volume backup ${volume}`,
+      ),
     ];
-  else if (failure !== undefined)
+}
+
+function* ofScheduled(
+  view: ClusterView,
+  state: BackupState,
+  service: string,
+  nowMs: number,
+): Iterable<Check> {
+  const { volume, record, faults, isPending } = state;
+  // These two have findings of their own.
+  const fault = faults.find((each) => each !== 'drill-failed' && each !== 'damaged');
+  if (fault !== undefined) yield ofFault(view, state, fault, nowMs);
+  else if (isPending)
     yield [
-      'backup-failed',
-      {
-        ...problem(
-          `The backup of volume ${volume} failed: ${firstLine(failure.error)}`,
-          `enxame volume backups ${volume}`,
-          backUp,
-        ),
-        details: [lastGood],
-        causeNode,
-      },
+      'backup-pending',
+      advice(
+        `Volume ${volume} has no backup yet. The first one is due or running.`,
+        `enxame volume backups ${volume}`,
+      ),
     ];
-  else if (isLate)
-    yield [
-      'backup-late',
-      {
-        ...problem(
-          `The backup of volume ${volume} is late. ${lastGood}`,
-          `enxame volume backups ${volume}`,
-          backUp,
-        ),
-        causeNode,
-      },
-    ];
-  else if (cleanupError !== undefined)
+  else if (record?.cleanupError !== undefined)
     yield [
       'backup-cleanup',
-      advice(`Old backups of volume ${volume} could not be removed: ${cleanupError}`, backUp),
+      advice(
+        `Old backups of volume ${volume} could not be removed: ${record.cleanupError}`,
+        `enxame volume backup ${volume}`,
+      ),
     ];
-  const owner = schedule && view.serviceByName(service);
+  const owner = view.serviceByName(service);
   // With a volume on the parent of the image's VOLUME, backups are empty and drills pass on a new database.
-  if (owner !== undefined && !command.isSetOn(owner.spec) && usesAnonymousVolumes(view, owner.id))
+  if (owner !== undefined && !labels.command.isSetOn(owner.spec) && usesAnonymousVolumes(view, owner.id))
     yield [
       'backup-partial',
       advice(
@@ -125,34 +136,140 @@ function* findingsOf(
         `enxame volume backups ${volume}`,
       ),
     ];
-  const areDrillsOff = owner !== undefined && settingsOf(owner.spec).backup.drill === undefined;
-  if (lastDrill?.result === 'failed')
-    yield [
-      'drill-failed',
-      {
-        ...(areDrillsOff ? advice : problem)(
-          `The backup of volume ${volume} failed its drill ${formatSpan(Math.max(0, nowMs - lastDrill.atMs))} ago: ${firstLine(lastDrill.detail)}`,
-          `enxame volume drill ${volume}`,
+}
+
+/** Says what was lost, or undefined if the volume's backups are not in doubt. */
+export function describeDoubt(
+  volume: string,
+  record: Readonly<BackupRecord> | undefined,
+): string | undefined {
+  if (record?.doubt === undefined) return undefined;
+  const good = describeBackup(record.doubt.good);
+  return {
+    replaced: `Volume ${volume} was created after ${good}, so it may lack that data.`,
+    collapsed: `Volume ${volume} may have lost data: its latest backup has ${formatBytes(record.lastBackup?.sizeBytes ?? 0)}, much less than ${good}.`,
+    vanished: `The backup target has lost backups of volume ${volume}, among them ${good}.`,
+  }[record.doubt.kind];
+}
+
+function ofFault(
+  view: ClusterView,
+  { volume, record }: BackupState,
+  fault: Exclude<Fault, 'drill-failed' | 'damaged'>,
+  nowMs: number,
+): Check {
+  const { copies, backup } = volumeDataOf(view, volume);
+  const causeNode = copies.find(({ role, isReachable }) => role === 'current' && !isReachable)?.node.hostname;
+  const [list, backUp] = [`enxame volume backups ${volume}`, `enxame volume backup ${volume}`];
+  const good = lastGood(view, volume, nowMs);
+  const restore = causeNode && backup ? [`${backup.command}   # if ${causeNode} does not come back`] : [];
+  const retry = (what: string, ...details: string[]): Found => ({
+    ...problem(what, ...restore, list, ...(causeNode ? [] : [backUp])),
+    details,
+    causeNode,
+  });
+  const accept = `No backup of it is removed until this is settled. To accept the present state: ${backUp} --accept`;
+  switch (fault) {
+    case 'no-target':
+      return [
+        'backup-failed',
+        problem(`Volume ${volume} is not backed up, because the cluster has no backup target.`, setTarget),
+      ];
+    case 'replaced':
+    case 'collapsed':
+    case 'vanished': {
+      const failed =
+        record?.failure && fault !== 'replaced'
+          ? [`The last attempt failed: ${firstLine(record.failure.error)}`]
+          : [];
+      const commands = fault === 'vanished' || backup === undefined ? [list] : [backup.command, list];
+      return [
+        `backup-${fault}`,
+        { ...problem(describeDoubt(volume, record)!, ...commands), details: [...failed, accept] },
+      ];
+    }
+    case 'failed':
+      return [
+        'backup-failed',
+        retry(`The backup of volume ${volume} failed: ${firstLine(record?.failure?.error)}`, good),
+      ];
+    case 'unknown':
+      return [
+        'backup-unknown',
+        problem(
+          `Cannot tell whether the backups of volume ${volume} still exist: ${firstLine(record?.listing?.error)}`,
+          list,
         ),
-        details: areDrillsOff
-          ? []
-          : [
-              `A drill has no network. If the health check needs one, set ${serviceLabels.backup.drill.name}=off.`,
-            ],
-      },
+      ];
+    case 'future':
+      return [
+        'backup-future',
+        problem(
+          `The last backup of volume ${volume} is dated ${formatSpan(record!.lastBackup!.atMs - nowMs)} in the future, so its age is unknown.`,
+          'enxame check   # compares the clocks of the nodes',
+          backUp,
+        ),
+      ];
+    case 'missing':
+      return ['backup-late', retry(`The first backup of volume ${volume} is late.`, good)];
+    case 'late':
+      return ['backup-late', retry(`The backup of volume ${volume} is late. ${good}`)];
+  }
+}
+
+function* ofDrill({ volume, record, schedule, faults }: BackupState, nowMs: number): Iterable<Check> {
+  const { lastDrill } = record ?? {};
+  if (lastDrill?.result !== 'failed') return;
+  const what = `The backup of volume ${volume} failed its drill ${formatSpan(Math.max(0, nowMs - lastDrill.atMs))} ago: ${firstLine(lastDrill.detail)}`;
+  const again = `enxame volume drill ${volume}`;
+  if (schedule !== undefined && !faults.includes('drill-failed'))
+    return yield ['drill-failed', advice(what, again)];
+  const details = [
+    'No backup of it is removed until a drill passes.',
+    `If the files were restored, and only the health check failed because a drill has no network, set ${labels.drill.name}=off.`,
+  ];
+  yield ['drill-failed', { ...problem(what, again), details }];
+}
+
+/** Admission sees only the spec. Whether a volume is a device or a network share is known once a node has mounted it. */
+function* ofIdleLabels(view: ClusterView): Iterable<Identified> {
+  for (const { id } of backupSchedules.rows(view).all()) {
+    const service = view.services.get(id);
+    if (service === undefined || settingsOf(service.spec).backup.schedule === undefined) continue;
+    const { Name: name } = service.spec;
+    const shared = sharedVolumesOf(view, service);
+    const reason =
+      shared.length > 0
+        ? `volume ${shared.join(', ')} uses a volume plugin or the "device" option`
+        : 'it has no named local volume';
+    const details = [
+      'Only named local volumes are backed up. Copy the data into one, or back it up by other means.',
     ];
+    const report = (found: Found): Identified =>
+      about('backup-nothing', { type: 'service', name }, { ...found, details, service: name });
+    if (volumeSetsOf(view, service).length === 0)
+      yield report(
+        problem(
+          `Service ${name} has the label ${labels.schedule.name}, but nothing is backed up: ${reason}.`,
+        ),
+      );
+    else if (shared.length > 0 && !labels.command.isSetOn(service.spec))
+      yield report(advice(`The backups of service ${name} leave out data: ${reason}.`));
+  }
 }
 
 /** A volume without a good backup has the time 0, so that an alert on the age covers it. */
 export function backupGauges(view: ClusterView, nowMs: number): Gauge[] {
-  return backupStates(view, nowMs).flatMap(({ volume, record, schedule, isLate }) => {
+  return backupStates(view, nowMs).flatMap((state) => {
+    const { volume, record, schedule, faults } = state;
     if (schedule === undefined && (record === undefined || servicesMounting(view, volume).length === 0))
       return [];
     const { lastBackup, failure, lastDrill } = record ?? {};
     const values = {
       enxame_volume_backup_timestamp_seconds: (lastBackup?.atMs ?? 0) / 1_000,
       enxame_volume_backup_failed: Number(failure !== undefined),
-      enxame_volume_backup_late: Number(isLate),
+      enxame_volume_backup_late: Number(faults.includes('late') || faults.includes('missing')),
+      ...(schedule && { enxame_volume_backup_protected: Number(protectionOf(state) === 'protected') }),
       ...(lastBackup && {
         enxame_volume_backup_size_bytes: lastBackup.sizeBytes,
         enxame_volume_backup_added_bytes: lastBackup.addedBytes,

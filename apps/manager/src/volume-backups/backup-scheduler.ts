@@ -8,6 +8,8 @@ import {
   type ClusterStore,
   type IdSource,
 } from '#libs/model';
+import { lostVolumes, volumeLocations } from '#libs/orchestrator';
+import { stateBackups } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import { backupTargets } from '../backup/target-table.js';
@@ -19,6 +21,15 @@ import { backupRecords, backupSchedules } from './tables.js';
 /** Notices a clock that was set, and the end of an upgrade. */
 const sleepMsMax = 60_000;
 const { isSetOn } = serviceLabels.backup.schedule;
+
+const tablesOfSchedules: string[] = [
+  backupSchedules,
+  backupRecords,
+  backupTargets,
+  stateBackups,
+  volumeLocations,
+  lostVolumes,
+].map(({ name }) => name);
 
 const isOfLabelledService = (change: AppliedChange): boolean =>
   change.table === 'services' &&
@@ -41,8 +52,7 @@ export class BackupScheduler extends LeaderLoop {
       log,
       name: 'volume backup schedules',
       failure: 'cannot schedule volume backups',
-      runsAfter: ({ table }) =>
-        table === backupSchedules.name || table === backupRecords.name || table === backupTargets.name,
+      runsAfter: ({ table }) => tablesOfSchedules.includes(table),
     });
   }
 
@@ -56,7 +66,11 @@ export class BackupScheduler extends LeaderLoop {
     for (const { id, spec } of view.services.all()) if (isSetOn(spec)) add(id);
     return [
       this.store.watch(({ changes }) => {
-        for (const change of changes) if (isOfLabelledService(change)) add(change.id);
+        for (const change of changes)
+          if (isOfLabelledService(change)) add(change.id);
+          // A first backup waits for the service to start.
+          else if (change.table === 'tasks' && this.#services.has(change.after?.serviceId ?? ''))
+            this.reconciler.kick('a task changed');
       }),
     ];
   }

@@ -17,11 +17,10 @@ import {
   dataMountsOf,
   fixedVolumesOf,
   hasTemplatedMounts,
-  homeOf,
+  dataNodesOf,
+  distinctNodes,
   isPerNode,
-  locationsOfVolume,
   isLostVolume,
-  referenceTo,
   resolveNode,
   servicesMounting,
   volumeHomes,
@@ -29,24 +28,33 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 
+export { dataNodesOf };
+
 export const refusal = (message: string): EnxameError => new EnxameError('conflict', message);
 
 /** The named local volumes of each replica, writable ones first. Replicas with the same volumes share a set. */
 export function volumeSetsOf(view: ClusterView, service: Readonly<Service>): string[][] {
-  const { id, spec, revisionId } = service;
+  const { spec, revisionId } = service;
   const slots = hasTemplatedMounts(spec.TaskTemplate) ? slotsWithData(view, service) : [];
-  const shared = new Set(
-    view.tasksOfService(id).flatMap(({ status }) => status.container?.sharedVolumes ?? []),
-  );
+  const shared = sharedVolumesOf(view, service);
   const sets = (slots.length > 0 ? slots : [1]).map((slot) => {
     const names = dataMountsOf(view, { id: '' as TaskId, revisionId, slot })
       .toSorted((a, b) => Number(b.isWritable) - Number(a.isWritable))
       .flatMap(({ localVolume }) => localVolume ?? [])
-      .filter((name) => !shared.has(name) && !volumeHomes.rows(view).get(name)?.isShared);
+      .filter((name) => !shared.includes(name) && !volumeHomes.rows(view).get(name)?.isShared);
     // A command has one output, which is stored under the first volume's name.
     return settingsOf(spec).backup.command === undefined ? [...new Set(names)] : names.slice(0, 1);
   });
   return [...new Map(sets.map((set) => [set.join(), set])).values()].filter((set) => set.length > 0);
+}
+
+/** Volumes that look local in the spec, but that a node has reported as a device, a network share or a plugin's. */
+export function sharedVolumesOf(view: ClusterView, { id, spec }: Readonly<Service>): string[] {
+  const reported = view.tasksOfService(id).flatMap(({ status }) => status.container?.sharedVolumes ?? []);
+  const recorded = [...fixedVolumesOf(spec.TaskTemplate).keys()].filter(
+    (name) => volumeHomes.rows(view).get(name)?.isShared,
+  );
+  return [...new Set([...reported, ...recorded])];
 }
 
 /** A replica that was scaled away leaves its volume, which may have writes that no backup has yet. */
@@ -73,27 +81,6 @@ export function setWith(view: ClusterView, volume: string): { volumes: string[];
     if (volumes !== undefined && !isCommandRun(service.spec)) return { volumes, service: service.spec.Name };
   }
   return { volumes: [volume] };
-}
-
-/** Empty if the cluster has not seen data in the volume. More than one node means that the volume is split. */
-export function dataNodesOf(view: ClusterView, volume: string): NodeReference[] {
-  const home = homeOf(view, volume);
-  const all = locationsOfVolume(view, volume);
-  const users = servicesMounting(view, volume).flatMap(({ spec }) => (isPerNode(spec) ? [] : spec.Name));
-  const current = all.filter(({ service }) => users.includes(service));
-  const rows = home?.hasData ? [home] : current.length > 0 ? current : all;
-  return distinctNodes(
-    view,
-    rows.flatMap(({ node }) => node ?? []),
-  );
-}
-
-export function distinctNodes(view: ClusterView, references: readonly NodeReference[]): NodeReference[] {
-  const resolved = references.map((reference) => {
-    const node = resolveNode(view, reference);
-    return node === undefined ? reference : referenceTo(node);
-  });
-  return [...new Map(resolved.map((node) => [node.id, node])).values()];
 }
 
 /** Continues "node NAME ...". Undefined if the node can take a job. */

@@ -1,9 +1,15 @@
 /** How well each volume is protected, for the API, the findings and the metrics. Pure. */
 import { serviceLabels, settingsOf, type ClusterView, type Service } from '#libs/model';
 import { nextTime, servicesMounting, volumeHomes } from '#libs/orchestrator';
+import { whyReadOnly } from '#libs/restic';
+import { repositoryNameOf, repositoryRecordOf } from '../backup/repository-records.js';
+import { targetOf } from '../backup/target-table.js';
 import { dataNodesOf, volumeSetsOf } from './backup-sources.js';
+import { firstBackupAtMs, unprotectedSinceMs } from './first-backup.js';
+import { faults, faultsOf, type Evidence, type Fault, type Protection } from './protection.js';
 import { nextBackupAtMs, schedulesOf } from './schedule.js';
 import {
+  activeOperationsOn,
   backupRecords,
   backupSchedules,
   recordOf,
@@ -21,17 +27,38 @@ export interface BackupState {
   schedule?: { service: string; expression: string; nextAtMs: number };
   /** A service that had a schedule, and has lost the label. */
   dropped?: { service: string; expression: string };
-  isLate: boolean;
+  /** The most serious first. Empty for a volume without a schedule. */
+  faults: Fault[];
+  /** The present data has no backup yet. */
+  isPending: boolean;
+  /** The cluster writes nothing to its target, which the status reports once for all volumes. */
+  isReadOnly?: true;
+}
+
+export function protectionOf({
+  schedule,
+  faults: [fault],
+  isPending,
+  isReadOnly,
+  record,
+}: BackupState): Protection {
+  if (schedule === undefined) return 'unscheduled';
+  if (isReadOnly) return 'read-only';
+  return fault ?? (isPending || record?.lastBackup === undefined ? 'pending' : 'protected');
 }
 
 /** The volumes that have a schedule or a record, and the pinned volumes of existing services. */
 export function backupStates(view: ClusterView, nowMs: number): BackupState[] {
   const states = new Map<string, BackupState>();
   const add = (volume: string): BackupState => {
-    if (!states.has(volume)) states.set(volume, { volume, record: recordOf(view, volume), isLate: false });
+    if (!states.has(volume))
+      states.set(volume, { volume, record: recordOf(view, volume), faults: [], isPending: false });
     return states.get(volume)!;
   };
-  for (const { id } of backupRecords.rows(view).all()) if (recordOf(view, id)) add(id);
+  for (const { id } of backupRecords.rows(view).all()) {
+    const { lastBackup, failure, lastDrill } = recordOf(view, id) ?? {};
+    if (lastBackup ?? failure ?? lastDrill) add(id);
+  }
   for (const { id, isShared } of volumeHomes.rows(view).all())
     if (!isShared && servicesMounting(view, id).length > 0) add(id);
   for (const row of backupSchedules.rows(view).all()) {
@@ -41,20 +68,48 @@ export function backupStates(view: ClusterView, nowMs: number): BackupState[] {
       for (const state of volumeSetsOf(view, service).flat().map(add))
         state.dropped = { service: service.spec.Name, expression: row.expression };
     if (settingsOf(service.spec).backup.schedule === undefined) continue;
-    const nextAtMs = nextBackupAtMs(view, service, row);
+    const nextAtMs = whyReadOnly(view) ? Infinity : nextBackupAtMs(view, service, row, nowMs);
     for (const state of volumeSetsOf(view, service).flat().map(add)) {
       if (nextAtMs <= (state.schedule?.nextAtMs ?? Infinity))
         state.schedule = { service: service.spec.Name, expression: row.expression, nextAtMs };
-      state.isLate ||= nowMs > lateAtMs(service, row, state) && dataNodesOf(view, state.volume).length > 0;
+      if (whyReadOnly(view) !== undefined) {
+        state.isReadOnly = true;
+        continue;
+      }
+      const found = [...state.faults, ...faultsOf(evidenceOf(view, service, row, state.volume, nowMs))];
+      state.faults = faults.filter((fault) => found.includes(fault));
+      state.isPending ||= unprotectedSinceMs(view, state.volume, row, nowMs) !== undefined;
     }
   }
   return [...states.values()].sort((a, b) => (a.volume < b.volume ? -1 : 1));
 }
 
+function evidenceOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  row: Readonly<BackupSchedule>,
+  volume: string,
+  nowMs: number,
+): Evidence {
+  const record = recordOf(view, volume);
+  const sinceMs = unprotectedSinceMs(view, volume, row, nowMs) ?? Infinity;
+  const dueAtMs = row.backupAtMs > sinceMs ? sinceMs : firstBackupAtMs(view, service, [volume], row, nowMs);
+  const isUnderWay = activeOperationsOn(view, [volume]).some(({ kind }) => kind === 'backup');
+  return {
+    hasTarget: targetOf(view) !== undefined,
+    record,
+    missingAtMs: dueAtMs + (isUnderWay ? graceMs.max : graceMs.min),
+    lateAtMs: dataNodesOf(view, volume).length > 0 ? lateAtMs(service, row, record) : Infinity,
+    hasDrills: settingsOf(service.spec).backup.drill !== undefined,
+    isDamaged: repositoryRecordOf(view, repositoryNameOf(volume))?.damage !== undefined,
+    nowMs,
+  };
+}
+
 function lateAtMs(
   { spec }: Readonly<Service>,
   { sinceMs }: Readonly<BackupSchedule>,
-  { record }: BackupState,
+  record: BackupState['record'],
 ): number {
   const { schedule } = schedulesOf(spec);
   if (schedule === undefined) return sinceMs;

@@ -13,13 +13,12 @@ import {
   type DrillResult,
   type Mount,
   type RestoreJob,
-  type Retention,
   type StagedRestore,
   type TransferFacts,
   type VolumeBackup,
 } from '#libs/model';
 import { forEachLimited } from '#libs/concurrency';
-import { isScheduled, referenceTo, servicesMounting, type NodeReference } from '#libs/orchestrator';
+import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
 import { stateBackupOf, type RepositoryAccess } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../api/edge/self-node.js';
@@ -32,6 +31,7 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
 import { isPruneDue } from './operation-rules.js';
 import { chooseNode } from './restore-rules.js';
+import { retentionOf } from './retention-rule.js';
 import { recordOf, type BackupOperation, type RestorePlan } from './tables.js';
 
 /** Shorter than the CLI waits for a response. */
@@ -96,7 +96,7 @@ export class NodeJobs {
       volumes: volumes.map((name) => ({
         name,
         repository: repositoryOf(view, name),
-        keep: retentionsOf(view, name),
+        ...retentionOf(view, name, operation, atMs),
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
         shouldPrune: isPruneDue(view, name, atMs),
         ...historyOf(view, name),
@@ -188,14 +188,6 @@ function historyOf(
     restoredFrom,
     isSuspect: damage !== undefined || hasFailedDrill,
   };
-}
-
-/** An invalid label reads as the default, which might delete what the user meant to keep. */
-function retentionsOf(view: ClusterView, volume: string): Retention[] {
-  const settings = servicesMounting(view, volume).flatMap(({ spec }) =>
-    settingsOf(spec).backup.schedule !== undefined ? settingsOf(spec).backup : [],
-  );
-  return settings.some(({ error }) => error !== undefined) ? [] : settings.map(({ keep }) => keep);
 }
 
 function templatedTarget(mounts: readonly Mount[], volume: string): string | undefined {

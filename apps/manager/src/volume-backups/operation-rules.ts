@@ -1,23 +1,29 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
-import type { Change, ClusterView } from '#libs/model';
-import { isLostVolume, lostVolumes, operationOn } from '#libs/orchestrator';
+import { isTerminal, type Change, type ClusterView } from '#libs/model';
+import { isLostVolume, lostVolumes, operationOn, servicesMounting } from '#libs/orchestrator';
 import { dataNodesOf } from './backup-sources.js';
+import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
+import { targetOf } from '../backup/target-table.js';
+import { afterBackup, afterRestore } from './doubts.js';
 import {
   activeOperations,
   backupOperations,
   changeRecord,
   recordOf,
   type BackupOperation,
+  type RestorePlan,
 } from './tables.js';
 
 /** Each needs memory and a copy of its volumes. Two, so that one long upload does not hold up the node's other backups. */
 const operationsPerNodeMax = 2;
+/** SSH servers refuse connections when ten are being set up at once. */
+const operationsOnSftpMax = 8;
 /** Pruning reads the repository's whole index, and rewrites data. */
 const pruneEveryMs = 86_400_000;
 
 type Operation = Readonly<BackupOperation>;
 
-export type Outcome = Pick<BackupOperation, 'error' | 'backups' | 'drill' | 'replacedVolumes'>;
+export type Outcome = Pick<BackupOperation, 'error' | 'errorCode' | 'backups' | 'drill' | 'replacedVolumes'>;
 
 export interface Attempt {
   /** The target's address when the attempt started. */
@@ -25,19 +31,25 @@ export interface Attempt {
   startedAtMs: number;
 }
 
+/** The volumes that the operation locks. */
+export const touchedBy = ({ restore, volumes }: Operation): string[] =>
+  restore?.backups.map(({ into }) => into) ?? volumes;
+
 /** A repository has one operation at a time, in the order of the requests. That is what makes it safe to remove restic's locks. */
 export function startable(view: ClusterView, running: readonly Operation[]): Operation[] {
   const nodeOf = ({ volumes }: Operation): string | undefined => dataNodesOf(view, volumes[0]!)[0]?.id;
   const taken = new Set(running.flatMap(({ volumes }) => volumes));
+  const isSftp = targetOf(view)?.address.startsWith('sftp:');
   const busyNodes = running.map(nodeOf);
   return activeOperations(view).filter((operation) => {
     const isFree = operation.volumes.every((name) => !taken.has(name));
     for (const name of operation.volumes) taken.add(name);
-    const touched = operation.restore?.backups.map(({ into }) => into) ?? operation.volumes;
-    if (!isFree || touched.some((name) => operationOn(view, name) !== undefined)) return false;
+    if (!isFree || touchedBy(operation).some((name) => operationOn(view, name) !== undefined)) return false;
     const node = nodeOf(operation);
-    if (operation.kind !== 'restore' && busyNodes.filter((id) => id === node).length >= operationsPerNodeMax)
-      return false;
+    const isBusy =
+      busyNodes.filter((id) => id === node).length >= operationsPerNodeMax ||
+      (isSftp && busyNodes.length >= operationsOnSftpMax);
+    if (operation.kind !== 'restore' && isBusy) return false;
     busyNodes.push(node);
     return true;
   });
@@ -48,9 +60,9 @@ export function isPruneDue(view: ClusterView, volume: string, atMs: number): boo
   return lastBackup !== undefined && atMs - prunedAtMs >= pruneEveryMs;
 }
 
-export function planStart(view: ClusterView, operation: Operation): Change[] {
+export function planStart(view: ClusterView, operation: Operation, restore?: RestorePlan): Change[] {
   return [
-    backupOperations.patch(operation, { state: 'running' }),
+    backupOperations.patch(operation, { state: 'running', ...(restore && { restore }) }),
     ...operation.volumes.flatMap((id) => {
       const record = recordOf(view, id);
       return record?.isUnlocked
@@ -65,10 +77,12 @@ export function planSwap(view: ClusterView, operation: Operation): Change[] {
   const backups = operation.restore?.backups ?? [];
   return [
     backupOperations.patch(operation, { state: 'swapping' }),
-    ...(backups.length > 1 ? backups : []).map(({ into: id, at }) => {
+    ...(backups.length > 1 ? backups : []).map(({ into: id, at, fromVolume }) => {
       const row = lostVolumes.rows(view).get(id);
-      const backupAt = wholeSeconds(at);
-      return row === undefined ? lostVolumes.put({ id, backupAt }) : lostVolumes.patch(row, { backupAt });
+      const mark = fromVolume
+        ? ({ isUndo: true } as const)
+        : { backupAt: wholeSeconds(at), isUndo: undefined };
+      return row === undefined ? lostVolumes.put({ id, ...mark }) : lostVolumes.patch(row, mark);
     }),
   ];
 }
@@ -78,7 +92,9 @@ export function planUnswapped(view: ClusterView, before: ClusterView, volumes: r
   return volumes.flatMap((id) => {
     const [row, earlier] = [view, before].map((each) => lostVolumes.rows(each).get(id));
     if (row === undefined) return [];
-    return earlier ? lostVolumes.patch(row, { backupAt: earlier.backupAt }) : lostVolumes.delete(id);
+    return earlier
+      ? lostVolumes.patch(row, { backupAt: earlier.backupAt, isUndo: earlier.isUndo })
+      : lostVolumes.delete(id);
   });
 }
 
@@ -92,7 +108,8 @@ export function howToFinish(view: ClusterView, { restore }: Operation): string {
     .map((backup) => wholeSeconds(backup.at))
     .sort()
     .at(-1)!;
-  return `. No task starts until the restore is finished: enxame volume restore ${left.map(({ into }) => into).join(' ')} --at ${at} --node ${restore.node.hostname}`;
+  const choice = left[0]?.fromVolume ? '--undo' : `--at ${at} --node ${restore.node.hostname}`;
+  return `. No task starts until the restore is finished: enxame volume restore ${left.map(({ into }) => into).join(' ')} ${choice}`;
 }
 
 export function planEnd(
@@ -107,6 +124,7 @@ export function planEnd(
     operation.isManual
       ? backupOperations.patch(operation, {
           ...outcome,
+          ...(operation.restore && { earlierTasks: endedTasksOf(view, touchedBy(operation)) }),
           state: error === undefined ? 'done' : 'failed',
           endedAtMs: nowMs,
         })
@@ -129,9 +147,43 @@ export function planEnd(
         lastBackup: { ...backup, durationMs: nowMs - startedAtMs },
         failure: undefined,
         cleanupError,
+        ...afterBackup(recordOf(view, id), backup, { nowMs, accepts: operation.accepts === true }),
         ...(cleanupError === undefined && { isUnlocked: true, ...(isPruned && { prunedAtMs: startedAtMs }) }),
       }),
     );
   }
+  if (error === undefined) changes.push(...planRestored(view, operation, outcome, { target, nowMs }));
   return changes;
+}
+
+function endedTasksOf(view: ClusterView, volumes: readonly string[]): Operation['earlierTasks'] {
+  return [...new Set(volumes.flatMap((name) => servicesMounting(view, name)))]
+    .flatMap(({ id }) => view.tasksOfService(id))
+    .flatMap(({ id, status }) => (isTerminal(status.state) ? id : []));
+}
+
+/** Remembers how to undo the restore, and what the next backup is compared with. */
+function planRestored(
+  view: ClusterView,
+  { restore }: Operation,
+  { replacedVolumes = [] }: Outcome,
+  { target, nowMs }: { target: string; nowMs: number },
+): Change[] {
+  if (restore === undefined) return [];
+  const { node, formerNode } = restore;
+  return restore.backups.flatMap(({ volume: id, into, backup, fromVolume }) => {
+    if (into !== id) return [];
+    const replacedVolume = replacedVolumes.find((name) => name.replace(/-replaced-\d+$/, '') === id);
+    const lastRestore = { atMs: nowMs, node, ...(formerNode ? { formerNode } : { replacedVolume }) };
+    return [
+      changeRecord(view, {
+        id,
+        target,
+        lastRestore,
+        ...(backup && afterRestore(recordOf(view, id), backup)),
+      }),
+      // After an undo, the data no longer comes from that backup.
+      ...(fromVolume ? changeRepository(view, repositoryNameOf(id), { restoredFrom: undefined }) : []),
+    ];
+  });
 }

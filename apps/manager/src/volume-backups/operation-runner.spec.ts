@@ -51,6 +51,7 @@ describe('a restore of two volumes', () => {
     const runner = new OperationRunner(
       store,
       new NodeJobs(nodes, {} as SelfNode, store),
+      nodes,
       locks,
       clock,
       () => undefined,

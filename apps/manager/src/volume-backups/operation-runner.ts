@@ -2,20 +2,24 @@
  * Carries out backups, drills and restores on the leader. A node works on a job only while the leader's request is open, so a job ends
  * with the leader's term, and the new leader starts it again.
  */
+import { untilAborted } from '#libs/concurrency';
 import type { Log } from '#libs/log';
-import { describeError, type Change, type ClusterStore, type ClusterView } from '#libs/model';
-import type { NodeReference } from '#libs/orchestrator';
+import { describeError, errorCodeOf, type Change, type ClusterStore, type ClusterView } from '#libs/model';
+import { dataNodesOf, operationOn, volumeLocks, type NodeReference } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import { catchUpState } from '../backup/catch-up.js';
-import { targetOf } from '../backup/target-table.js';
+import { requireTarget, targetOf } from '../backup/target-table.js';
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { checkOnlyTasksUse } from '../volumes/move-rules.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
 import { refusal } from './backup-sources.js';
+import { afterInspection, afterListing, referenceOf, type Knowledge } from './doubts.js';
+import { firstUsedAtMs } from './first-backup.js';
 import { NodeJobs, type Copy } from './node-jobs.js';
 import {
   howToFinish,
@@ -24,15 +28,21 @@ import {
   planSwap,
   planUnswapped,
   startable,
+  touchedBy,
   type Outcome,
 } from './operation-rules.js';
+import { restorePlanAtStart } from './restore-rules.js';
 import {
+  canJudge,
+  changeRecord,
+  recordOf,
   activeOperations,
   backupOperations,
   isActive,
   type BackupOperation,
   type RestorePlan,
 } from './tables.js';
+import { readTarget } from './target-survey.js';
 
 const retryMs = 1_000;
 /** How long a client can read the result of an operation. */
@@ -51,10 +61,13 @@ interface Run {
 @Injectable()
 export class OperationRunner extends LeaderLoop {
   readonly #running = new Map<Operation, AbortController>();
+  /** The holders of the locks that the previous leader has left for its backups. */
+  #formerHolders: string[] = [];
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
     @Inject(VolumeLocks) private readonly locks: VolumeLocks,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(logToken) private readonly log: Log,
@@ -70,6 +83,9 @@ export class OperationRunner extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
+    this.#formerHolders = [...volumeLocks.rows(this.store.view()).all()].flatMap(({ operation, holderId }) =>
+      operation === 'backup' ? holderId : [],
+    );
     return [
       () => {
         for (const controller of this.#running.values()) controller.abort();
@@ -78,6 +94,11 @@ export class OperationRunner extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
+    const left = [...volumeLocks.rows(this.store.view()).all()].filter(({ holderId }) =>
+      this.#formerHolders.includes(holderId),
+    );
+    if (left.length > 0)
+      await this.store.propose(left.map(({ id, version }) => volumeLocks.delete(id, version)));
     const view = this.store.view();
     const rows = backupOperations.rows(view);
     for (const [{ id }, controller] of this.#running) if (!isActive(rows.get(id))) controller.abort();
@@ -98,35 +119,80 @@ export class OperationRunner extends LeaderLoop {
 
   async #carryOut(operation: Operation, signal: AbortSignal): Promise<void> {
     const { kind, volumes, restore } = operation;
-    // Read before the start is stored, because that marks the repositories as possibly locked.
-    const view = this.store.view();
     const startedAtMs = this.clock.nowMs();
     const run = this.#runOf(operation, startedAtMs, signal);
+    const touched = touchedBy(operation);
+    let isQueued = false;
     try {
       // The service may have run on the restored data since, and a second restore would discard its writes.
       if (restore !== undefined && operation.state === 'swapping') {
-        await this.jobs.discard(
-          restore.node,
-          restore.backups.map(({ into }) => into),
-        );
+        await this.jobs.discard(restore.node, touched);
         throw refusal(
           'the leader changed while the restored data was being swapped in. Check which data the service has, or restore again',
         );
       }
-      await run.write(planStart);
-      if (restore !== undefined) await this.#restore(restore, run);
-      else if (kind === 'drill') await run.end({ drill: await this.jobs.drill(view, operation, signal) });
-      else {
-        const backups = await this.jobs.backUp(view, operation, startedAtMs, signal);
-        if (operation.isManual) await catchUpState(this.store, signal);
-        await run.end({ backups });
-      }
+      const request = { volumes: touched, operation: restore ? 'restore' : 'backup', signal } as const;
+      isQueued = true;
+      await this.locks.hold(request, async (lock) => {
+        isQueued = false;
+        if (restore !== undefined) await this.#restore(restore, lock, run);
+        else if (kind === 'drill') await this.#drill(operation, lock, run);
+        else await this.#backUp(operation, startedAtMs, lock, run);
+      });
     } catch (error) {
+      // A move or an import was faster, and the operation keeps its place in the queue.
+      if (isQueued && touched.some((name) => operationOn(this.store.view(), name))) return;
       if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
       await run.end({
         error: describeError(error).slice(0, errorLengthMax) + howToFinish(this.store.view(), operation),
+        errorCode: errorCodeOf(error),
       });
     }
+  }
+
+  async #drill(operation: Operation, { signal }: HeldLock, run: Run): Promise<void> {
+    await run.write(planStart);
+    await run.end({ drill: await this.jobs.drill(this.store.view(), operation, signal) });
+  }
+
+  async #backUp(operation: Operation, startedAtMs: number, { signal }: HeldLock, run: Run): Promise<void> {
+    await run.write((_view, current) => [backupOperations.patch(current, { state: 'running' })]);
+    for (const volume of canJudge(this.store.view()) ? operation.volumes : [])
+      await this.#examine(operation, volume, signal, run);
+    // Read before the start is stored, because that marks the repositories as possibly locked.
+    const view = this.store.view();
+    await run.write(planStart);
+    const backups = await this.jobs.backUp(view, operation, startedAtMs, signal);
+    if (operation.isManual) await catchUpState(this.store, signal);
+    await run.end({ backups });
+  }
+
+  /** Looks for signs of a loss first, because the new backup would hide them, and its retention would make the loss final. */
+  async #examine({ isManual, service }: Operation, id: string, signal: AbortSignal, run: Run): Promise<void> {
+    const before = this.store.view();
+    const listed = await Promise.race([readTarget(this.jobs, before, id), untilAborted(signal)]);
+    if (!listed) throw signal.reason;
+    const listedAtMs = this.clock.nowMs();
+    const known = (view: ClusterView): Knowledge => ({
+      ...recordOf(view, id),
+      ...afterListing(recordOf(view, id), listed, listedAtMs),
+    });
+    const { lastBackup, doubt } = known(before);
+    const reference = referenceOf(known(before));
+    // A mistyped name must not leave a record behind.
+    if (reference === undefined && recordOf(before, id) === undefined && service === undefined) return;
+    // The node measures the volume for its answer, so it is not asked before every scheduled backup.
+    const mayBeNew =
+      isManual || doubt?.kind === 'replaced' || firstUsedAtMs(before, id) >= (lastBackup?.atMs ?? 0);
+    const [node] = reference && mayBeNew ? dataNodesOf(before, id) : [];
+    const [copy] = node ? await this.jobs.copiesOn(node, [id], signal).catch(() => []) : [];
+    await run.write((view) => {
+      const target = requireTarget(view).address;
+      if (target !== targetOf(before)?.address) throw refusal('the backup target has changed');
+      const { listing, doubt: listedDoubt } = known(view);
+      const inspected = copy && afterInspection(known(view), copy);
+      return [changeRecord(view, { id, target, listing, doubt: listedDoubt, ...inspected })];
+    });
   }
 
   #runOf({ id }: Operation, startedAtMs: number, signal: AbortSignal): Run {
@@ -150,24 +216,26 @@ export class OperationRunner extends LeaderLoop {
   }
 
   /** No task is stopped until all volumes have been restored and verified. */
-  #restore({ node, backups }: RestorePlan, run: Run): Promise<void> {
+  async #restore(requested: RestorePlan, lock: HeldLock, run: Run): Promise<void> {
+    const plan = restorePlanAtStart(this.store.view(), requested);
+    await run.write((view, current) => planStart(view, current, plan));
+    const { node, backups } = plan;
     const volumes = backups.map(({ into }) => into);
-    return this.locks.hold({ volumes, operation: 'restore', signal: run.signal }, async (lock) => {
-      try {
-        await this.#replaceable(node, volumes, lock.signal);
-        const staged: Swap[] = [];
-        for (const backup of backups)
-          staged.push({
-            volume: backup.into,
-            node,
-            ...(await this.jobs.stage(this.store.view(), node, backup, lock.signal)),
-          });
-        await run.end({ replacedVolumes: await this.#swap(node, staged, lock, run) });
-      } catch (error) {
-        await this.jobs.discard(node, volumes);
-        throw error;
+    try {
+      await this.#replaceable(node, volumes, lock.signal);
+      const staged: Swap[] = [];
+      for (const backup of backups) {
+        const { into, fromVolume } = backup;
+        const receipt = await (fromVolume === undefined
+          ? this.jobs.stage(this.store.view(), node, backup, lock.signal)
+          : this.nodes.stageReplaced(node, into, fromVolume, lock.signal));
+        staged.push({ volume: into, node, ...receipt });
       }
-    });
+      await run.end({ replacedVolumes: await this.#swap(plan, staged, lock, run) });
+    } catch (error) {
+      await this.jobs.discard(node, volumes);
+      throw error;
+    }
   }
 
   async #replaceable(node: NodeReference, volumes: string[], signal: AbortSignal): Promise<Copy[]> {
@@ -177,7 +245,12 @@ export class OperationRunner extends LeaderLoop {
   }
 
   /** Returns the new names of the replaced volumes. */
-  async #swap(node: NodeReference, staged: Swap[], lock: HeldLock, { write }: Run): Promise<string[]> {
+  async #swap(
+    { node, backups }: RestorePlan,
+    staged: Swap[],
+    lock: HeldLock,
+    { write }: Run,
+  ): Promise<string[]> {
     const volumes = staged.map(({ volume }) => volume);
     // A container may have begun to use a volume during the download.
     const [first] = await this.#replaceable(node, volumes, lock.signal);
@@ -185,7 +258,17 @@ export class OperationRunner extends LeaderLoop {
     await write(planSwap);
     const replaced: (string | undefined)[] = [];
     try {
-      for (const swap of staged) replaced.push((await lock.swapIn(swap)).replacedVolume);
+      for (const [index, swap] of staged.entries()) {
+        replaced.push((await lock.swapIn(swap)).replacedVolume);
+        const { fromVolume } = backups[index]!;
+        // Its files are now the volume's own. If the name stays, it takes no space, and removing it loses nothing.
+        if (fromVolume !== undefined)
+          await this.nodes
+            .removeReplaced(node, fromVolume, lock.signal)
+            .catch((error: unknown) =>
+              this.log('warn', 'cannot remove a volume', { volume: fromVolume, error }),
+            );
+      }
       return replaced.flatMap((name) => name ?? []);
     } catch (error) {
       if (replaced.length > 0)

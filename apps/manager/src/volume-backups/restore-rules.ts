@@ -1,7 +1,27 @@
 /** Chooses the backup and the node for a restore, before anything is changed. Pure. */
-import { isCommandRun, satisfiesConstraints, type ClusterView, type Node, type Service } from '#libs/model';
-import { fixedVolumesOf, resolveNode, servicesMounting, type NodeReference } from '#libs/orchestrator';
+import {
+  features,
+  invalidArgument,
+  isCommandRun,
+  stackLabel,
+  satisfiesConstraints,
+  type ClusterView,
+  type Node,
+  type Service,
+  type VolumeBackup,
+} from '#libs/model';
+import {
+  fixedVolumesOf,
+  describeBackup,
+  protectionFeature,
+  referenceTo,
+  resolveNode,
+  servicesMounting,
+  volumeDataOf,
+  type NodeReference,
+} from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
+import { canJudge, recordOf, type RestorePlan } from './tables.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
 
@@ -97,4 +117,106 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
         ),
     ),
   ];
+}
+
+/** The backups that these IDs name. An ID may be shortened, as in the list of backups. */
+export function withIds(
+  volume: string,
+  backups: readonly VolumeBackup[],
+  ids: readonly string[],
+): VolumeBackup[] {
+  const named = ids.flatMap((prefix) => {
+    if (!/^[0-9a-f]{4,64}$/.test(prefix))
+      throw invalidArgument(`${JSON.stringify(prefix)} is not the ID of a backup`);
+    const found = backups.filter(({ id }) => id.startsWith(prefix));
+    if (found.length > 1)
+      throw invalidArgument(`the IDs of several backups of volume ${volume} begin with ${prefix}`);
+    return found;
+  });
+  if (named.length > 0) return backups.filter((backup) => named.includes(backup));
+  throw refusal(
+    `volume ${volume} has no backup with the ID ${ids.map((id) => id.slice(0, 8)).join(' or ')}. To list its backups: enxame volume backups ${volume}`,
+  );
+}
+
+/** Why this backup may not be what the user wants in the volume. */
+export function restoreWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
+  const { doubt } = recordOf(view, volume) ?? {};
+  const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && backup.atMs > doubt.good.atMs;
+  const made = backup.image?.reference;
+  const services = servicesOf(view, [volume]);
+  const writer = services.find(({ spec }) => spec.Name === backup.service);
+  const others = (writer ? [writer] : services).flatMap(({ spec }) => {
+    const image = spec.TaskTemplate.ContainerSpec?.Image ?? '';
+    if (made === undefined || isSameImage(made, image)) return [];
+    const fix =
+      spec.Labels?.[stackLabel] === undefined
+        ? `docker service update --image ${made} ${spec.Name}`
+        : `set "image: ${made}" in the Compose file, and deploy again`;
+    return `the backup of ${volume} was made by image ${made}, but service ${spec.Name} now runs ${image}. If that cannot read the files, go back to the image: ${fix}`;
+  });
+  if (!isDoubted) return others;
+  const good = volumeDataOf(view, volume).backup!;
+  return [
+    `this backup of ${volume} may lack data. To restore ${describeBackup(good)} instead: ${good.command}`,
+    ...others,
+  ];
+}
+
+/** Digests decide where both names have one. */
+function isSameImage(a: string, b: string): boolean {
+  const [first, second] = [a, b].map((image) => image.replace(/^[^@]*/, withTag).split('@'));
+  const part = first![1] && second![1] ? 1 : 0;
+  return first![part] === second![part];
+}
+
+const withTag = (name: string): string =>
+  name.replace(/^docker\.io\/(library\/)?/, '') + (/:[^/]+$/.test(name) ? '' : ':latest');
+
+/** Brings back the data that the last restore of the volumes has set aside. */
+export function planUndo(
+  view: ClusterView,
+  volumes: readonly string[],
+): { plan: RestorePlan; node: Readonly<Node> } {
+  const restores = volumes.map((volume) => {
+    const last = recordOf(view, volume)?.lastRestore;
+    if (last === undefined) throw refusal(`nothing to undo: no restore of volume ${volume} is recorded`);
+    if (last.formerNode !== undefined)
+      throw refusal(
+        `the earlier data of volume ${volume} is on ${last.formerNode.hostname}. To go back to it: enxame volume use ${volume} --on ${last.formerNode.hostname}`,
+      );
+    if (last.replacedVolume === undefined)
+      throw refusal(`nothing to undo: volume ${volume} had no files before its last restore`);
+    return { volume, ...last };
+  });
+  const { node: place } = restores[0]!;
+  if (restores.some(({ node }) => node.id !== place.id))
+    throw refusal('these volumes were restored on different nodes. Undo them one by one');
+  const node = resolveNode(view, place);
+  if (node === undefined)
+    throw refusal(`node ${place.hostname}, which had the earlier data, has left the cluster`);
+  if (!canJudge(view) || !requireUsable(node).description.features?.includes(protectionFeature))
+    throw refusal(
+      `an undo needs Enxame ${features[protectionFeature]} or newer on ${place.hostname} and on all managers`,
+    );
+  const backups = restores.map(({ volume, replacedVolume: fromVolume, atMs }) => ({
+    volume,
+    into: volume,
+    backupId: '',
+    at: new Date(atMs).toISOString(),
+    fromVolume,
+  }));
+  return { plan: { node: referenceTo(node), backups }, node };
+}
+
+/** A restore may have waited for a move, so its node is chosen and checked again when it starts. */
+export function restorePlanAtStart(view: ClusterView, requested: RestorePlan): RestorePlan {
+  const volumes = requested.backups.map(({ into }) => into);
+  const holders = requested.followsData ? holdersOf(view, volumes) : [];
+  const planned = resolveNode(view, requested.node);
+  const chosen = holders.find(({ id }) => id === planned?.id) ?? holders[0] ?? planned;
+  if (chosen === undefined) throw refusal(`node ${requested.node.hostname} has left the cluster`);
+  checkRestore(view, volumes, requireUsable(chosen));
+  const formerNode = volumes.flatMap((name) => dataNodesOf(view, name)).find(({ id }) => id !== chosen.id);
+  return { ...requested, node: referenceTo(chosen), formerNode };
 }

@@ -11,8 +11,10 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { isLostVolume, nextTime, parseSchedule, resolveNode, type CronSchedule } from '#libs/orchestrator';
+import { whyReadOnly } from '#libs/restic';
 import { targetOf } from '../backup/target-table.js';
 import { dataNodesOf, volumeSetsOf, whyUnusable } from './backup-sources.js';
+import { firstBackupAtMs } from './first-backup.js';
 import {
   activeOperationsOn,
   backupOperations,
@@ -23,6 +25,8 @@ import {
 
 /** A failed backup may have paused the service for its whole budget, so it is not repeated sooner. */
 const retryMs = 3_600_000;
+/** A new leader's clock may be a little behind the last one's. */
+const setBackMsMin = 5_000;
 
 interface Schedules {
   schedule?: CronSchedule;
@@ -47,14 +51,17 @@ export const schedulesOf = remembered((spec: ServiceSpec): Schedules => {
 export function nextBackupAtMs(
   view: ClusterView,
   service: Readonly<Service>,
-  { backupAtMs }: Readonly<BackupSchedule>,
+  row: Readonly<BackupSchedule>,
+  nowMs: number,
 ): number {
   const { schedule } = schedulesOf(service.spec);
   if (schedule === undefined) return Infinity;
-  const hasFailed = volumeSetsOf(view, service)
-    .flat()
-    .some((name) => recordOf(view, name)?.failure);
-  return Math.min(nextTime(schedule, backupAtMs), hasFailed ? backupAtMs + retryMs : Infinity);
+  const volumes = volumeSetsOf(view, service).flat();
+  return Math.min(
+    nextTime(schedule, row.backupAtMs),
+    volumes.some((name) => recordOf(view, name)?.failure) ? row.backupAtMs + retryMs : Infinity,
+    firstBackupAtMs(view, service, volumes, row, nowMs),
+  );
 }
 
 /** Call it again after its changes are stored, and at `wakeAtMs`. */
@@ -73,7 +80,10 @@ export function planSchedule(
   const start = { expression, sinceMs: nowMs, backupAtMs: nowMs };
   if (row === undefined) return { changes: [backupSchedules.put({ id, ...start, drillAtMs: nowMs })] };
   if (row.expression !== expression) return { changes: [backupSchedules.patch(row, start)] };
-  if (targetOf(view) === undefined) return { changes: [] };
+  // After the clock was set back, the next runs would wait until it has caught up.
+  if (Math.max(row.sinceMs, row.backupAtMs, row.drillAtMs) > nowMs + setBackMsMin)
+    return { changes: [backupSchedules.patch(row, { ...start, drillAtMs: Math.min(row.drillAtMs, nowMs) })] };
+  if (targetOf(view) === undefined || whyReadOnly(view) !== undefined) return { changes: [] };
 
   const sets = volumeSetsOf(view, service).filter((set) =>
     set.every((name) => dataNodesOf(view, name).length > 0 && !isLostVolume(view, name)),
@@ -92,7 +102,7 @@ export function planSchedule(
             state: 'waiting',
           }),
         ];
-  const backupAtMs = nextBackupAtMs(view, service, row);
+  const backupAtMs = nextBackupAtMs(view, service, row, nowMs);
   if (backupAtMs <= nowMs)
     return {
       changes: [

@@ -1,6 +1,9 @@
 /** What the cluster stores about volume backups. The list of backups is not here: only the target knows which of them exist. */
 import {
   FeatureTable,
+  managersWithout,
+  type ErrorCode,
+  type TaskId,
   volumeBackupsFeature,
   type BackupResult,
   type Change,
@@ -9,7 +12,13 @@ import {
   type DrillResult,
   type ObjectMeta,
 } from '#libs/model';
-import type { NodeReference } from '#libs/orchestrator';
+import {
+  backupRecords,
+  protectionFeature,
+  type BackupRecord,
+  type KnownBackup,
+  type NodeReference,
+} from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 
 /** One for each service that has or had a schedule in the label `enxame.backup`, until the label is `off`. */
@@ -29,26 +38,9 @@ export const backupSchedules = new FeatureTable<BackupSchedule>({
   isStatus: true,
 });
 
-/** How a volume's latest backup and drill went. */
-export interface BackupRecord extends ObjectMeta {
-  /** The volume's name. */
-  id: string;
-  /** The address of the target that the record is about. */
-  target: string;
-  lastBackup?: BackupResult['backup'] & { durationMs: number };
-  /** Set until a backup succeeds. */
-  failure?: { atMs: number; error: string };
-  cleanupError?: string;
-  lastDrill?: DrillResult & { atMs: number };
-  prunedAtMs?: number;
-  /** The last job on the repository ended well, so it left no lock. */
-  isUnlocked?: true;
-}
+export { backupRecords, type BackupRecord };
 
-export const backupRecords = new FeatureTable<BackupRecord>({
-  name: `${volumeBackupsFeature}/record`,
-  isStatus: true,
-});
+export const canJudge = (view: ClusterView): boolean => managersWithout(view, protectionFeature).length === 0;
 
 /** Backups on an earlier target do not count, because the cluster can no longer restore them. */
 export function recordOf(view: ClusterView, volume: string): Readonly<BackupRecord> | undefined {
@@ -56,7 +48,15 @@ export function recordOf(view: ClusterView, volume: string): Readonly<BackupReco
   return record?.target === targetOf(view)?.address ? record : undefined;
 }
 
-export function changeRecord(view: ClusterView, { id, ...fields }: Draft<BackupRecord>): Change {
+export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupRecord>): Change {
+  const sinceProtection = {
+    listing: undefined,
+    doubt: undefined,
+    baseline: undefined,
+    lastRestore: undefined,
+  };
+  // A leader of 0.6.0 would not keep these up to date.
+  const fields = canJudge(view) ? all : { ...all, ...sinceProtection };
   const record = backupRecords.rows(view).get(id);
   if (record === undefined) return backupRecords.put({ id, ...fields });
   const blank = {
@@ -66,6 +66,7 @@ export function changeRecord(view: ClusterView, { id, ...fields }: Draft<BackupR
     lastDrill: undefined,
     prunedAtMs: undefined,
     isUnlocked: undefined,
+    ...sinceProtection,
   };
   return backupRecords.patch(record, { ...(record.target !== fields.target && blank), ...fields });
 }
@@ -76,7 +77,19 @@ export const operationStates = ['waiting', 'running', 'swapping', 'done', 'faile
 export interface RestorePlan {
   node: NodeReference;
   /** `into` differs from `volume` for a restore under a new name. */
-  backups: { volume: string; into: string; backupId: string; at: string }[];
+  backups: {
+    volume: string;
+    into: string;
+    backupId: string;
+    at: string;
+    backup?: KnownBackup;
+    /** For an undo, which uses no backup: the volume on `node` that has the data. */
+    fromVolume?: string;
+  }[];
+  /** The user named no node, so the restore goes to where the volumes are when it starts. */
+  followsData?: true;
+  /** Where the volumes were when the restore started, if that was not `node`. */
+  formerNode?: NodeReference;
 }
 
 /** A backup, drill or restore. Any manager may request one, and the leader carries it out. */
@@ -88,14 +101,19 @@ export interface BackupOperation extends ObjectMeta {
   /** The name of the service whose settings and image it uses. */
   service?: string;
   isManual: boolean;
+  /** The user has said that the present data is right, which settles the doubts about it. */
+  accepts?: true;
   restore?: RestorePlan;
   state: (typeof operationStates)[number];
   endedAtMs?: number;
   error?: string;
+  errorCode?: ErrorCode;
   backups?: BackupResult[];
   drill?: DrillResult;
   /** The new names of the directories that a restore has replaced. */
   replacedVolumes?: string[];
+  /** The tasks that were over when a restore ended. Their failures say nothing about the restored data. */
+  earlierTasks?: TaskId[];
 }
 
 export const backupOperations = new FeatureTable<BackupOperation>({

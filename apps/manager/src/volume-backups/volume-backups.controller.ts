@@ -1,6 +1,6 @@
 import { EnxameError, type ClusterStore, type ClusterView } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
-import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { clockToken, storeToken } from '../api/edge/providers.js';
 import {
   Caller,
@@ -18,7 +18,9 @@ import { backupStates } from './backup-states.js';
 import { NodeJobs } from './node-jobs.js';
 import { backupOperations } from './tables.js';
 import {
+  BackupQueryDto,
   RestorePlanDto,
+  VolumeDataDto,
   RestoreRequestDto,
   VolumeBackupListDto,
   VolumeBackupStateListDto,
@@ -26,12 +28,14 @@ import {
 } from './volume-backups.dto.js';
 import { presentBackup, presentOperation, presentState } from './volume-backups.presenter.js';
 import { VolumeBackupsService } from './volume-backups.service.js';
+import { VolumeDataService } from './volume-data.service.js';
 
 @Controller('enxame/v1')
 export class VolumeBackupsController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(VolumeBackupsService) private readonly backups: VolumeBackupsService,
+    @Inject(VolumeDataService) private readonly data: VolumeDataService,
     @Inject(NodeJobs) private readonly jobs: NodeJobs,
     @Inject(clockToken) private readonly clock: Clock,
   ) {}
@@ -60,12 +64,19 @@ export class VolumeBackupsController {
     @Param('name') name: string,
   ): Promise<VolumeBackupListDto> {
     const view = this.store.view();
-    if (!isVisible(view, access, checkName(name)))
-      throw forbidden(
-        access,
-        `is limited to ${describeStacks(access)}, and volume ${name} is outside that scope`,
-      );
+    requireVisible(view, access, name);
     return { backups: (await this.jobs.list(view, name)).map((backup) => presentBackup(name, backup)) };
+  }
+
+  @Get('volumes/:name/data')
+  @Permission('viewer', { scoped: true })
+  @Operation({
+    summary: "Find a volume's copies on the nodes and its newest good backup",
+    response: VolumeDataDto,
+  })
+  getVolumeData(@Caller() access: Access, @Param('name') name: string): Promise<VolumeDataDto> {
+    requireVisible(this.store.view(), access, name);
+    return this.data.find(name);
   }
 
   @Post('volumes/:name/backup')
@@ -75,8 +86,15 @@ export class VolumeBackupsController {
     summary: "Start a backup of a volume and of its service's other volumes",
     response: VolumeOperationDto,
   })
-  async backUpVolume(@Caller() access: Access, @Param('name') name: string): Promise<VolumeOperationDto> {
-    return this.getVolumeOperation(access, await this.backups.request(access, 'backup', name));
+  async backUpVolume(
+    @Caller() access: Access,
+    @Param('name') name: string,
+    @Query() { accept }: BackupQueryDto,
+  ): Promise<VolumeOperationDto> {
+    return this.getVolumeOperation(
+      access,
+      await this.backups.request(access, 'backup', name, accept || undefined),
+    );
   }
 
   @Post('volumes/:name/drill')
@@ -133,6 +151,14 @@ export class VolumeBackupsController {
   cancelVolumeOperations(@Caller() access: Access, @Param('name') name: string): Promise<void> {
     return this.backups.cancel(access, name);
   }
+}
+
+function requireVisible(view: ClusterView, access: Access, volume: string): void {
+  if (!isVisible(view, access, checkName(volume)))
+    throw forbidden(
+      access,
+      `is limited to ${describeStacks(access)}, and volume ${volume} is outside that scope`,
+    );
 }
 
 function isVisible(view: ClusterView, access: Access, volume: string): boolean {

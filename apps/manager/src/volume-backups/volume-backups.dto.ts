@@ -1,5 +1,8 @@
 import { backupKinds, drillOutcomes } from '#libs/model';
+import { copyRoles } from '#libs/orchestrator';
 import { Field } from '../api/routing/index.js';
+import { RestorableDto } from '../volumes/volumes.dto.js';
+import { protections, type Protection } from './protection.js';
 import { operationKinds, operationStates } from './tables.js';
 
 export class BackupSummaryDto {
@@ -49,6 +52,20 @@ export class VolumeBackupStateDto {
   @Field('string', { optional: true }) schedule?: string;
   @Field('string', { optional: true }) nextAt?: string;
   @Field('boolean') isLate!: boolean;
+  @Field('string', {
+    optional: true,
+    values: protections,
+    description:
+      'Whether the target can give the volume back, or else the most serious reason why that is not sure',
+  })
+  protection?: Protection;
+  @Field('string', {
+    optional: true,
+    description: 'A sign that data was lost. No backup is removed meanwhile',
+  })
+  doubt?: string;
+  @Field(RestorableDto, { optional: true, description: 'The newest good backup that the cluster knows of' })
+  restorable?: RestorableDto;
   @Field('string', { optional: true, values: operationKinds }) running?: (typeof operationKinds)[number];
   @Field(BackupSummaryDto, { optional: true }) lastBackup?: BackupSummaryDto;
   @Field(BackupFailureDto, { optional: true, description: 'Set if the latest attempt failed' })
@@ -59,6 +76,48 @@ export class VolumeBackupStateDto {
 export class VolumeBackupStateListDto {
   @Field('boolean') hasTarget!: boolean;
   @Field([VolumeBackupStateDto]) volumes!: VolumeBackupStateDto[];
+}
+
+export class DataCopyDto {
+  @Field('string', { description: "The volume's name on that node" }) name!: string;
+  @Field('string') node!: string;
+  @Field('string', {
+    values: copyRoles,
+    description:
+      '`stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore',
+  })
+  role!: (typeof copyRoles)[number];
+  @Field('boolean') isReachable!: boolean;
+  @Field('integer', {
+    optional: true,
+    description: 'The disk space used. Omitted if the node did not answer',
+  })
+  sizeBytes?: number;
+}
+
+export class VolumeDataDto {
+  @Field([DataCopyDto]) copies!: DataCopyDto[];
+  @Field(RestorableDto, { optional: true, description: 'The newest good backup' }) backup?: RestorableDto;
+  @Field('string', {
+    optional: true,
+    description: 'Why the target could not be read. `backup` is then the last one known',
+  })
+  targetError?: string;
+}
+
+export class BackupQueryDto {
+  @Field('boolean', {
+    optional: true,
+    description:
+      'The present data is right although it looks like a loss, so that old backups may expire again',
+  })
+  accept?: boolean;
+}
+
+export class UndoDto {
+  @Field('string') volume!: string;
+  @Field('string', { description: 'The volume that has the earlier data' }) fromVolume!: string;
+  @Field('string') restoredAt!: string;
 }
 
 export class RestoreRequestDto {
@@ -75,15 +134,20 @@ export class RestoreRequestDto {
   @Field('string', { optional: true }) node?: string;
   @Field(['string'], {
     optional: true,
-    description: 'Use only the backups with these IDs, such as those of a confirmed plan',
+    description:
+      'Use only the backups with these IDs, such as those of a confirmed plan. An ID may be shortened',
   })
   backupIds?: string[];
+  @Field('boolean', { optional: true, description: 'Bring back the data that the last restore has replaced' })
+  undo?: boolean;
 }
 
 export class RestorePlanDto {
   @Field('string') node!: string;
   @Field('string') nodeId!: string;
   @Field([VolumeBackupDto]) backups!: VolumeBackupDto[];
+  @Field([UndoDto], { optional: true, description: 'What an undo uses instead of backups' })
+  undoes?: UndoDto[];
   @Field(['string'], { description: 'The services that are stopped for the swap' }) services!: string[];
   @Field(['string']) warnings!: string[];
 }
@@ -102,6 +166,8 @@ export class VolumeOperationDto {
   @Field(['string']) volumes!: string[];
   @Field('string', { values: operationStates }) state!: (typeof operationStates)[number];
   @Field('string', { optional: true }) error?: string;
+  @Field('string', { optional: true, description: 'Such as `data-damaged` or `not-found`' })
+  errorCode?: string;
   @Field([BackupResultDto]) backups!: BackupResultDto[];
   @Field(DrillDto, { optional: true }) drill?: DrillDto;
   @Field(['string'], { description: "For a restore: the time of each volume's backup" })
@@ -111,4 +177,14 @@ export class VolumeOperationDto {
   @Field(['string'], { description: 'After a restore: the tasks that do not run yet, each with its state' })
   waitingTasks!: string[];
   @Field('boolean', { description: 'One of these tasks will not start without help' }) needsUser!: boolean;
+  @Field(['string'], { optional: true, description: 'After a restore: the tasks that have failed since' })
+  failedTasks?: string[];
+  @Field('boolean', {
+    optional: true,
+    description: 'After a restore: whether any task should run on the data now',
+  })
+  hasTasks?: boolean;
+  @Field('string', { optional: true, description: 'The node of a restore' }) node?: string;
+  @Field('string', { optional: true, description: 'After a restore: how to go back to the earlier data' })
+  undoCommand?: string;
 }

@@ -7,13 +7,22 @@ import { backupFindings } from './backup-findings.js';
 import { BackupScheduler } from './backup-scheduler.js';
 import { NodeJobs } from './node-jobs.js';
 import { OperationRunner } from './operation-runner.js';
+import { TargetSurvey } from './target-survey.js';
 import { VolumeBackupsController } from './volume-backups.controller.js';
 import { VolumeBackupsService } from './volume-backups.service.js';
+import { VolumeDataService } from './volume-data.service.js';
 
 @Module({
   imports: [HealthModule, VolumesModule],
   controllers: [VolumeBackupsController],
-  providers: [BackupScheduler, NodeJobs, OperationRunner, VolumeBackupsService],
+  providers: [
+    BackupScheduler,
+    NodeJobs,
+    OperationRunner,
+    TargetSurvey,
+    VolumeBackupsService,
+    VolumeDataService,
+  ],
 })
 export class VolumeBackupsModule {
   constructor(@Inject(ProblemWatch) watch: ProblemWatch) {

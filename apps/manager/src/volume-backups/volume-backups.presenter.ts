@@ -6,17 +6,21 @@ import {
   type BackupResult,
   type ClusterView,
   type DrillResult,
+  type Service,
+  type Task,
   type VolumeBackup,
 } from '#libs/model';
-import { homeOf, isScheduled, servicesMounting } from '#libs/orchestrator';
+import { homeOf, isScheduled, resolveNode, servicesMounting, volumeDataOf } from '#libs/orchestrator';
 import { inScope, seesOutput, type Access } from '../api/routing/index.js';
-import { obstacleOf } from '../volumes/volumes.presenter.js';
+import { obstacleOf, presentRestorable } from '../volumes/volumes.presenter.js';
 import { dataNodesOf } from './backup-sources.js';
-import type { BackupState } from './backup-states.js';
-import { activeOperationsOn, type BackupOperation } from './tables.js';
+import { describeDoubt } from './backup-findings.js';
+import { protectionOf, type BackupState } from './backup-states.js';
+import { activeOperationsOn, recordOf, type BackupOperation, type RestorePlan } from './tables.js';
 import type {
   BackupSummaryDto,
   DrillDto,
+  RestorePlanDto,
   VolumeBackupDto,
   VolumeBackupStateDto,
   VolumeOperationDto,
@@ -53,11 +57,8 @@ export function presentBackup(volume: string, backup: VolumeBackup): VolumeBacku
   };
 }
 
-export function presentState(
-  view: ClusterView,
-  access: Access,
-  { volume, record, schedule, isLate }: BackupState,
-): VolumeBackupStateDto {
+export function presentState(view: ClusterView, access: Access, state: BackupState): VolumeBackupStateDto {
+  const { volume, record, schedule, faults } = state;
   const { lastBackup, failure, lastDrill } = record ?? {};
   return {
     volume,
@@ -66,7 +67,10 @@ export function presentState(
     isPinned: homeOf(view, volume) !== undefined,
     schedule: schedule?.expression,
     nextAt: schedule && Number.isFinite(schedule.nextAtMs) ? instant(schedule.nextAtMs) : undefined,
-    isLate,
+    isLate: faults.includes('late') || faults.includes('missing'),
+    protection: protectionOf(state),
+    doubt: describeDoubt(volume, record),
+    restorable: presentRestorable(volumeDataOf(view, volume)),
     running: activeOperationsOn(view, [volume])[0]?.kind,
     lastBackup: lastBackup && presentSummary(lastBackup),
     failure: failure && { at: instant(failure.atMs), error: shownError(access, failure.error) },
@@ -91,29 +95,19 @@ export function presentOperation(
     restore,
     endedAtMs = 0,
   } = operation;
-  const restarted = new Set(
-    state === 'done' ? restore?.backups.flatMap(({ into }) => servicesMounting(view, into)) : [],
-  );
-  const waiting = [...restarted]
+  const restarted = [
+    ...new Set(state === 'done' ? restore?.backups.flatMap(({ into }) => servicesMounting(view, into)) : []),
+  ]
     .filter((service) => inScope(access, service.spec) && !isJob(service.spec) && !isScheduled(view, service))
-    .flatMap((service) =>
-      view
-        .tasksOfService(service.id)
-        .filter(
-          (task) => isWanted(task) && task.status.state !== 'running' && task.status.state !== 'complete',
-        )
-        .map((task) => ({
-          name: taskNameOf(service.spec.Name, task),
-          error: task.status.state,
-          ...obstacleOf(view, task),
-        })),
-    );
+    .map((service) => comebackOf(view, service, operation.earlierTasks));
+  const waiting = restarted.flatMap((each) => each.waiting);
   return {
     id,
     kind,
     volumes,
     state,
     error: error && shownError(access, error),
+    errorCode: operation.errorCode,
     backups: backups.map(({ volume, backup, cleanupError, notice }) => ({
       volume,
       ...presentSummary(backup),
@@ -125,5 +119,72 @@ export function presentOperation(
     restoredFrom: restore?.backups.map(({ at }) => at) ?? [],
     waitingTasks: waiting.map((task) => `${task.name}: ${task.error}`),
     needsUser: waiting.some(({ needsUser }) => needsUser),
+    failedTasks: restarted.flatMap(({ failed }) => failed.map((task) => `${task.name}: ${task.error}`)),
+    hasTasks: restarted.some(({ hasTasks }) => hasTasks),
+    node: restore?.node.hostname,
+    undoCommand: state === 'done' ? undoCommandOf(view, operation) : undefined,
   };
+}
+
+interface TaskTrouble {
+  name: string;
+  error?: string;
+  needsUser?: boolean;
+}
+
+/** How the tasks of a service do on restored data. A leader of 0.6.0 does not record `earlierTasks`. */
+function comebackOf(
+  view: ClusterView,
+  { id, spec }: Readonly<Service>,
+  earlierTasks: readonly string[] | undefined,
+): { waiting: TaskTrouble[]; failed: TaskTrouble[]; hasTasks: boolean } {
+  const tasks = view.tasksOfService(id);
+  const trouble = (task: Readonly<Task>): TaskTrouble => ({
+    name: taskNameOf(spec.Name, task),
+    error: task.status.state,
+    ...obstacleOf(view, task),
+  });
+  const wanted = tasks.filter(isWanted);
+  const failed = tasks
+    .filter(
+      (task) =>
+        ['failed', 'rejected'].includes(task.status.state) && earlierTasks?.includes(task.id) === false,
+    )
+    .map(trouble);
+  const waiting = wanted
+    .filter(({ status }) => status.state !== 'running' && status.state !== 'complete')
+    .map(trouble);
+  // Nothing restarts such a task.
+  const abandoned = wanted.length === 0 ? failed.map((each) => ({ ...each, needsUser: true })) : [];
+  return { waiting: [...waiting, ...abandoned], failed, hasTasks: wanted.length > 0 };
+}
+
+function undoCommandOf(
+  view: ClusterView,
+  { restore, volumes }: Readonly<BackupOperation>,
+): string | undefined {
+  if (restore === undefined || restore.backups.some(({ volume, into }) => volume !== into)) return undefined;
+  const { formerNode } = restore;
+  if (formerNode !== undefined)
+    return (
+      resolveNode(view, formerNode) &&
+      volumes.map((name) => `enxame volume use ${name} --on ${formerNode.hostname}`).join(' && ')
+    );
+  const replaced = volumes.filter((name) => recordOf(view, name)?.lastRestore?.replacedVolume);
+  return replaced.length > 0 ? `enxame volume restore ${replaced.join(' ')} --undo` : undefined;
+}
+
+export function presentPlan(
+  view: ClusterView,
+  { node, backups: planned }: RestorePlan,
+  backups: VolumeBackupDto[],
+  warnings: string[],
+): RestorePlanDto {
+  const services = new Set(
+    planned.flatMap(({ into }) => servicesMounting(view, into)).map(({ spec }) => spec.Name),
+  );
+  const undoes = planned.flatMap(({ volume, fromVolume, at }) =>
+    fromVolume ? { volume, fromVolume, restoredAt: at } : [],
+  );
+  return { node: node.hostname, nodeId: node.id, backups, undoes, services: [...services], warnings };
 }

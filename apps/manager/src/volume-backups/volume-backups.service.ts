@@ -4,13 +4,15 @@ import {
   dumpFileName,
   EnxameError,
   invalidArgument,
+  warningsAbout,
   writerOf,
   type Change,
   type ClusterStore,
   type ClusterView,
   type IdSource,
+  type VolumeBackup,
 } from '#libs/model';
-import { operationOn, referenceTo, servicesMounting } from '#libs/orchestrator';
+import { operationOn, referenceTo } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../api/edge/providers.js';
@@ -21,11 +23,20 @@ import { requireCluster } from '../swarm/swarm.presenter.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { findNode } from '../volumes/volumes.service.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
+import { knownBackup } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';
-import { checkRestore, chooseNode, parseLimitMs, requireUsable } from './restore-rules.js';
+import {
+  checkRestore,
+  chooseNode,
+  parseLimitMs,
+  planUndo,
+  requireUsable,
+  restoreWarnings,
+  withIds,
+} from './restore-rules.js';
 import { activeOperationsOn, backupOperations, type BackupOperation, type RestorePlan } from './tables.js';
 import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js';
-import { presentBackup } from './volume-backups.presenter.js';
+import { presentBackup, presentPlan } from './volume-backups.presenter.js';
 
 const volumesPerRestoreMax = 16;
 
@@ -39,17 +50,23 @@ export class VolumeBackupsService {
   ) {}
 
   /** Returns the operation's ID. A request never joins a backup that has started, which may lack the caller's latest writes. */
-  async request(access: Access, kind: 'backup' | 'drill', volume: string): Promise<string> {
+  async request(access: Access, kind: 'backup' | 'drill', volume: string, accepts?: true): Promise<string> {
     const view = this.store.view();
     const set = setWith(view, volume);
     admit(view, access, [volume, ...set.volumes]);
     const same = activeOperationsOn(view, [volume]).find(
       (other) =>
-        other.kind === kind && other.isManual && other.state === 'waiting' && other.service === set.service,
+        other.kind === kind &&
+        other.isManual &&
+        other.state === 'waiting' &&
+        other.service === set.service &&
+        other.accepts === accepts,
     );
     if (same !== undefined) return same.id;
     const id = this.newId();
-    await this.store.propose([backupOperations.put({ id, kind, ...set, isManual: true, state: 'waiting' })]);
+    await this.store.propose([
+      backupOperations.put({ id, kind, ...set, accepts, isManual: true, state: 'waiting' }),
+    ]);
     return id;
   }
 
@@ -64,6 +81,12 @@ export class VolumeBackupsService {
     if (volumes.length === 0 || volumes.length > (as === undefined ? volumesPerRestoreMax : 1))
       throw invalidArgument(`name 1 to ${volumesPerRestoreMax} volumes, and only one with --as`);
     admit(view, access, as === undefined ? volumes : [...volumes, as]);
+    if (request.undo) {
+      if ((at ?? as ?? request.line ?? request.node ?? request.backupIds ?? undefined) !== undefined)
+        throw invalidArgument('an undo takes only the names of the volumes');
+      const { plan, node } = planUndo(view, volumes);
+      return { plan, shown: presentPlan(view, plan, [], checkRestore(view, volumes, node)) };
+    }
     const limitMs = at === undefined ? Infinity : parseLimitMs(at, this.clock.nowMs());
     const into = as === undefined ? volumes : [as];
     const found = await this.jobs.search(view, into[0]!);
@@ -73,39 +96,39 @@ export class VolumeBackupsService {
       ? requireUsable(findNode(view, request.node))
       : chooseNode(view, volumes, found);
     const warnings = checkRestore(view, into, node);
-    const backups = [];
+    const backups: { volume: string; backup: VolumeBackup }[] = [];
     for (const volume of volumes) {
-      const listed = (await this.jobs.list(view, volume)).filter(
-        ({ id }) => request.backupIds?.includes(id) ?? true,
-      );
-      if (request.backupIds && listed.length === 0)
-        throw refusal(`the chosen backup of volume ${volume} no longer exists`);
-      const choice = { writer: writerOf(requireCluster(view)), limitMs, line: request.line ?? undefined };
-      const { backup, warnings: aboutChoice } = chooseVolumeBackup(volume, listed, choice);
-      warnings.push(...aboutChoice);
+      const all = await this.jobs.list(view, volume);
+      const listed = request.backupIds ? withIds(volume, all, request.backupIds) : all;
+      const writer = writerOf(requireCluster(view));
+      const { backup } = chooseVolumeBackup(volume, listed, {
+        writer,
+        limitMs,
+        line: request.line ?? undefined,
+      });
+      warnings.push(...warningsAbout(volume, backup, all, writer));
       if (backup.kind === 'command' && (as ?? volume) === volume)
         throw refusal(
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
         );
-      backups.push(presentBackup(volume, backup));
+      if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
+      backups.push({ volume, backup });
     }
-    if (new Set(backups.map((backup) => backup.at)).size > 1)
+    if (new Set(backups.map(({ backup }) => backup.atMs)).size > 1)
       warnings.push('these backups were not taken at the same instant');
-    const services = new Set(
-      into.flatMap((name) => servicesMounting(view, name)).map(({ spec }) => spec.Name),
-    );
-    return {
-      plan: {
-        node: referenceTo(node),
-        backups: backups.map((each) => ({
-          volume: each.volume,
-          into: as ?? each.volume,
-          backupId: each.id,
-          at: each.at,
-        })),
-      },
-      shown: { node: node.description.hostname, nodeId: node.id, backups, services: [...services], warnings },
+    const plan: RestorePlan = {
+      node: referenceTo(node),
+      ...(!request.node && { followsData: true }),
+      backups: backups.map(({ volume, backup }) => ({
+        volume,
+        into: as ?? volume,
+        backupId: backup.id,
+        at: new Date(backup.atMs).toISOString(),
+        backup: knownBackup(backup),
+      })),
     };
+    const shown = backups.map(({ volume, backup }) => presentBackup(volume, backup));
+    return { plan, shown: presentPlan(view, plan, shown, warnings) };
   }
 
   /** Scheduled work gives way: it may take hours, and a backup's retention could remove the very backup that was chosen. */

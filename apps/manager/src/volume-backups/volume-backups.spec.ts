@@ -7,8 +7,9 @@ import {
   type NodeId,
   type ServiceId,
   type ServiceSpec,
+  type VolumeBackup,
 } from '#libs/model';
-import { replicaNodes } from '#libs/orchestrator';
+import { formatInstant, referenceTo, replicaNodes, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../leader/testing/world.js';
@@ -17,10 +18,27 @@ import { planForgetting } from '../volumes/home-changes.js';
 import { backupFindings, backupGauges } from './backup-findings.js';
 import { backupRule } from './backup-rule.js';
 import { sourceNodeOf } from './backup-sources.js';
+import { backupStates, protectionOf } from './backup-states.js';
+import { afterListing } from './doubts.js';
 import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
-import { checkRestore, chooseNode, parseLimitMs } from './restore-rules.js';
+import {
+  checkRestore,
+  chooseNode,
+  parseLimitMs,
+  restorePlanAtStart,
+  restoreWarnings,
+  withIds,
+} from './restore-rules.js';
+import { retentionOf } from './retention-rule.js';
 import { planSchedule } from './schedule.js';
-import { activeOperations, backupOperations, backupRecords, backupSchedules, recordOf } from './tables.js';
+import {
+  activeOperations,
+  backupOperations,
+  backupRecords,
+  backupSchedules,
+  changeRecord,
+  recordOf,
+} from './tables.js';
 
 const hourMs = 3_600_000;
 const hourly = { 'enxame.backup': '@every 1h' };
@@ -51,6 +69,7 @@ describe('volume backups on the leader', () => {
     activeOperations(world.view).map(({ kind, volumes }) => `${kind} ${volumes.join()}`);
   const findings = (): string[] =>
     backupFindings(world.view, world.nowMs).map(({ kind, key }) => `${kind} ${key}`);
+  const protection = (): string => protectionOf(backupStates(world.view, world.nowMs)[0]!);
   const objections = (spec: ServiceSpec): string =>
     [...labelErrors(spec), ...backupRule({ view: world.view, spec, before: world.view.services.get(db) })]
       .map((each) => (typeof each === 'string' ? `warning: ${each}` : each.message))
@@ -63,14 +82,15 @@ describe('volume backups on the leader', () => {
 
   function deploy(...spec: Parameters<typeof specOf>): void {
     world.createService(specOf(...spec));
-    pass(30_000);
+    pass(29_000);
+    pass(1_000);
   }
 
-  function finish(outcome?: Outcome): void {
+  function finish(outcome?: Outcome, sizeBytes = 9): void {
     const { nowMs } = world;
     world.commit(planStart(world.view, activeOperations(world.view)[0]!));
     const operation = activeOperations(world.view)[0]!;
-    const backup = { atMs: nowMs, kind: 'files', sizeBytes: 9, addedBytes: 5, pauseMs: 20 } as const;
+    const backup = { atMs: nowMs, kind: 'files', sizeBytes, addedBytes: 5, pauseMs: 20 } as const;
     const backups = operation.volumes.map((volume) => ({ volume, backup }));
     world.commit(
       planEnd(world.view, operation, outcome ?? { backups }, {
@@ -98,6 +118,8 @@ describe('volume backups on the leader', () => {
 
   it('takes a service’s volumes together, and makes one run of those that were missed or overlap', () => {
     deploy(hourly, ['data', 'wal']);
+    finish();
+    pass(hourMs / 2);
     expect(requested()).to.deep.equal([]);
     pass(5 * hourMs);
     pass(hourMs);
@@ -130,6 +152,8 @@ describe('volume backups on the leader', () => {
   it('runs no backup command for a replica that was scaled away', () => {
     const labels = { ...hourly, 'enxame.backup.command': 'pg_dumpall' };
     deploy(labels, ['data-{{.Task.Slot}}'], 2);
+    finish();
+    finish();
     world.updateService(db, specOf(labels, ['data-{{.Task.Slot}}'], 1));
     pass(hourMs);
     expect(requested()).to.have.length(1);
@@ -158,6 +182,7 @@ describe('volume backups on the leader', () => {
 
   it('reports late and failed backups without a command’s output, and retries after an hour', () => {
     deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
+    finish();
     pass(24 * hourMs);
     expect(findings()).to.deep.equal([]);
     pass(2 * hourMs);
@@ -183,12 +208,13 @@ describe('volume backups on the leader', () => {
       return findings();
     };
     deploy(hourly);
+    finish();
     expect(after({})).to.deep.equal(['wrong backup-stopped/volume/data']);
     expect(after(hourly)).to.deep.equal([]);
     expect(objections(specOf({ 'enxame.backup': 'off' }))).to.equal('');
     expect(after({ 'enxame.backup': 'off' })).to.deep.equal([]);
     pass(2 * hourMs);
-    expect([requested(), after({})]).to.deep.equal([[], []]);
+    expect([requested(), after({})]).to.deep.equal([[], ['advice no-backup/volume/data']]);
   });
 
   it('stops alerting about a failed drill once drills are off', () => {
@@ -215,8 +241,136 @@ describe('volume backups on the leader', () => {
     expect(() => sourceNodeOf(world.view, ['data'])).to.throw('on several nodes (n1, n2)');
   });
 
+  it('backs up at once when the task has settled, also after a change of target, and reports the lack of a backup', () => {
+    world.createService(specOf({ 'enxame.backup': '@every 24h' }));
+    pass(5_000);
+    expect([requested(), findings()]).to.deep.equal([[], ['advice backup-pending/volume/data']]);
+    pass(10_000);
+    expect([requested(), protection()]).to.deep.equal([['backup data'], 'pending']);
+    finish();
+    expect([findings(), protection()]).to.deep.equal([[], 'protected']);
+    pass(hourMs);
+    world.commit([backupTargets.patch(targetOf(world.view)!, { address: '/other' })]);
+    pass(1_000);
+    expect(requested()).to.deep.equal(['backup data']);
+    pass(2 * hourMs);
+    expect([findings(), protection()]).to.deep.equal([['wrong backup-late/volume/data'], 'missing']);
+  });
+
+  it('repeats a failed first backup at growing intervals', () => {
+    deploy({ 'enxame.backup': '@every 24h' });
+    const minutes: number[] = [];
+    for (let minute = 0; minute < 150; minute++) {
+      if (requested().length > 0) {
+        minutes.push(minute);
+        finish({ error: 'the database is starting up' });
+      }
+      pass(60_000);
+    }
+    expect(minutes).to.deep.equal([0, 1, 5, 21, 81, 141]);
+  });
+
+  it('does not wait for a clock that was ahead', () => {
+    deploy({ 'enxame.backup': '@every 24h' });
+    finish();
+    const nowMs = world.nowMs - 72 * hourMs;
+    expect(backupStates(world.view, nowMs)[0]!.faults).to.deep.equal(['future']);
+    expect(retentionOf(world.view, 'data', {}, nowMs).keep).to.deep.equal([]);
+    for (const atMs of [nowMs, nowMs + 600_000])
+      world.commit(planSchedule(world.view, db, { nowMs: atMs, newId: world.newId }).changes);
+    expect(requested()).to.deep.equal(['backup data']);
+  });
+
+  it('keeps all backups of an emptied volume and offers the good one, until the user accepts the loss', () => {
+    const retention = (accepts?: true) => retentionOf(world.view, 'data', { accepts }, world.nowMs);
+    deploy({ ...hourly, 'enxame.backup.keep': '2' });
+    finish(undefined, 20_000_000);
+    const goodAt = formatInstant(recordOf(world.view, 'data')!.lastBackup!.atMs);
+    expect(retention()).to.deep.equal({ keep: [{ last: 2 }], keepsAllBelowBytes: 5_000_000 });
+    for (let round = 0; round < 3; round++) {
+      pass(hourMs);
+      finish(undefined, 0);
+      expect([findings(), retention()]).to.deep.equal([['wrong backup-collapsed/volume/data'], { keep: [] }]);
+    }
+    expect(backupFindings(world.view, world.nowMs)[0]!.commands).to.deep.equal([
+      `enxame volume restore data --at ${goodAt}`,
+      'enxame volume backups data',
+    ]);
+    expect(retention(true)).to.deep.equal({ keep: [{ last: 2 }], keepsAllBelowBytes: 0 });
+    const manual = { kind: 'backup', isManual: true, accepts: true, state: 'waiting' } as const;
+    world.commit([backupOperations.put({ id: 'manual', volumes: ['data'], ...manual })]);
+    finish(undefined, 0);
+    expect(findings()).to.deep.equal([]);
+  });
+
+  it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
+    deploy(hourly);
+    finish();
+    const fields = afterListing(recordOf(world.view, 'data'), { error: 'access denied' }, world.nowMs);
+    world.commit([changeRecord(world.view, { id: 'data', target: '/backups', ...fields })]);
+    expect(findings()).to.deep.equal(['wrong backup-unknown/volume/data']);
+    expect(retentionOf(world.view, 'data', {}, world.nowMs)).to.deep.equal({ keep: [] });
+  });
+
+  it('reports a label whose only volume turns out to be a device', () => {
+    deploy({ ...hourly, ...pinned });
+    world.commit([volumeHomes.patch(volumeHomes.rows(world.view).get('data')!, { isShared: true })]);
+    expect(findings()).to.deep.equal(['wrong backup-nothing/service/db']);
+  });
+
+  it('offers the backup first when the node of a volume is lost', () => {
+    deploy({ ...hourly, ...pinned });
+    finish();
+    loseNode(sourceNodeOf(world.view, ['data']).id);
+    const waiting = world.view.tasksOfService(db).find(({ nodeId }) => nodeId === undefined);
+    expect(waiting?.status.error).to.match(
+      /or restore the backup of \S+ \(9 ?B\): enxame volume restore data$/,
+    );
+    pass(3 * hourMs);
+    expect(backupFindings(world.view, world.nowMs)[0]!.commands[0]).to.match(/^enxame volume restore data /);
+  });
+
+  it('gives the line for the Compose file if the service is in a stack', () => {
+    deploy({ ...pinned, 'com.docker.stack.namespace': 'shop' });
+    expect(backupFindings(world.view, world.nowMs)[0]).to.deep.include({
+      commands: [],
+      details: [
+        'Add this under services.db.deploy.labels in the Compose file, and deploy again: enxame.backup: "@daily"',
+      ],
+    });
+  });
+
+  it('restores where the volume is at the start, unless the user named a node', () => {
+    deploy(pinned);
+    const home = sourceNodeOf(world.view, ['data']);
+    const before = referenceTo([...world.view.nodes.all()].find(({ id }) => id !== home.id)!);
+    const plan = { node: before, backups: [{ volume: 'data', into: 'data', backupId: 'b', at: '' }] };
+    expect(restorePlanAtStart(world.view, { ...plan, followsData: true })).to.deep.include({
+      node: home,
+      formerNode: undefined,
+    });
+    expect(restorePlanAtStart(world.view, plan)).to.deep.include({ node: before, formerNode: home });
+  });
+
+  it('names the image of a backup if the service has another', () => {
+    deploy(pinned);
+    const warnings = (reference: string): string =>
+      restoreWarnings(world.view, 'data', { atMs: 0, image: { reference } } as VolumeBackup).join();
+    expect(['db:1', 'docker.io/library/db:1', 'db:1@sha256:ab'].map(warnings)).to.deep.equal(['', '', '']);
+    expect(warnings('db:0')).to.contain('made by image db:0, but service db now runs db:1');
+  });
+
+  it('finds a backup by the start of its ID', () => {
+    const backups = ['abcd01', 'abcd02', 'ffff03'].map((id) => ({ id }) as VolumeBackup);
+    expect(withIds('data', backups, ['abcd02', '1234'])).to.deep.equal([backups[1]]);
+    expect(() => withIds('data', backups, ['abcd'])).to.throw('several backups');
+    expect(() => withIds('data', backups, ['1234'])).to.throw('no backup with the ID 1234');
+    expect(() => withIds('data', backups, [''])).to.throw('not the ID of a backup');
+  });
+
   it('points out anonymous volumes, which may have the real data', () => {
     deploy(hourly);
+    finish();
     world.commit([replicaNodes.put({ id: 'db/1', serviceId: db, nodeId: 'n1' as NodeId })]);
     expect(findings()).to.deep.equal(['advice backup-partial/volume/data']);
   });
@@ -294,6 +448,9 @@ describe('volume backups with API tokens', () => {
       [403, 'POST volumes/blog_data/backup'],
       [403, 'POST volumes/blog_data/drill'],
       [403, 'GET volumes/blog_data/backups'],
+      [403, 'GET volumes/blog_data/data'],
+      [403, 'POST volume-restores', { volumes: ['blog_data'], undo: true }],
+      [409, 'POST volume-restores', { volumes: ['shop_data'], undo: true }],
       [403, 'DELETE volumes/blog_data/operations'],
       [404, `GET volume-operations/${(body as { id: string }).id}`],
       [403, 'POST volume-restores', { volumes: ['shop_data', 'blog_data'] }],

@@ -40,7 +40,7 @@ export class ArchivesController {
     @Caller() access: Access,
   ): Promise<ImportPlanDto> {
     requireVolumeAccess(this.store.view(), access, name);
-    this.locks.requireFree([name]);
+    this.locks.requireFree([name], 'backup');
     const { node, hasFiles } = await this.places.forImport(name, query);
     return {
       node: node.hostname,
@@ -69,13 +69,18 @@ export class ArchivesController {
     const query = parseQuery(ImportQueryDto, request.query);
     let output: ServerResponse | undefined;
     const tell = (line: ImportProgressDto): void => void output?.write(`${JSON.stringify(line)}\n`);
-    const keepAlive = setInterval(() => tell({ state: 'working' }), keepAliveMs);
+    const open = (): ServerResponse => response.stream(200, { 'Content-Type': 'application/x-ndjson' });
+    const keepAlive = setInterval(() => {
+      // The client must not give up while the import waits for a backup.
+      if (this.locks.isBackingUp(name)) output ??= open();
+      tell({ state: 'working' });
+    }, keepAliveMs);
     try {
       const replacedVolume = await this.locks.hold(
-        { volumes: [name], operation: 'import', signal },
+        { volumes: [name], operation: 'import', signal, waitsForBackup: true },
         async (lock) => {
           const node = await this.#admit(name, query);
-          output = response.stream(200, { 'Content-Type': 'application/x-ndjson' });
+          output ??= open();
           return this.#fill({ name, node, query, raw }, lock);
         },
       );
@@ -112,19 +117,22 @@ export class ArchivesController {
     const { maxPauseMs } = settingsOf(labelled ?? { Name: name, TaskTemplate: {} }).backup;
     let output: ServerResponse | undefined;
     try {
-      await this.locks.hold({ volumes: [name], operation: 'export', signal }, async (lock) => {
-        const node = await this.places.forExport(name, asked);
-        const archive = await this.nodes.open({
-          node,
-          method: 'POST',
-          path: `/${name}/export`,
-          body: { maxPauseMs },
-          signal: lock.signal,
-          startsSilently: true,
-        });
-        output = response.stream(200, { 'Content-Type': 'application/x-tar' });
-        await pipeline(archive, output, { end: false, signal: lock.signal });
-      });
+      await this.locks.hold(
+        { volumes: [name], operation: 'export', signal, waitsForBackup: true },
+        async (lock) => {
+          const node = await this.places.forExport(name, asked);
+          const archive = await this.nodes.open({
+            node,
+            method: 'POST',
+            path: `/${name}/export`,
+            body: { maxPauseMs },
+            signal: lock.signal,
+            startsSilently: true,
+          });
+          output = response.stream(200, { 'Content-Type': 'application/x-tar' });
+          await pipeline(archive, output, { end: false, signal: lock.signal });
+        },
+      );
       // Only now, so that the client's next command finds the volume unlocked.
       output?.end();
     } catch (error) {

@@ -2,7 +2,7 @@
 import type { FetchLine } from '#libs/model';
 import type { IncomingMessage } from 'node:http';
 import type { MoveRequest } from './move-rules.js';
-import { failure, type NodeVolumes } from './node-volumes.js';
+import { failure, refusalOf, type NodeVolumes } from './node-volumes.js';
 
 /** The target cannot connect to the source. A firewall may let only managers through. */
 export class NoDirectWay extends Error {}
@@ -77,7 +77,7 @@ export class LiveCopy {
       Promise.reject(failure(to, error)),
     );
     if (line === undefined) throw failure(to, 'the connection was lost');
-    if ('error' in line) throw failure(to, line.error);
+    if ('error' in line) throw failure(to, refusalOf(line.error, line.code));
     if ('unreachable' in line) throw new NoDirectWay(line.unreachable);
     if ('bytes' in line) this.#progress(line.bytes);
     return line;

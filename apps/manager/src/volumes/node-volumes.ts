@@ -4,6 +4,9 @@ import { connectTo } from '#libs/docker-api';
 import {
   describeError,
   EnxameError,
+  errorCatalogue,
+  errorCodeHeader,
+  type ErrorCode,
   nodeVolumes,
   type NodeVolume,
   type SlowAnswer,
@@ -103,6 +106,20 @@ export class NodeVolumes {
     return this.ask({ node, method: 'POST', path: `/${volume}/commit`, signal, body });
   }
 
+  /** Prepares the volume `from`, which a restore has set aside, to become the volume again. */
+  stageReplaced(
+    node: NodeReference,
+    volume: string,
+    from: string,
+    signal: AbortSignal,
+  ): Promise<{ digest: string }> {
+    return this.ask({ node, method: 'POST', path: `/${volume}/undo`, signal, body: { from } });
+  }
+
+  removeReplaced(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
+    return this.ask({ node, method: 'DELETE', path: `/${volume}/replaced`, signal });
+  }
+
   /** Lets tasks use the copy that a move has left behind. */
   reinstate(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {
     return this.ask({ node, method: 'POST', path: `/${volume}/reinstate`, signal });
@@ -117,7 +134,7 @@ export class NodeVolumes {
     const response = await this.open(call);
     try {
       const answer = JSON.parse(await readLine(response)) as SlowAnswer<T>;
-      if ('error' in answer) throw new Error(answer.error);
+      if ('error' in answer) throw refusalOf(answer.error, answer.code);
       return answer.result;
     } catch (error) {
       throw failure(call.node, error);
@@ -143,17 +160,33 @@ export class NodeVolumes {
       });
       connection.setTimeout(silenceMsMax);
       if (response.statusCode === 200) return response;
-      throw new Error((JSON.parse(await readLine(response)) as { message: string }).message);
+      const { message } = JSON.parse(await readLine(response)) as { message: string };
+      throw refusalOf(message, response.headers[errorCodeHeader]);
     } catch (error) {
       throw failure(node, error);
     }
   }
 }
 
+/** An error that a node has reported, as opposed to a failure to reach the node. */
+class NodeRefusal extends EnxameError {}
+
+/** These would tell the client that something is wrong with its own token or manager. */
+const codesOfCaller: readonly unknown[] = ['unauthorized', 'forbidden', 'not-manager'];
+
+export function refusalOf(message: string, code: unknown): Error {
+  return typeof code === 'string' && Object.hasOwn(errorCatalogue, code) && !codesOfCaller.includes(code)
+    ? new NodeRefusal(code as ErrorCode, message)
+    : new Error(message);
+}
+
 export function failure({ hostname }: NodeReference, error: unknown): EnxameError {
   const reason = typeof error === 'string' ? error : describeError(error);
   const words = reason === 'aborted' ? 'the connection was lost' : reason;
-  return new EnxameError('unavailable', `node ${hostname}: ${words}`);
+  return new EnxameError(
+    error instanceof NodeRefusal ? error.code : 'unavailable',
+    `node ${hostname}: ${words}`,
+  );
 }
 
 /** The first line that is not empty. A node that fails early sends it while the request is still being written. */

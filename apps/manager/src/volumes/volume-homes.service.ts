@@ -10,6 +10,7 @@ import {
   resolveNode,
   servicesMounting,
   usesAnonymousVolumes,
+  volumeDataOf,
   volumeHomes,
   volumeLocations,
   type NodeReference,
@@ -21,6 +22,7 @@ import { inScope, type Access } from '../api/routing/index.js';
 import { whyUnreachable } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import type { VolumeCopyDto, VolumeFaultDto, VolumeHomeDto } from './volumes.dto.js';
+import { presentRestorable } from './volumes.presenter.js';
 
 /** Measuring reads every directory of a volume, and the dashboard asks often. */
 const sizeLifeMs = 60_000;
@@ -49,6 +51,7 @@ export class VolumeHomesService {
       const copies = copiesOf(view, volume, services);
       const node = home === undefined ? (copies[0] ?? locationsOfVolume(view, volume)[0]?.node) : home.node;
       const fault = faultOf(view, volume, services);
+      const backup = presentRestorable(volumeDataOf(view, volume));
       return [
         {
           volume,
@@ -65,6 +68,7 @@ export class VolumeHomesService {
                   ),
                 ),
           ...(fault && { fault }),
+          ...(backup && { backup }),
         },
       ];
     });

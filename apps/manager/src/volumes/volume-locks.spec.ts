@@ -48,6 +48,19 @@ describe('the lock of a volume', () => {
     expect(await hold(async () => 'ran', 'other')).to.equal('ran');
   });
 
+  it('lets a request wait for a backup, and never run beside it', async () => {
+    const steps: string[] = [];
+    let waiting!: Promise<unknown>;
+    await locks.hold({ volumes: ['data'], operation: 'backup', signal }, async () => {
+      const request = { volumes: ['data'], operation: 'import', signal, waitsForBackup: true } as const;
+      waiting = locks.hold(request, async () => steps.push('import'));
+      expect(await hold(async () => 'ran')).to.contain('volume data is being backed up');
+      steps.push('backup');
+    });
+    await waiting;
+    expect(steps).to.deep.equal(['backup', 'import']);
+  });
+
   it('is refused during a move', async () => {
     const move = {
       id: 'data',

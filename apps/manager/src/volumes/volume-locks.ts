@@ -38,11 +38,15 @@ import { NodeVolumes } from './node-volumes.js';
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
 const pollMs = 100;
+/** Short, so that a waiting request comes before the next scheduled backup. */
+const queuePollMs = 20;
 
 export interface LockRequest {
   volumes: readonly string[];
   operation: VolumeOperation;
   signal: AbortSignal;
+  /** Backups and drills start by themselves at any time, so a user's request waits for them instead of failing. */
+  waitsForBackup?: boolean;
 }
 
 export interface Swap {
@@ -86,7 +90,17 @@ export class VolumeLocks {
     const change = async (plan: (row: Readonly<VolumeLock>) => Change): Promise<void> => {
       if (own().length > 0) await proposeInSequence(this.store, () => own().map(plan)).catch(() => undefined);
     };
-    await this.#take(volumes, { operation, holderId });
+    for (;;) {
+      const waits = (): boolean =>
+        request.waitsForBackup === true && volumes.some((name) => this.isBackingUp(name));
+      while (waits()) await sleep(queuePollMs, undefined, { signal: request.signal });
+      try {
+        await this.#take(volumes, { operation, holderId });
+        break;
+      } catch (error) {
+        if (!waits()) throw error;
+      }
+    }
     const lost = new AbortController();
     const signal = AbortSignal.any([request.signal, lost.signal]);
     const check = (): void => {
@@ -130,6 +144,11 @@ export class VolumeLocks {
       if (isEnxameError(error) && error.code === 'conflict') this.requireFree(volumes);
       throw error;
     }
+  }
+
+  /** A drill holds the same lock as a backup. */
+  isBackingUp(volume: string): boolean {
+    return operationOn(this.store.view(), volume) === 'backup';
   }
 
   requireFree(volumes: string[], except?: VolumeOperation): void {

@@ -8,6 +8,7 @@ import { describeError, EnxameError, isTerminal, type ClusterStore } from '#libs
 import {
   isActiveMove,
   isHeldBy,
+  operationAheadOfMove,
   operationOn,
   servicesMounting,
   volumeMoves,
@@ -101,6 +102,7 @@ export class VolumeMover extends LeaderLoop {
 
   async #move(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
     const { id: volume, from, to, moveId } = move;
+    while (operationAheadOfMove(this.store.view(), volume)) await sleep(pollMs, undefined, { signal });
     const isLive = canTransfer(this.store.view(), from, to);
     const { labels, diskBytes, createdAtMs } = await this.#check(move, signal);
     const start = isLive ? ({ state: 'copying', isLive } as const) : {};

@@ -1,3 +1,4 @@
+import { backupKinds } from '#libs/model';
 import { moveStates } from '#libs/orchestrator';
 import { Field } from '../api/routing/index.js';
 
@@ -65,6 +66,16 @@ export class VolumeFaultDto {
   movedTo?: string;
 }
 
+export class RestorableDto {
+  @Field('string', { optional: true }) id?: string;
+  @Field('string') at!: string;
+  @Field('string', { values: backupKinds }) kind!: (typeof backupKinds)[number];
+  @Field('integer') sizeBytes!: number;
+  @Field('string', { optional: true, description: 'The image that wrote the data' }) image?: string;
+  @Field('string', { description: 'Names the backup in a sentence' }) description!: string;
+  @Field('string', { description: 'The command that restores it' }) command!: string;
+}
+
 export class VolumeHomeDto {
   @Field('string') volume!: string;
   @Field('string', {
@@ -80,6 +91,8 @@ export class VolumeHomeDto {
   })
   copies!: VolumeCopyDto[];
   @Field(VolumeFaultDto, { optional: true }) fault?: VolumeFaultDto;
+  @Field(RestorableDto, { optional: true, description: 'The newest good backup that the cluster knows of' })
+  backup?: RestorableDto;
 }
 
 export class VolumeHomeListDto {
@@ -132,6 +145,8 @@ export class MoveDto {
   @Field('string', { values: moveStates }) state!: (typeof moveStates)[number];
   @Field('boolean', { optional: true, description: 'True while the tasks keep running during the copy' })
   isLive?: boolean;
+  @Field('string', { optional: true, description: 'The operation that must end before the move starts' })
+  waitsFor?: string;
   @Field('integer') copiedBytes!: number;
   @Field('integer', { description: 'The estimated total number of bytes to copy' }) totalBytes!: number;
   @Field('string', { optional: true }) error?: string;

@@ -8,7 +8,11 @@ import {
 } from '#libs/model';
 import {
   dataPlacementOf,
+  isActiveMove,
   isNode,
+  operationAheadOfMove,
+  describeBackup,
+  type VolumeData,
   localVolumesOf,
   locationsOfVolume,
   volumeLocations,
@@ -16,7 +20,7 @@ import {
   type VolumeMove,
 } from '#libs/orchestrator';
 import { dataWaitOf } from '#libs/scheduler';
-import type { MoveDto, VolumeDto, VolumeLocationDto, WaitingTaskDto } from './volumes.dto.js';
+import type { MoveDto, RestorableDto, VolumeDto, VolumeLocationDto, WaitingTaskDto } from './volumes.dto.js';
 
 function wantedTasksOf(view: ClusterView, location: Readonly<VolumeLocation>): Readonly<Task>[] {
   const service = view.serviceByName(location.service);
@@ -94,6 +98,7 @@ export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): Move
     to: to.hostname,
     state,
     ...(move.isLive && state === 'copying' && { isLive: true }),
+    ...(isActiveMove(move) && { waitsFor: operationAheadOfMove(view, id) }),
     copiedBytes,
     totalBytes,
     ...(error && { error }),
@@ -111,4 +116,18 @@ export function obstacleOf(
   if (wait?.needsUser) return { error: wait.explanation, needsUser: true };
   const { error, volumeFault } = task.status;
   return { ...(error && { error }), ...(volumeFault && { needsUser: true }) };
+}
+
+export function presentRestorable({ backup }: VolumeData): RestorableDto | undefined {
+  if (backup === undefined) return undefined;
+  const { id, atMs, kind, sizeBytes, image, command } = backup;
+  return {
+    id,
+    at: new Date(atMs).toISOString(),
+    kind,
+    sizeBytes,
+    image,
+    description: describeBackup(backup),
+    command,
+  };
 }

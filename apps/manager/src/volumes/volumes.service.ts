@@ -93,7 +93,13 @@ export class VolumesService {
     // Fails if another request has started a move meanwhile.
     const start = (): Promise<unknown> => this.store.propose(changes);
     const { signal } = new AbortController();
-    await (canTransfer(view) ? this.locks.hold({ volumes, operation: 'move', signal }, start) : start());
+    // The mover waits for a backup, unless the tasks would be stopped meanwhile.
+    const free = rows.flatMap(({ id, from, to }) =>
+      this.locks.isBackingUp(id) && canTransfer(view, from, to) ? [] : id,
+    );
+    await (canTransfer(view) && free.length > 0
+      ? this.locks.hold({ volumes: free, operation: 'move', signal }, start)
+      : start());
     return this.showMove(volume);
   }
 

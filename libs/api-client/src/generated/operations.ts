@@ -330,6 +330,17 @@ export interface CronTimes {
   times: Array<string>;
 }
 
+export interface DataCopy {
+  /** The volume's name on that node */
+  name: string;
+  node: string;
+  /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore */
+  role: 'current' | 'stand-in' | 'moved' | 'replaced';
+  isReachable: boolean;
+  /** The disk space used. Omitted if the node did not answer */
+  sizeBytes?: number;
+}
+
 export interface Disk {
   /** The node's host name */
   node: string;
@@ -597,6 +608,8 @@ export interface Move {
   state: 'stopping' | 'copying' | 'verifying' | 'done' | 'failed';
   /** True while the tasks keep running during the copy */
   isLive?: boolean;
+  /** The operation that must end before the move starts */
+  waitsFor?: string;
   copiedBytes: number;
   /** The estimated total number of bytes to copy */
   totalBytes: number;
@@ -845,10 +858,25 @@ export interface Restarts {
   lastAt: string;
 }
 
+export interface Restorable {
+  id?: string;
+  at: string;
+  kind: 'files' | 'command';
+  sizeBytes: number;
+  /** The image that wrote the data */
+  image?: string;
+  /** Names the backup in a sentence */
+  description: string;
+  /** The command that restores it */
+  command: string;
+}
+
 export interface RestorePlan {
   node: string;
   nodeId: string;
   backups: Array<VolumeBackup>;
+  /** What an undo uses instead of backups */
+  undoes?: Array<Undo>;
   /** The services that are stopped for the swap */
   services: Array<string>;
   warnings: Array<string>;
@@ -863,8 +891,10 @@ export interface RestoreRequest {
   /** Restore one volume into a new volume of this name */
   as?: string;
   node?: string;
-  /** Use only the backups with these IDs, such as those of a confirmed plan */
+  /** Use only the backups with these IDs, such as those of a confirmed plan. An ID may be shortened */
   backupIds?: Array<string>;
+  /** Bring back the data that the last restore has replaced */
+  undo?: boolean;
 }
 
 export interface RetriedOrders {
@@ -1300,6 +1330,13 @@ export interface Traffic {
   revisions: Array<NamedRates>;
 }
 
+export interface Undo {
+  volume: string;
+  /** The volume that has the earlier data */
+  fromVolume: string;
+  restoredAt: string;
+}
+
 export interface UndoRequest {
   /** The number of the revision to roll back to. Defaults to the last revision that succeeded */
   to?: number;
@@ -1390,6 +1427,12 @@ export interface VolumeBackupState {
   schedule?: string;
   nextAt?: string;
   isLate: boolean;
+  /** Whether the target can give the volume back, or else the most serious reason why that is not sure */
+  protection?: 'protected' | 'pending' | 'unscheduled' | 'read-only' | 'no-target' | 'replaced' | 'collapsed' | 'vanished' | 'damaged' | 'failed' | 'unknown' | 'future' | 'missing' | 'late' | 'drill-failed';
+  /** A sign that data was lost. No backup is removed meanwhile */
+  doubt?: string;
+  /** The newest good backup that the cluster knows of */
+  restorable?: Restorable;
   running?: 'backup' | 'drill' | 'restore';
   lastBackup?: BackupSummary;
   /** Set if the latest attempt failed */
@@ -1406,6 +1449,14 @@ export interface VolumeCopy {
   node: string;
   /** The disk space used, up to a minute ago. Omitted if the node did not answer in time */
   sizeBytes?: number;
+}
+
+export interface VolumeData {
+  copies: Array<DataCopy>;
+  /** The newest good backup */
+  backup?: Restorable;
+  /** Why the target could not be read. `backup` is then the last one known */
+  targetError?: string;
 }
 
 export interface VolumeFault {
@@ -1427,6 +1478,8 @@ export interface VolumeHome {
   /** The separate directories of a volume that is split over several nodes. Otherwise empty */
   copies: Array<VolumeCopy>;
   fault?: VolumeFault;
+  /** The newest good backup that the cluster knows of */
+  backup?: Restorable;
 }
 
 export interface VolumeHomeList {
@@ -1463,6 +1516,8 @@ export interface VolumeOperation {
   volumes: Array<string>;
   state: 'waiting' | 'running' | 'swapping' | 'done' | 'failed';
   error?: string;
+  /** Such as `data-damaged` or `not-found` */
+  errorCode?: string;
   backups: Array<BackupResult>;
   drill?: Drill;
   /** For a restore: the time of each volume's backup */
@@ -1473,6 +1528,14 @@ export interface VolumeOperation {
   waitingTasks: Array<string>;
   /** One of these tasks will not start without help */
   needsUser: boolean;
+  /** After a restore: the tasks that have failed since */
+  failedTasks?: Array<string>;
+  /** After a restore: whether any task should run on the data now */
+  hasTasks?: boolean;
+  /** The node of a restore */
+  node?: string;
+  /** After a restore: how to go back to the earlier data */
+  undoCommand?: string;
 }
 
 export interface WaitingTask {
@@ -2172,6 +2235,10 @@ export interface Operations {
       params: {
         name: string;
       };
+      query?: {
+        /** The present data is right although it looks like a loss, so that old backups may expire again */
+        accept?: boolean;
+      };
     };
     response: VolumeOperation;
   };
@@ -2183,6 +2250,15 @@ export interface Operations {
       };
     };
     response: VolumeBackupList;
+  };
+  /** Find a volume's copies on the nodes and its newest good backup */
+  getVolumeData: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: VolumeData;
   };
   /** Start a test of a volume's latest backup */
   drillVolume: {
@@ -2376,6 +2452,7 @@ export const routes = {
   restoreVolumes: ['POST', '/enxame/v1/volume-restores'],
   backUpVolume: ['POST', '/enxame/v1/volumes/{name}/backup'],
   listVolumeBackups: ['GET', '/enxame/v1/volumes/{name}/backups'],
+  getVolumeData: ['GET', '/enxame/v1/volumes/{name}/data'],
   drillVolume: ['POST', '/enxame/v1/volumes/{name}/drill'],
   exportVolume: ['POST', '/enxame/v1/volumes/{name}/export'],
   planVolumeImport: ['GET', '/enxame/v1/volumes/{name}/import-plan'],

@@ -21,6 +21,8 @@ export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   state: 'kept' | 'new' | 'found' | 'missing' | 'node-removed' | 'unmounted';
   /** A node that could not be asked may have files in this new volume. */
   isUnchecked?: boolean;
+  /** For a volume without its data: a backup that has the data, and the command that restores it. */
+  backup?: { description: string; command: string };
   /** Host names, where they are known. */
   nodes: string[];
   /** Tasks on different nodes see different files. */

@@ -34,6 +34,7 @@ import {
   type VolumeHome,
 } from './tables.js';
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
+import { describeBackup, volumeDataOf } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
 /** The scheduler's view of a task's data. */
@@ -97,13 +98,10 @@ export class DataPlanner {
     const volumes = localVolumesOf(view, task);
     const lost = volumes.find(({ key }) => isLostVolume(view, key.volume))?.key.volume;
     if (lost !== undefined) {
-      const { backupAt } = lostVolumes.rows(view).get(lost)!;
       return {
         nodeIds: [],
         waitsFor: `volume ${lost} has not been restored yet`,
-        wayOut: backupAt
-          ? `If the restore has failed, finish it: enxame volume restore ${lost} --at ${backupAt}`
-          : `Restore it with "enxame volume restore ${lost}", or start without the data: enxame volume forget ${lost}`,
+        wayOut: howToRecover(view, lost),
       };
     }
     const halfMoved = waitForOtherVolumes(view, volumes);
@@ -230,16 +228,31 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
       wayOut: `Constrain the service to that node, or give each node its own directory with the label ${serviceLabels.volumes.policy.name}=per-node`,
     };
   }
-  const withoutData =
-    tie.kind === 'volume' ? `enxame volume forget ${tie.name}` : 'add the constraint node.hostname==NODE';
   return {
     nodeIds: home === undefined ? [] : [home.id],
     waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
     wayOut:
       home === undefined || home.status.state === 'down'
-        ? `Bring the node back, or start without the data: ${withoutData}`
+        ? howToDoWithoutNode(view, tie)
         : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
   };
+}
+
+function howToDoWithoutNode(view: ClusterView, { kind, name }: Tie): string {
+  if (kind === 'host path')
+    return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
+  const { backup } = volumeDataOf(view, name);
+  return backup === undefined
+    ? `Bring the node back, or start without the data: enxame volume forget ${name}`
+    : `Bring the node back, or restore ${describeBackup(backup)}: ${backup.command}`;
+}
+
+function howToRecover(view: ClusterView, volume: string): string {
+  const { backupAt, isUndo } = lostVolumes.rows(view).get(volume)!;
+  if (isUndo || backupAt)
+    return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? '--undo' : `--at ${backupAt}`}`;
+  const command = volumeDataOf(view, volume).backup?.command ?? `enxame volume restore ${volume}`;
+  return `Restore it with "${command}", or start without the data: enxame volume forget ${volume}`;
 }
 
 function howToMove({ kind, name }: Tie, target: string): string {

@@ -11,3 +11,5 @@ export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';
 export { dataMountsOf, fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
 export * from './locks.js';
+export * from './backup-records.js';
+export * from './volume-data.js';

@@ -35,6 +35,12 @@ export function operationOn(view: ClusterView, volume: string): VolumeOperation 
   return volumeLocks.rows(view).get(volume)?.operation;
 }
 
+/** A move that was requested during another operation starts when that has ended. */
+export function operationAheadOfMove(view: ClusterView, volume: string): VolumeOperation | undefined {
+  const operation = volumeLocks.rows(view).get(volume)?.operation;
+  return operation === 'move' ? undefined : operation;
+}
+
 /** The lock during which this task must not run, if there is one. `volume` limits the search to that volume. */
 export function lockHolding(
   view: ClusterView,

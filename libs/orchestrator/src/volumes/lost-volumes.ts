@@ -9,6 +9,8 @@ export interface LostVolume extends ObjectMeta {
   id: string;
   /** Set by a restore of several volumes until this one is swapped in: the time of the backup that matches the others. */
   backupAt?: string;
+  /** Set instead by an undo of several volumes. */
+  isUndo?: true;
 }
 
 export const lostVolumes = new FeatureTable<LostVolume>({ name: 'backup-target/lost-volume' });

@@ -1,13 +1,15 @@
 /** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
 import { formatBytes, serviceLabels } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
+import { addLabel } from './add-label.js';
 import { about, advice, listed, onNode, problem, type Identified } from './finding.js';
 
 export function displacedVolumes({
   volumeLocations = [],
+  volumeHomes = [],
   nodes,
   services,
-}: Pick<ClusterFacts, 'volumeLocations' | 'nodes' | 'services'>): Identified[] {
+}: Pick<ClusterFacts, 'volumeLocations' | 'volumeHomes' | 'nodes' | 'services'>): Identified[] {
   return volumeLocations.flatMap(({ volume, service, slot, node, standIn, isDisplaced }): Identified[] => {
     if (standIn === undefined || !services.some(({ name }) => name === service)) return [];
     const task = `${service}.${slot}`;
@@ -29,8 +31,10 @@ export function displacedVolumes({
     const home = nodes.find(({ name }) => name === node);
     const isUp = home?.state === 'ready';
     const goBack = isUp && home.availability === 'active' ? '' : ` once ${node} is available`;
+    const backup = isUp ? undefined : volumeHomes.find((each) => each.volume === volume)?.backup;
     const found = problem(
       `Task ${task} runs on ${standIn} without its data: volume ${volume} is on ${node}.`,
+      ...(backup ? [`${backup.command}   # use ${backup.description}, if ${node} does not come back`] : []),
       ...(home === undefined
         ? []
         : [`docker service update --force ${service}   # move the task back to its data${goBack}`]),
@@ -53,12 +57,14 @@ export function displacedVolumes({
 }
 
 export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Identified[] {
-  return volumeHomes.flatMap(({ volume, fault, services: [service] }): Identified[] => {
+  return volumeHomes.flatMap(({ volume, fault, backup, services: [service] }): Identified[] => {
     if (fault === undefined) return [];
     const { node, movedTo } = fault;
     const there = (command: string) =>
       nodes.filter(({ name }) => name === node).map((each) => onNode(each, command));
-    const restore = `enxame volume restore ${volume}   # if the volume has backups`;
+    const restore = backup
+      ? `${backup.command}   # use ${backup.description}`
+      : `enxame volume restore ${volume}   # if the volume has backups`;
     const found =
       movedTo === undefined
         ? problem(
@@ -77,19 +83,23 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Iden
   });
 }
 
-export function splitVolumes({ volumeHomes = [] }: Pick<ClusterFacts, 'volumeHomes'>): Identified[] {
+export function splitVolumes({
+  volumeHomes = [],
+  services: all = [],
+}: Partial<Pick<ClusterFacts, 'volumeHomes' | 'services'>>): Identified[] {
   return volumeHomes.flatMap(({ volume, copies, isPinned, services }): Identified[] => {
     if (copies.length === 0) return [];
     const places = copies.map(
       ({ node, sizeBytes }) =>
         `${node} (${sizeBytes === undefined ? 'size unknown' : formatBytes(sizeBytes)})`,
     );
-    const label = (value: string): string =>
-      services
-        .map(
-          (name) => `docker service update --label-add ${serviceLabels.volumes.policy.name}=${value} ${name}`,
-        )
-        .join(' && ');
+    const users = services.map((name) => all.find((each) => each.name === name) ?? { name });
+    const { name: label } = serviceLabels.volumes.policy;
+    const labels = [
+      ...(isPinned ? [] : [addLabel(users, label, 'pinned', 'then choose one copy')]),
+      addLabel(users, label, 'per-node', 'if each node should have its own files'),
+    ];
+    const details = labels.flatMap((each) => each.details);
     const found = (isPinned ? problem : advice)(
       `Volume ${volume} is split: ${listed(places)} each have their own files. It is mounted by ${listed(services)}.`,
       ...(isPinned
@@ -97,14 +107,19 @@ export function splitVolumes({ volumeHomes = [] }: Pick<ClusterFacts, 'volumeHom
             ({ node }) =>
               `enxame volume use ${volume} --on ${node}   # run all tasks on that copy; the other copies are kept`,
           )
-        : [`${label('pinned')}   # then choose one copy`]),
-      `${label('per-node')}   # if each node should have its own files`,
+        : []),
+      ...labels.flatMap(({ commands }) => commands),
     );
     return [
       about(
         'split',
         { type: 'volume', name: volume },
-        { ...found, service: services[0], nodes: copies.map(({ node }) => node) },
+        {
+          ...found,
+          ...(details.length > 0 && { details }),
+          service: services[0],
+          nodes: copies.map(({ node }) => node),
+        },
       ),
     ];
   });

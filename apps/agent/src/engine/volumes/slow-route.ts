@@ -1,5 +1,5 @@
 import type { ApiRequest, Route } from '#libs/docker-api';
-import { describeError, nodeVolumes, type SlowAnswer } from '#libs/model';
+import { describeError, errorCodeOf, nodeVolumes, type SlowAnswer } from '#libs/model';
 import { finished } from 'node:stream/promises';
 
 const keepAliveMs = 5_000;
@@ -22,7 +22,7 @@ export function slowRoute(
       );
       const answer: SlowAnswer<unknown> = await work(request.params['name'] ?? '', request).then(
         (result) => ({ result }),
-        (error: unknown) => ({ error: describeError(error) }),
+        (error: unknown) => ({ error: describeError(error), code: errorCodeOf(error) }),
       );
       clearInterval(keepAlive);
       output.write(`${JSON.stringify(answer)}\n`);

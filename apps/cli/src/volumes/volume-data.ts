@@ -1,0 +1,56 @@
+/** Tells the user where a volume's data is, before a command gives some of it up. */
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
+import { formatBytes } from '#libs/model';
+import { askWhetherToGoOn } from '../machines/prompts.js';
+import { printable } from '../output.js';
+import { age } from '../status/volume-backup-lines.js';
+
+export type VolumeData = Operations['getVolumeData']['response'];
+
+/** Undefined if the manager is older than 0.7.0. */
+export async function readVolumeData(client: ApiClient, name: string): Promise<VolumeData | undefined> {
+  try {
+    return await client.call('getVolumeData', { params: { name } });
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return undefined;
+    throw error;
+  }
+}
+
+const roles = {
+  current: 'the data in use',
+  'stand-in': 'what a task wrote while it was away from its data',
+  moved: 'the copy from before a move or restore',
+  replaced: 'the data from before the last restore',
+};
+
+export function describeCopy({
+  name,
+  node,
+  role,
+  isReachable,
+  sizeBytes,
+}: VolumeData['copies'][number]): string {
+  const size = isReachable
+    ? sizeBytes === undefined
+      ? 'size unknown'
+      : formatBytes(sizeBytes)
+    : 'unreachable';
+  return `${name} on ${node} (${size}): ${roles[role]}`;
+}
+
+export function backupLines({ backup, targetError }: VolumeData, nowMs: number): string[] {
+  const unread =
+    targetError === undefined ? [] : [`The backup target could not be read: ${printable(targetError)}`];
+  if (backup === undefined) return unread.length > 0 ? unread : ['It has no backup.'];
+  const image = backup.image === undefined ? '' : ` by ${printable(backup.image)}`;
+  return [
+    ...unread,
+    `To restore ${backup.description} instead, made ${age(backup.at, nowMs)}${image}: ${backup.command}`,
+  ];
+}
+
+/** These commands never asked before 0.7.0, so they go on without a terminal. */
+export function askOnTerminal(yes: boolean, question?: string): Promise<void> {
+  return askWhetherToGoOn({ yes: yes || !process.stdin.isTTY || !process.stdout.isTTY }, question);
+}

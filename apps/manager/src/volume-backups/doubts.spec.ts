@@ -1,0 +1,116 @@
+import type { VolumeBackup } from '#libs/model';
+import { expect } from 'chai';
+import {
+  afterBackup,
+  afterInspection,
+  afterListing,
+  afterRestore,
+  collapseLimitOf,
+  type Knowledge,
+} from './doubts.js';
+
+const megabyte = 1_000_000;
+type Backup = Omit<VolumeBackup, 'image'>;
+const backup = (atMs: number, megabytes: number, kind = 'files'): Backup =>
+  ({ id: `id-${atMs}`, atMs, kind, sizeBytes: megabytes * megabyte }) as VolumeBackup;
+
+type Step = (record: Knowledge) => Knowledge;
+
+const made =
+  (each: Backup, accepts = false): Step =>
+  (record) =>
+    afterBackup(record, each, { nowMs: 0, accepts });
+const listed =
+  (...backups: VolumeBackup[]): Step =>
+  (record) =>
+    afterListing(record, { backups, latest: backups.at(-1) }, 0);
+const unread: Step = (record) => afterListing(record, { error: 'no route' }, 0);
+const found =
+  (createdAtMs: number, moveId?: string): Step =>
+  (record) =>
+    afterInspection(record, { createdAtMs, moveId });
+const restored =
+  (each: Backup): Step =>
+  (record) =>
+    afterRestore(record, each);
+
+describe('doubts about the backups of a volume', () => {
+  const [good, dump] = [backup(10, 100), backup(10, 100, 'command')];
+  const stories: [title: string, doubt: string | undefined, ...Step[]][] = [
+    ['a volume that shrinks slowly', undefined, made(good), made(backup(20, 40)), made(backup(30, 15))],
+    ['a collapse', 'collapsed 10', made(good), made(backup(20, 24))],
+    ['a collapse and slow growth', 'collapsed 10', made(good), made(backup(20, 0)), made(backup(30, 49))],
+    ['data that comes back', undefined, made(good), made(backup(20, 0)), made(backup(30, 90))],
+    [
+      'an accepted collapse',
+      undefined,
+      made(good),
+      made(backup(20, 1)),
+      made(backup(30, 1), true),
+      made(backup(40, 1)),
+    ],
+    ['a collapse after attaching a target', 'collapsed 10', listed(good), made(backup(20, 1))],
+    ['a collapse while the target cannot be read', 'collapsed 10', made(good), unread, made(backup(20, 1))],
+    ['a change from files to a dump', undefined, made(good), made(backup(20, 1, 'command'))],
+    [
+      'a restore of an early, small backup',
+      undefined,
+      made(good),
+      restored(backup(5, 1)),
+      listed(good),
+      made(backup(20, 1)),
+    ],
+    ['a restore of the good backup', undefined, made(good), made(backup(20, 0)), restored(good)],
+    [
+      'a restore of the collapsed backup',
+      'collapsed 10',
+      made(good),
+      made(backup(20, 0)),
+      restored(backup(20, 0)),
+    ],
+    ['a new volume of the same size', 'replaced 10', made(good), found(15), made(backup(20, 100)), found(15)],
+    ['a moved volume', undefined, made(good), found(15, 'move')],
+    [
+      'an import of too little',
+      'collapsed 10',
+      made(good),
+      found(15),
+      made(backup(20, 0)),
+      found(25, 'import'),
+      made(backup(30, 1)),
+    ],
+    [
+      'a new database with its dump loaded',
+      undefined,
+      made(dump),
+      found(15),
+      made(backup(20, 99, 'command')),
+    ],
+    ['a new database without it', 'replaced 10', made(dump), found(15), made(backup(20, 1, 'command'))],
+    [
+      'a deleted repository',
+      'vanished 10',
+      made(good),
+      listed(),
+      made(backup(20, 100)),
+      listed(backup(20, 100)),
+    ],
+    ['a deleted latest backup', 'vanished 10', made(good), listed(backup(5, 100))],
+    ['a repository that comes back', undefined, made(good), listed(), listed(good)],
+    ['an old record in a restored cluster', undefined, made(good), listed(backup(20, 100))],
+  ];
+  for (const [title, expected, ...steps] of stories)
+    it(`${title}: ${expected ?? 'none'}`, () => {
+      const { doubt } = steps.reduce<Knowledge>((record, step) => ({ ...record, ...step(record) }), {});
+      expect(doubt && `${doubt.kind} ${doubt.good.atMs}`).to.equal(expected);
+    });
+
+  it('lets a small volume shrink, but not to nothing', () => {
+    expect([0, 0.5, 1.2, 8].map((size) => collapseLimitOf(backup(0, size), 'files'))).to.deep.equal([
+      0,
+      1,
+      200_000,
+      2 * megabyte,
+    ]);
+  });
+});

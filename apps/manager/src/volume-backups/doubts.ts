@@ -1,0 +1,107 @@
+/** When a volume's backups come into doubt, and what settles that. Each function returns the fields of the record that change. Pure. */
+import type { TransferFacts, VolumeBackup } from '#libs/model';
+import { latestOf, type BackupRecord, type KnownBackup } from '#libs/orchestrator';
+
+export type Knowledge = Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 'baseline'>;
+
+/** Clocks of nodes may differ by this much before a time counts as the future. */
+const skewMsMax = 300_000;
+/** Small volumes often shrink by large factors, so below this loss only an empty one counts. */
+const lossBytesMin = 1_000_000;
+
+export const isFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + skewMsMax;
+
+export function knownBackup({
+  id,
+  atMs,
+  kind,
+  sizeBytes,
+  volumeCreatedAtMs,
+  image,
+}: VolumeBackup): KnownBackup {
+  return {
+    id,
+    atMs,
+    kind,
+    sizeBytes,
+    ...(volumeCreatedAtMs && { volumeCreatedAtMs }),
+    ...(image && { image: image.reference }),
+  };
+}
+
+/** The backup that the next one is compared with. */
+export function referenceOf(record: Knowledge | undefined): KnownBackup | undefined {
+  const { doubt, baseline } = record ?? {};
+  return (doubt?.kind === 'vanished' ? undefined : doubt?.good) ?? baseline ?? latestOf(record);
+}
+
+/** A backup that is smaller than this has collapsed: it has under a quarter of the reference's size, or is empty. */
+export function collapseLimitOf(reference: KnownBackup | undefined, kind: KnownBackup['kind']): number {
+  if (reference?.kind !== kind || reference.sizeBytes === 0) return 0;
+  return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
+}
+
+/** What the target has of a volume, or why it could not be read. `latest` is the backup that a restore would take. */
+export type Listed =
+  | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined }
+  | { error: string };
+
+export function afterListing(record: Knowledge | undefined, listed: Listed, nowMs: number): Knowledge {
+  const { doubt } = record ?? {};
+  const known = latestOf(record);
+  if ('error' in listed) return { listing: { atMs: nowMs, latest: known, error: listed.error }, doubt };
+  const { backups, latest } = listed;
+  const listing = { atMs: nowMs, ...(latest && { latest: knownBackup(latest) }) };
+  const good = backups.find(({ atMs }) => atMs === doubt?.good.atMs);
+  if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
+  if (doubt !== undefined)
+    return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
+  // The record of a restored cluster may name a backup that has expired since, but then there is a later one.
+  const hasVanished =
+    known !== undefined &&
+    !backups.some(({ atMs }) => atMs === known.atMs) &&
+    (latest?.atMs ?? 0) < known.atMs;
+  return { listing, doubt: hasVanished ? { kind: 'vanished', good: known } : undefined };
+}
+
+/** A service that lost its data starts on a new volume. Moves, imports and restores bring their data with them. */
+export function afterInspection(
+  record: Knowledge | undefined,
+  { createdAtMs = 0, moveId }: Partial<NonNullable<TransferFacts['volume']>>,
+): Knowledge {
+  const good = referenceOf(record);
+  if (good === undefined || record?.doubt?.kind === 'vanished') return {};
+  const isNew = createdAtMs > good.atMs && createdAtMs !== good.volumeCreatedAtMs && moveId === undefined;
+  if (isNew) return { doubt: { kind: 'replaced', good } };
+  return record?.doubt?.kind === 'replaced' ? { doubt: undefined, baseline: good } : {};
+}
+
+/** The node has found `made` in the target's list. */
+export function afterBackup(
+  record: Knowledge | undefined,
+  { atMs, kind, sizeBytes }: KnownBackup,
+  { nowMs, accepts }: { nowMs: number; accepts: boolean },
+): Knowledge {
+  const fields = { listing: { atMs: nowMs, latest: { atMs, kind, sizeBytes } }, baseline: undefined };
+  const [good, doubt] = [referenceOf(record), record?.doubt];
+  if (accepts) return { ...fields, doubt: undefined };
+  if (doubt === undefined || doubt.kind === 'vanished')
+    return {
+      ...fields,
+      doubt: good && sizeBytes < collapseLimitOf(good, kind) ? { kind: 'collapsed', good } : doubt,
+    };
+  // A new database has about as many bytes as a small one in use, so only the size of its dump shows that the data is back.
+  const isBack =
+    kind === doubt.good.kind &&
+    2 * sizeBytes >= doubt.good.sizeBytes &&
+    (doubt.kind === 'collapsed' || kind === 'command');
+  return { ...fields, doubt: isBack ? undefined : doubt };
+}
+
+export function afterRestore(record: Knowledge | undefined, restored: KnownBackup): Knowledge {
+  const { doubt } = record ?? {};
+  if (doubt === undefined || doubt.kind === 'vanished') return { baseline: restored };
+  if (restored.atMs <= doubt.good.atMs) return { baseline: restored, doubt: undefined };
+  // The restored backup is itself in doubt. The volume no longer looks new, so its size must decide.
+  return { doubt: { ...doubt, kind: 'collapsed' } };
+}

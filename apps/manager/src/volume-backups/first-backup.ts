@@ -1,0 +1,63 @@
+/** A volume whose present data has no backup does not wait for its schedule. Pure. */
+import { isWanted, compareTaskStates, type ClusterView, type Service } from '#libs/model';
+import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume } from '#libs/orchestrator';
+import { targetOf } from '../backup/target-table.js';
+import { isFuture } from './doubts.js';
+import { recordOf, type BackupSchedule } from './tables.js';
+
+/** A database needs a moment before it has created its files, or can answer a dump command. */
+const settleMs = 10_000;
+/** A service that does not start still has data. */
+const startWaitMs = 300_000;
+const retryMs = { min: 60_000, max: 3_600_000 };
+
+/** Starts over when the volume is removed or forgotten, and then used again. */
+export function firstUsedAtMs(view: ClusterView, volume: string): number {
+  const created = locationsOfVolume(view, volume).map(({ createdAtMs }) => createdAtMs);
+  return created.length > 0 ? Math.min(...created) : 0;
+}
+
+/** Since when the volume has needed a backup at once. Undefined if it has one, or has no data. */
+export function unprotectedSinceMs(
+  view: ClusterView,
+  volume: string,
+  { sinceMs }: Readonly<BackupSchedule>,
+  nowMs: number,
+): number | undefined {
+  if (dataNodesOf(view, volume).length === 0 || isLostVolume(view, volume)) return undefined;
+  const record = recordOf(view, volume);
+  const madeAtMs = record?.lastBackup?.atMs;
+  const times = [firstUsedAtMs(view, volume), sinceMs, targetOf(view)?.updatedAtMs ?? 0];
+  // A time in the future comes from a clock that has been set back since.
+  const [usedSinceMs = 0, ...changedAtMs] = times.map((atMs) => (atMs > nowMs ? 0 : atMs));
+  const isProtected =
+    madeAtMs !== undefined &&
+    madeAtMs >= usedSinceMs &&
+    !isFuture(madeAtMs, nowMs) &&
+    !(record?.doubt?.kind === 'vanished' && (latestOf(record)?.atMs ?? 0) < madeAtMs);
+  return isProtected ? undefined : Math.max(usedSinceMs, ...changedAtMs);
+}
+
+/** Infinity if all of the volumes have a backup. Attempts are repeated at growing intervals. */
+export function firstBackupAtMs(
+  view: ClusterView,
+  service: Readonly<Service>,
+  volumes: readonly string[],
+  row: Readonly<BackupSchedule>,
+  nowMs: number,
+): number {
+  const times = volumes.flatMap((name) => unprotectedSinceMs(view, name, row, nowMs) ?? []);
+  if (times.length === 0) return Infinity;
+  const sinceMs = Math.max(...times);
+  if (row.backupAtMs > sinceMs) {
+    const waitMs = 3 * (row.backupAtMs - sinceMs);
+    return row.backupAtMs + Math.min(Math.max(waitMs, retryMs.min), retryMs.max);
+  }
+  const settledAtMs = view
+    .tasksOfService(service.id)
+    .filter(isWanted)
+    .map(({ status }) =>
+      compareTaskStates(status.state, 'running') < 0 ? Infinity : status.atMs + settleMs,
+    );
+  return Math.min(Math.max(sinceMs + 1_000, ...settledAtMs), sinceMs + startWaitMs);
+}

@@ -1,0 +1,69 @@
+/** Judges whether the target can give a volume back. The status, the metrics and retention all go by this. Pure. */
+import { latestOf, type BackupRecord } from '#libs/orchestrator';
+import { isFuture } from './doubts.js';
+
+/** The most serious first. */
+export const faults = [
+  'no-target',
+  'replaced',
+  'collapsed',
+  'vanished',
+  'damaged',
+  'failed',
+  'unknown',
+  'future',
+  'missing',
+  'late',
+  'drill-failed',
+] as const;
+
+export type Fault = (typeof faults)[number];
+
+/** `pending`: the first backup is due or running. `unscheduled`: no service asks for backups. `read-only`: the cluster makes none. */
+export const protections = ['protected', 'pending', 'unscheduled', 'read-only', ...faults] as const;
+
+export type Protection = (typeof protections)[number];
+
+export interface Evidence {
+  hasTarget: boolean;
+  record: Readonly<Omit<BackupRecord, 'id'>> | undefined;
+  /** When the lack of a first backup, and of the next one, becomes a fault. */
+  missingAtMs: number;
+  lateAtMs: number;
+  hasDrills: boolean;
+  /** The last check of the repository found damage. */
+  isDamaged?: boolean;
+  nowMs: number;
+}
+
+export function faultsOf({
+  hasTarget,
+  record,
+  missingAtMs,
+  lateAtMs,
+  hasDrills,
+  isDamaged = false,
+  nowMs,
+}: Evidence): Fault[] {
+  const { doubt, failure, listing, lastBackup, lastDrill } = record ?? {};
+  const hasBackup = lastBackup !== undefined && latestOf(record) !== undefined;
+  const holds: Record<Fault, boolean> = {
+    'no-target': !hasTarget,
+    replaced: doubt?.kind === 'replaced',
+    collapsed: doubt?.kind === 'collapsed',
+    vanished: doubt?.kind === 'vanished',
+    damaged: isDamaged,
+    failed: failure !== undefined,
+    unknown: listing?.error !== undefined,
+    future: lastBackup !== undefined && isFuture(lastBackup.atMs, nowMs),
+    missing: !hasBackup && nowMs > missingAtMs,
+    late: hasBackup && nowMs > lateAtMs,
+    'drill-failed': hasDrills && lastDrill?.result === 'failed',
+  };
+  return faults.filter((fault) => holds[fault]);
+}
+
+/** Old backups are removed only after a new one has succeeded, which settles these faults. The node keeps all if damage remains. */
+export function stopsRetention(fault: Fault): boolean {
+  return !['damaged', 'failed', 'missing', 'late'].includes(fault);
+}

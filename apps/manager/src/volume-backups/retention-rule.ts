@@ -1,0 +1,35 @@
+/** Which backups a node may remove after it has made a new one. Pure. */
+import { settingsOf, type BackupJob, type ClusterView } from '#libs/model';
+import { servicesMounting } from '#libs/orchestrator';
+import { collapseLimitOf, referenceOf } from './doubts.js';
+import { faultsOf, stopsRetention } from './protection.js';
+import { activeOperationsOn, recordOf, type BackupOperation } from './tables.js';
+
+export function retentionOf(
+  view: ClusterView,
+  volume: string,
+  { accepts, service = '' }: Pick<BackupOperation, 'accepts' | 'service'>,
+  nowMs: number,
+): Pick<BackupJob<unknown>['volumes'][number], 'keep' | 'keepsAllBelowBytes'> {
+  const settings = servicesMounting(view, volume)
+    .map(({ spec }) => settingsOf(spec).backup)
+    .filter(({ schedule }) => schedule !== undefined);
+  const stored = recordOf(view, volume);
+  const record = stored && accepts ? { ...stored, doubt: undefined } : stored;
+  const hasDrills = settings.some(({ drill }) => drill !== undefined);
+  const evidence = { hasTarget: true, record, missingAtMs: Infinity, lateAtMs: Infinity, hasDrills, nowMs };
+  const keepsAll =
+    faultsOf(evidence).some(stopsRetention) ||
+    // An invalid label reads as the default, which might delete what the user meant to keep.
+    settings.some(({ error }) => error !== undefined) ||
+    // A restore that waits for this backup has already chosen its own.
+    activeOperationsOn(view, [volume]).some(({ kind }) => kind === 'restore');
+  if (keepsAll) return { keep: [] };
+  const { command } = settingsOf(view.serviceByName(service)?.spec ?? {}).backup;
+  return {
+    keep: settings.map(({ keep }) => keep),
+    keepsAllBelowBytes: accepts
+      ? 0
+      : collapseLimitOf(referenceOf(record), command === undefined ? 'files' : 'command'),
+  };
+}

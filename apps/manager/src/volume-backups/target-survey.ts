@@ -1,0 +1,90 @@
+/** Reads from the target which backups it has of each scheduled volume, so that a loss shows before somebody needs them. */
+import type { Log } from '#libs/log';
+import { describeError, restoreCandidates, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
+import { Inject, Injectable } from '@nestjs/common';
+import { proposeInSequence } from '../api/edge/in-sequence.js';
+import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
+import { backupTargets, targetOf } from '../backup/target-table.js';
+import type { Clock } from '../clock.js';
+import { LeaderLoop } from '../leader-loop.js';
+import { requireCluster } from '../swarm/swarm.presenter.js';
+import { backupStates } from './backup-states.js';
+import { afterListing, type Listed } from './doubts.js';
+import { NodeJobs } from './node-jobs.js';
+import { activeOperationsOn, backupRecords, canJudge, changeRecord, recordOf } from './tables.js';
+
+const passMs = 60_000;
+const listEveryMs = 3_600_000;
+
+export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: string): Promise<Listed> {
+  try {
+    const backups = await jobs.list(view, volume);
+    return { backups, latest: restoreCandidates(backups, { writer: writerOf(requireCluster(view)) }).at(-1) };
+  } catch (error) {
+    return { error: describeError(error) };
+  }
+}
+
+@Injectable()
+export class TargetSurvey extends LeaderLoop {
+  #startedAtMs = 0;
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume backup survey',
+      failure: 'cannot store which volume backups the target has',
+      everyMs: passMs,
+      mayOutlastTerm: true,
+      runsAfter: ({ table }) => table === backupTargets.name,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    this.#startedAtMs = this.clock.nowMs();
+    return [];
+  }
+
+  protected async run(): Promise<void> {
+    const view = this.store.view();
+    const stale = [...backupRecords.rows(view).all()].filter(({ id }) => recordOf(view, id) === undefined);
+    if (stale.length > 0)
+      await this.store.propose(stale.map(({ id, version }) => backupRecords.delete(id, version)));
+    // After a restart, this manager's own node may not be able to read the target yet.
+    if (Math.abs(this.clock.nowMs() - this.#startedAtMs) < passMs / 2) return;
+    if (targetOf(view) === undefined || !canJudge(view)) return;
+    for (const { volume, schedule } of backupStates(view, this.clock.nowMs()))
+      if (schedule !== undefined && this.reconciler.isOn && this.#isDue(volume)) await this.#survey(volume);
+  }
+
+  #isDue(volume: string): boolean {
+    const view = this.store.view();
+    const { listing } = recordOf(view, volume) ?? {};
+    if (activeOperationsOn(view, [volume]).length > 0) return false;
+    return (
+      listing === undefined ||
+      listing.error !== undefined ||
+      Math.abs(this.clock.nowMs() - listing.atMs) >= listEveryMs
+    );
+  }
+
+  async #survey(id: string): Promise<void> {
+    const before = this.store.view();
+    const listed = await readTarget(this.jobs, before, id);
+    await proposeInSequence(this.store, () => {
+      const view = this.store.view();
+      const [record, target] = [recordOf(view, id), targetOf(view)?.address];
+      // A backup that has ended meanwhile may be missing from this list.
+      if (target === undefined || target !== targetOf(before)?.address) return [];
+      if (record?.version !== recordOf(before, id)?.version) return [];
+      return [changeRecord(view, { id, target, ...afterListing(record, listed, this.clock.nowMs()) })];
+    });
+  }
+}

@@ -1,0 +1,61 @@
+/** What the cluster knows about each volume's backups. Only the target has their list. */
+import {
+  FeatureTable,
+  volumeBackupsFeature,
+  type BackupResult,
+  type DrillResult,
+  type ObjectMeta,
+  type VolumeBackup,
+} from '#libs/model';
+import type { NodeReference } from './tables.js';
+
+export const protectionFeature = 'volume-protection';
+
+/** The ID and the image are known once the backup has been read from the target. */
+export interface KnownBackup extends Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'volumeCreatedAtMs'> {
+  id?: string;
+  image?: string;
+}
+
+/** A sign that data was lost. While it lasts, no backup of the volume is removed. */
+export interface Doubt {
+  /** `collapsed`: a backup is much smaller than `good`. `replaced`: the volume was created after `good`. `vanished`: the target lost `good`. */
+  kind: 'collapsed' | 'replaced' | 'vanished';
+  good: KnownBackup;
+}
+
+/** The leader deletes the record when the cluster's target changes. */
+export interface BackupRecord extends ObjectMeta {
+  /** The volume's name. */
+  id: string;
+  /** The address of the target that the record is about. */
+  target: string;
+  /** The last backup that this cluster made. */
+  lastBackup?: BackupResult['backup'] & { durationMs: number };
+  /** Set until a backup succeeds. */
+  failure?: { atMs: number; error: string };
+  cleanupError?: string;
+  lastDrill?: DrillResult & { atMs: number };
+  prunedAtMs?: number;
+  /** The last job on the repository ended well, so it left no lock. */
+  isUnlocked?: true;
+  /** What the target had when it was last read. After an error, `latest` is from an earlier reading. */
+  listing?: { atMs: number; latest?: KnownBackup; error?: string };
+  doubt?: Doubt;
+  /** The backup that the next one is compared with, if that is not the latest: after a restore, the restored one. */
+  baseline?: KnownBackup;
+  /** The data from before the last restore is `replacedVolume` on `node`, or else still on `formerNode`. */
+  lastRestore?: { atMs: number; node: NodeReference; replacedVolume?: string; formerNode?: NodeReference };
+}
+
+export const backupRecords = new FeatureTable<BackupRecord>({
+  name: `${volumeBackupsFeature}/record`,
+  isStatus: true,
+});
+
+/** The newest backup that the target is known to have. Records of 0.6.0 have no listing. */
+export function latestOf(
+  record: Pick<BackupRecord, 'listing' | 'lastBackup'> | undefined,
+): KnownBackup | undefined {
+  return record?.listing === undefined ? record?.lastBackup : record.listing.latest;
+}

@@ -1,0 +1,102 @@
+/** Answers "where is this volume's data?" for the scheduler's messages, the status, alerts and plans. Pure. */
+import { formatBytes, type ClusterView } from '#libs/model';
+import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
+import { isLostVolume } from './lost-volumes.js';
+import { isPerNode } from './pins.js';
+import {
+  homeOf,
+  locationsOfVolume,
+  referenceTo,
+  resolveNode,
+  volumeMoves,
+  type NodeReference,
+} from './tables.js';
+import { servicesMounting } from './volume-users.js';
+
+/** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. */
+export const copyRoles = ['current', 'stand-in', 'moved', 'replaced'] as const;
+
+export interface VolumeCopy {
+  /** The volume's name on that node. */
+  name: string;
+  node: NodeReference;
+  role: (typeof copyRoles)[number];
+  isReachable: boolean;
+}
+
+export interface VolumeData {
+  /** The current ones first. */
+  copies: VolumeCopy[];
+  /** The newest backup that is not in doubt, and the command that restores it. */
+  backup?: KnownBackup & { command: string };
+}
+
+/** `record` replaces the stored one, for a caller that has just read the target. */
+export function volumeDataOf(
+  view: ClusterView,
+  volume: string,
+  record: Pick<BackupRecord, 'listing' | 'lastBackup' | 'doubt' | 'lastRestore'> | undefined = backupRecords
+    .rows(view)
+    .get(volume),
+): VolumeData {
+  const current = isLostVolume(view, volume) ? [] : dataNodesOf(view, volume);
+  const others = (nodes: NodeReference[]): NodeReference[] =>
+    distinctNodes(view, nodes).filter((node) => !current.some(({ id }) => id === node.id));
+  const copy = (role: VolumeCopy['role'], node: NodeReference, name = volume): VolumeCopy => ({
+    name,
+    node,
+    role,
+    isReachable: (resolveNode(view, node)?.status.state ?? 'down') !== 'down',
+  });
+  const standIns = others(locationsOfVolume(view, volume).flatMap(({ standIn }) => standIn ?? []));
+  const move = volumeMoves.rows(view).get(volume);
+  const { doubt, lastRestore } = record ?? {};
+  const latest = latestOf(record);
+  const backup = doubt === undefined || doubt.kind === 'vanished' ? latest : doubt.good;
+  return {
+    copies: [
+      ...current.map((node) => copy('current', node)),
+      ...standIns.map((node) => copy('stand-in', node)),
+      ...others(move?.state === 'done' ? [move.from] : []).map((node) => copy('moved', node)),
+      ...(lastRestore?.replacedVolume
+        ? [copy('replaced', lastRestore.node, lastRestore.replacedVolume)]
+        : []),
+    ],
+    // While there is doubt, later backups may follow before the user runs the command.
+    ...(backup && { backup: { ...backup, command: restoreCommand(volume, backup, backup === doubt?.good) } }),
+  };
+}
+
+function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolean): string {
+  const choice = backup.id === undefined ? ` --at ${timeOfBackup(backup)}` : ` --id ${backup.id.slice(0, 8)}`;
+  const as = backup.kind === 'command' ? ` --as ${volume}-dump` : '';
+  return `enxame volume restore ${volume}${namesBackup ? choice : ''}${as}`;
+}
+
+const timeOfBackup = ({ atMs }: KnownBackup): string => new Date(atMs).toISOString().replace(/\.\d+/, '');
+
+/** Has a time and not an age, because tasks and alerts keep the text. */
+export function describeBackup(backup: KnownBackup): string {
+  return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)})`;
+}
+
+/** Empty if the cluster has not seen data in the volume. More than one node means that the volume is split. */
+export function dataNodesOf(view: ClusterView, volume: string): NodeReference[] {
+  const home = homeOf(view, volume);
+  const all = locationsOfVolume(view, volume);
+  const users = servicesMounting(view, volume).flatMap(({ spec }) => (isPerNode(spec) ? [] : spec.Name));
+  const current = all.filter(({ service }) => users.includes(service));
+  const rows = home?.hasData ? [home] : current.length > 0 ? current : all;
+  return distinctNodes(
+    view,
+    rows.flatMap(({ node }) => node ?? []),
+  );
+}
+
+export function distinctNodes(view: ClusterView, references: readonly NodeReference[]): NodeReference[] {
+  const resolved = references.map((reference) => {
+    const node = resolveNode(view, reference);
+    return node === undefined ? reference : referenceTo(node);
+  });
+  return [...new Map(resolved.map((node) => [node.id, node])).values()];
+}

@@ -1,0 +1,29 @@
+/** How to give a service a label. In a stack that takes a line in the Compose file, or the next deployment removes the label. */
+import { shellWord, type Found } from './finding.js';
+
+/** `when` says in which case to use this one of several fixes. */
+export function addLabel(
+  services: readonly { name: string; stack?: string | undefined }[],
+  label: string,
+  value: string,
+  when?: string,
+): Required<Pick<Found, 'commands' | 'details'>> {
+  const updates = services
+    .filter(({ stack }) => stack === undefined)
+    .map(({ name }) => `docker service update --label-add ${shellWord(`${label}=${value}`)} ${name}`);
+  const places = services.flatMap(({ name, stack }) =>
+    stack === undefined
+      ? []
+      : `services.${name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name}.deploy.labels`,
+  );
+  const line = `${label}: ${JSON.stringify(value)}`;
+  return {
+    commands: updates.length === 0 ? [] : [updates.join(' && ') + (when ? `   # ${when}` : '')],
+    details:
+      places.length === 0
+        ? []
+        : [
+            `Add this under ${places.join(' and ')} in the Compose file, and deploy again${when ? ` (${when})` : ''}: ${line}`,
+          ],
+  };
+}
