@@ -146,6 +146,9 @@ export interface EndpointItem {
   networks: TaskNetwork[];
 }
 
+/** A task that takes no new connections, but that nodes must be able to reach. */
+export type InactiveTask = Pick<EndpointItem, 'taskId' | 'nodeId' | 'networks'>;
+
 /** `addresses`: the only addresses of the nodes at which the port is published. */
 export type PrivatePort = ServiceEndpoint['ports'][number] & { addresses?: readonly string[] };
 
@@ -163,6 +166,8 @@ export interface BalanceItem {
   aliases: Record<NetworkId, string[]>;
   /** Sorted by task id. */
   endpoints: EndpointItem[];
+  /** The tasks that are draining and, while there is no endpoint, one that is about to start. Sorted by task id. Absent: none. */
+  inactive?: InactiveTask[];
   /** During a canary or blue-green rollout: the share of new connections that goes to the endpoints of the new version. */
   newPercent?: number;
   /** The idle time of a service that scales to zero and that other containers can call. Without endpoints, its callers are held. */

@@ -24,6 +24,11 @@ function balance(tasks: readonly number[], slot = 1): BalanceItem {
   };
 }
 
+function draining(tasks: readonly number[], slot = 1): BalanceItem {
+  const inactive = balance(tasks.filter((task) => task % 7 === slot).map((task) => task + 50)).endpoints;
+  return { ...balance(tasks), ...(inactive.length > 0 && { inactive }) };
+}
+
 function network(nodes: readonly number[], part = 1): NetworkItem {
   const blocks = Object.fromEntries(
     nodes.map((node) => [`n${node}`, [`10.0.${node}.0/${node % 4 === 0 ? 24 + part : 24}`]]),
@@ -36,7 +41,7 @@ describe('what changed of an item', () => {
     let told = 0;
     fc.assert(
       fc.property(taskIds, taskIds, fc.nat({ max: 2 }), (before, after, part) => {
-        for (const itemOf of [balance, network]) {
+        for (const itemOf of [balance, draining, network]) {
           const [earlier, later] = [
             itemOf(before),
             itemOf([...new Set([...before.slice(1), ...after.slice(0, 3)])], part),

@@ -2,12 +2,17 @@
  * What changed of an item with a long list: a node that has the item is told the entries that are new or gone, and not the thousands
  * that stay. To make a change twice is to make it once.
  */
-import type { AssignmentItem, AssignmentKind, BalanceItem, EndpointItem, NetworkItem } from './assignment.js';
+import type { AssignmentItem, AssignmentKind, BalanceItem, EndpointItem, InactiveTask, NetworkItem } from './assignment.js';
 import { EnxameError } from './errors.js';
 import type { NetworkId, NodeId, ServiceId, TaskId } from './ids.js';
 
+interface TaskChanges<Entry> {
+  put: Entry[];
+  remove: TaskId[];
+}
+
 export type ItemChange =
-  | { kind: 'balance'; id: ServiceId; put: EndpointItem[]; remove: TaskId[] }
+  | ({ kind: 'balance'; id: ServiceId; inactive?: TaskChanges<InactiveTask> } & TaskChanges<EndpointItem>)
   | { kind: 'network'; id: NetworkId; put: Record<NodeId, string[]>; remove: NodeId[] };
 
 /** Undefined where more has changed than the list, or most of it. */
@@ -20,10 +25,9 @@ export function changeOf(before: AssignmentItem, after: AssignmentItem): ItemCha
 /** The item with the change made; `failed-precondition` where there is no such item. */
 export function withChange(item: AssignmentItem | undefined, change: ItemChange): BalanceItem | NetworkItem {
   if (item?.kind === 'balance' && change.kind === 'balance') {
-    const endpoints = new Map(item.endpoints.map((endpoint) => [endpoint.taskId, endpoint]));
-    for (const taskId of change.remove) endpoints.delete(taskId);
-    for (const endpoint of change.put) endpoints.set(endpoint.taskId, endpoint);
-    return { ...item, endpoints: [...endpoints.values()].sort((a, b) => (a.taskId < b.taskId ? -1 : 1)) };
+    const { inactive: before = [], ...rest } = item;
+    const inactive = change.inactive === undefined ? before : withTaskChanges(before, change.inactive);
+    return { ...rest, endpoints: withTaskChanges(item.endpoints, change), ...(inactive.length > 0 && { inactive }) };
   }
   if (item?.kind === 'network' && change.kind === 'network') {
     const blocks = { ...item.blocks, ...change.put };
@@ -44,17 +48,32 @@ function isSame(one: unknown, other: unknown): boolean {
   return one === other || JSON.stringify(one) === JSON.stringify(other);
 }
 
-function changeOfEndpoints(before: BalanceItem, after: BalanceItem): ItemChange | undefined {
-  if (!isSame({ ...before, endpoints: [] }, { ...after, endpoints: [] })) return undefined;
-  const left = new Map(before.endpoints.map((endpoint) => [endpoint.taskId, endpoint]));
-  const put: EndpointItem[] = [];
-  for (const endpoint of after.endpoints) {
-    const known = left.get(endpoint.taskId);
-    left.delete(endpoint.taskId);
-    if (known === undefined || !isSame(known, endpoint)) put.push(endpoint);
+function withTaskChanges<Entry extends InactiveTask>(list: readonly Entry[], { put, remove }: TaskChanges<Entry>): Entry[] {
+  const entries = new Map(list.map((entry) => [entry.taskId, entry]));
+  for (const taskId of remove) entries.delete(taskId);
+  for (const entry of put) entries.set(entry.taskId, entry);
+  return [...entries.values()].sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
+}
+
+function taskChanges<Entry extends InactiveTask>(before: readonly Entry[] = [], after: readonly Entry[] = []): TaskChanges<Entry> {
+  const left = new Map(before.map((entry) => [entry.taskId, entry]));
+  const put: Entry[] = [];
+  for (const entry of after) {
+    const known = left.get(entry.taskId);
+    left.delete(entry.taskId);
+    if (known === undefined || !isSame(known, entry)) put.push(entry);
   }
-  if (isMostOf(put.length + left.size, after.endpoints.length)) return undefined;
-  return { kind: 'balance', id: after.id, put, remove: [...left.keys()] };
+  return { put, remove: [...left.keys()] };
+}
+
+function changeOfEndpoints(before: BalanceItem, after: BalanceItem): ItemChange | undefined {
+  const noLists = { endpoints: undefined, inactive: undefined };
+  if (!isSame({ ...before, ...noLists }, { ...after, ...noLists })) return undefined;
+  const { put, remove } = taskChanges(before.endpoints, after.endpoints);
+  if (isMostOf(put.length + remove.length, after.endpoints.length)) return undefined;
+  const inactive = taskChanges(before.inactive, after.inactive);
+  const hasInactive = inactive.put.length + inactive.remove.length > 0;
+  return { kind: 'balance', id: after.id, put, remove, ...(hasInactive && { inactive }) };
 }
 
 function changeOfBlocks(before: NetworkItem, after: NetworkItem): ItemChange | undefined {

@@ -24,6 +24,7 @@ import {
   type Config,
   type DesiredState,
   type EndpointItem,
+  type InactiveTask,
   type Network,
   type NetworkId,
   type NetworkItem,
@@ -45,6 +46,7 @@ import { scaleSettingsOf } from '#libs/orchestrator';
 import { askedSubnets, subnetsOf } from '#libs/network';
 import { carriesAnonymousVolumes, guardedVolumesOf } from '#libs/orchestrator';
 import { hostnamesOf } from './hostnames.js';
+import { mustLeaveFirst } from './removal-gate.js';
 
 export type ItemKey = `${AssignmentKind}:${string}`;
 
@@ -75,11 +77,27 @@ export function mayBalanceTo(node: Readonly<Node> | undefined): boolean {
   return node !== undefined && node.status.state !== 'down';
 }
 
+/** True for a task that has its addresses, and is to become an endpoint. */
+export function isComing(task: Readonly<Task>): boolean {
+  return task.networks.length > 0 && isWanted(task) && isTold(task) && taskStateOrder[task.status.state] < taskStateOrder.running;
+}
+
+/** A draining task still has connections. One that is coming keeps nodes from removing its network between two tasks. */
+function inactiveTasks(view: ClusterView, tasks: readonly Readonly<Task>[], hasEndpoints: boolean): InactiveTask[] {
+  const coming = hasEndpoints ? undefined : tasks.find(isComing);
+  return tasks
+    .filter((task) => task === coming || (mustLeaveFirst(task) && task.networks.length > 0))
+    .flatMap(({ id, nodeId, networks }) =>
+      nodeId !== undefined && mayBalanceTo(view.nodes.get(nodeId)) ? { taskId: id, nodeId, networks } : [],
+    );
+}
+
 /** Undefined for a service with nothing to balance and nothing to name. */
 export function balanceItem(view: ClusterView, service: Readonly<Service>): BalanceItem | undefined {
   if (!service.endpoint) return undefined;
   const endpoints: EndpointItem[] = [];
-  for (const task of view.tasksOfService(service.id)) {
+  const tasks = view.tasksOfService(service.id);
+  for (const task of tasks) {
     if (task.nodeId === undefined || !isEndpoint(task, view.nodes.get(task.nodeId))) continue;
     const { id, nodeId, slot, networks } = task;
     const endpoint: EndpointItem = { taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks };
@@ -90,7 +108,8 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
   const scaling = scaleSettingsOf(service.spec);
   const sleeps = scaling?.range.min === 0 && scaling.isCallable;
   const aliases = aliasesOf(view, service, sleeps);
-  if (endpoints.length + virtualIps.length + ports.length + Object.keys(aliases).length === 0)
+  const inactive = inactiveTasks(view, tasks, endpoints.length > 0);
+  if (endpoints.length + inactive.length + virtualIps.length + ports.length + Object.keys(aliases).length === 0)
     return undefined;
   return {
     kind: 'balance',
@@ -99,6 +118,7 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     ...splitPorts(service, service.endpoint),
     aliases,
     endpoints,
+    ...(inactive.length > 0 && { inactive }),
     ...(sleeps && { sleepsAfterMs: scaling.idleMs }),
     ...(service.traffic && { newPercent: service.traffic.percent }),
   };

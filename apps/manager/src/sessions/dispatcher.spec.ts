@@ -254,7 +254,7 @@ describe('the dispatcher', () => {
     }
   });
 
-  it('leads every node to a routed service, and stops its task only when no gateway uses it', async () => {
+  it('leads every node to a routed service, and keeps the route and the task while a gateway uses them', async () => {
     const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
     const { store, lead } = await newCluster(1_000, [routes]);
     const leader = await lead();
@@ -279,6 +279,19 @@ describe('the dispatcher', () => {
       far.reportBusy([]);
       await eventually(() => told()?.desiredState === 'shutdown');
       expect(told()?.leftGateway).to.deep.equal({ drainedMs: 0, isOnlyProxy: true });
+      expect([has('network:back'), has('peer:n0')], 'while the task drains').to.deep.equal([true, true]);
+      const next = { ...plainTask('t1', 'n0', 'ready', 'ready'), serviceId: 'web' as never, networks };
+      const ended = (id: TaskId): Change => ({
+        op: 'patch',
+        table: 'tasks',
+        id,
+        fields: { status: { state: 'shutdown', atMs: 1, message: '' } },
+      });
+      await store.propose([{ op: 'put', table: 'tasks', object: next }, ended(task.id)]);
+      await eventually(() => far.items.some((item) => item.kind === 'balance' && item.inactive?.[0]?.taskId === 't1'));
+      expect(has('network:back'), 'until the next task runs').to.equal(true);
+      await store.propose([ended(next.id)]);
+      await eventually(() => !has('network:back'));
     } finally {
       leader.stop();
     }

@@ -272,12 +272,19 @@ export class Dispatcher {
       const nodes = ofServices.get(task?.serviceId) ?? {
         all: () => (task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : []),
         isBehind,
+        // Without another endpoint the node has nowhere better to send connections, and waiting would prolong the outage.
+        isRestarting: (id: NodeId) => view.nodes.get(id)?.status.state === 'disconnected' && this.#hasEndpoints(task),
         requestsTo: (id: TaskId) => this.#requestsTo(id, view),
         found: new Map(),
       };
       ofServices.set(task?.serviceId, nodes);
       if (this.#gate.check(taskId, nodes, nowMs).open) this.#markOwn(task);
     }
+  }
+
+  #hasEndpoints(task: Readonly<Task> | undefined): boolean {
+    const item = this.#sources.items.get(`balance:${task?.serviceId}`)?.source;
+    return item?.kind === 'balance' && item.endpoints.length > 0;
   }
 
   #requestsTo(taskId: TaskId, view: ClusterView): { nodeId: NodeId; graceMs: number } | undefined {

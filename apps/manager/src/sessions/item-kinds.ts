@@ -15,12 +15,14 @@ import {
 import {
   attachmentItem,
   balanceItem,
+  isComing,
   isEndpoint,
   mayBalanceTo,
   networkItem,
   peerItem,
   settingsItem,
 } from './assignment-items.js';
+import { mustLeaveFirst } from './removal-gate.js';
 
 export interface ItemKind {
   /** A feature's kind is named `FEATURE/NOUN`. */
@@ -95,7 +97,7 @@ const balance: ItemKind = {
   },
   onChange({ table, id, before, after }, view, rebuild) {
     if (table === 'services') rebuild(id);
-    if (table === 'tasks' && (isListed(view, before) || isListed(view, after)))
+    if (table === 'tasks' && (isListed(view, before) || isListed(view, after) || inactivityOf(before) !== inactivityOf(after)))
       rebuild((after ?? before)!.serviceId);
     if (table === 'nodes' && mayBalanceTo(before) !== mayBalanceTo(after))
       for (const task of view.tasksOfNode(id)) rebuild(task.serviceId);
@@ -104,6 +106,12 @@ const balance: ItemKind = {
 
 function isListed(view: ClusterView, task: Readonly<Task> | undefined): boolean {
   return task?.nodeId !== undefined && isEndpoint(task, view.nodes.get(task.nodeId));
+}
+
+function inactivityOf(task: Readonly<Task> | undefined): 'draining' | 'coming' | undefined {
+  if (task === undefined) return undefined;
+  if (mustLeaveFirst(task)) return 'draining';
+  return isComing(task) ? 'coming' : undefined;
 }
 
 const attachment: ItemKind = {

@@ -391,13 +391,13 @@ function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): s
 }
 
 function reachOf(item: BalanceItem, isRouted: boolean): Reach {
-  const { endpoint, endpoints, aliases, sleepsAfterMs } = item;
+  const { endpoint, endpoints, inactive = [], aliases, sleepsAfterMs } = item;
   const isPublished = isRouted || publishedPortsOf(item).some(({ PublishMode }) => PublishMode !== 'host');
   const networks = new Set(endpoint.virtualIps.map(({ networkId }) => networkId));
   // A lookup must be able to wake a service that has neither tasks nor a virtual IP.
   if (sleepsAfterMs !== undefined) for (const id of Object.keys(aliases)) networks.add(id as NetworkId);
   const entries = new Set<NetworkId>();
-  for (const { networks: own } of endpoints) {
+  for (const { networks: own } of [...endpoints, ...inactive]) {
     for (const { networkId } of own) networks.add(networkId);
     if (isPublished && own[0] !== undefined) entries.add(own[0].networkId);
   }

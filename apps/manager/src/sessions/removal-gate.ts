@@ -4,18 +4,21 @@
  *
  * Waited for are all nodes that may still send it connections: every node that is not down. A node whose session
  * broke still balances with what its kernel has, so it is waited for until it comes back and acknowledges, or is
- * declared down; and no node, whatever is wrong with it, holds up a stop for longer than `waitMsMax`.
+ * declared down. A node holds up a stop for `waitMsMax` at most. While its agent restarts, that time does not begin to run.
  *
  * HTTP gateways also report the removed tasks that still have requests in flight. Such a task waits until those have ended, for its
  * stop grace period at most.
  */
 import type { NodeId, Task, TaskId } from '#libs/model';
+import { announcedRestartGraceMs } from './node-states.js';
 
 export interface GateNodes {
   /** Every node that may have the task in its balancer. */
   all(): Iterable<NodeId>;
   /** True: the node still sends connections by an older set than that of this generation. */
   isBehind(nodeId: NodeId, generation: number): boolean;
+  /** True: the node's agent is expected back, and the node keeps sending connections to the task meanwhile. */
+  isRestarting?(nodeId: NodeId): boolean;
   /** A node whose gateway still has a request in flight to the task, and how long the task may wait for it. */
   requestsTo?(taskId: TaskId): { nodeId: NodeId; graceMs: number } | undefined;
   /** What a look at all of them gave, by generation: a hundred tasks of a service leave together, and ask in one go. */
@@ -27,6 +30,8 @@ export type GateVerdict = { open: true } | { open: false; waitingFor?: NodeId; u
 interface Exclusion {
   generation: number;
   atMs: number;
+  /** When it last waited for an agent that restarts. */
+  restartAtMs?: number;
   /** A node that was behind at the last look: while it is, nobody else has to be looked at. */
   waitingFor?: NodeId | undefined;
 }
@@ -91,9 +96,12 @@ export class RemovalGate {
     if (this.#opened.has(taskId)) return { open: true };
     const excluded = this.#excluded.get(taskId);
     if (!excluded) return { open: false, untilMs: Number.POSITIVE_INFINITY };
-    const untilMs = excluded.atMs + this.#waitMsMax();
-    const waitingFor = nowMs < untilMs ? nodeBehind(excluded, nodes) : undefined;
-    if (waitingFor !== undefined) {
+    const waitingFor = nodeBehind(excluded, nodes);
+    // The limit is for an agent that keeps restarting without ever acknowledging.
+    if (waitingFor !== undefined && nodes.isRestarting?.(waitingFor))
+      excluded.restartAtMs = Math.min(nowMs, excluded.atMs + announcedRestartGraceMs);
+    const untilMs = (excluded.restartAtMs ?? excluded.atMs) + this.#waitMsMax();
+    if (waitingFor !== undefined && nowMs < untilMs) {
       this.#wait(taskId, excluded, waitingFor);
       return { open: false, waitingFor, untilMs };
     }

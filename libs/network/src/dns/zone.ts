@@ -122,6 +122,10 @@ export class Zone {
 
   #addService(item: BalanceItem): void {
     const networkIds = new Set<NetworkId>(item.endpoint.virtualIps.map((vip) => vip.networkId));
+    for (const { networks } of item.inactive ?? []) {
+      const own = networks.map(({ networkId }) => networkId as string);
+      for (const { address } of networks) this.#networksOfAddress.set(address, own);
+    }
     for (const endpoint of item.endpoints) {
       const own = endpoint.networks.map((network) => network.networkId as string);
       for (const { networkId, address } of endpoint.networks) {

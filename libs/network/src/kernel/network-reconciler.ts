@@ -266,7 +266,7 @@ export class NetworkReconciler {
     await repairDeviceSysctls(node.tag, wanted.bridges);
     const known = this.#hostRoutes;
     this.#overlapping(wanted.program);
-    if (this.#hostRoutes !== known) await this.reconcile();
+    if (this.#hostRoutes !== known || this.#singleRoutes.hasExpired(Date.now())) await this.reconcile();
     if (!this.#balancer || this.#work.isWorking || this.#closed) return;
     const { generation, tag } = this.#balancer.program;
     const { stdout } = await this.#options.listings.list('nft', [

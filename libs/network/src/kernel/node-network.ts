@@ -203,10 +203,11 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#wanted.program = undefined;
   }
 
-  apply(program: NetworkProgram): Promise<void> {
+  async apply(program: NetworkProgram): Promise<void> {
     const isUrgent = this.#withdrawals.follow(program);
     this.#wanted.follow(program);
-    return this.#reconciler.reconcile({ isUrgent });
+    await this.#reconciler.reconcile({ isUrgent });
+    await this.#saved.removalsWritten();
   }
 
   learnLinks({ self, settings, peers }: LearnedLinks): Promise<void> {

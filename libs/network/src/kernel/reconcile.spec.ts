@@ -263,4 +263,16 @@ describe('SingleRouteTable', () => {
     expect(routes(table, [], 3000)).to.deep.equal([['10.9.0.3', 'n1']]);
     expect(routes(table, [], 3000 + 16 * 60_000), 'long gone').to.deep.equal([]);
   });
+
+  it('keeps the route of a draining task however long it drains, and removes it soon after', () => {
+    // A new table, as after a restart of the agent.
+    const table = new SingleRouteTable();
+    const draining = { endpoints: [], inactive: item('n2').endpoints } as unknown as BalanceItem;
+    const hourMs = 3_600_000;
+    for (const nowMs of [0, hourMs]) expect(routes(table, [draining], nowMs)).to.deep.equal([['10.9.0.3', 'n2']]);
+    expect(routes(table, [], hourMs), 'for the last packets').to.have.length(1);
+    expect([5_000, 15_000].map((laterMs) => table.hasExpired(hourMs + laterMs))).to.deep.equal([false, true]);
+    expect(routes(table, [], hourMs + 15_000)).to.deep.equal([]);
+    expect(table.hasExpired(2 * hourMs)).to.equal(false);
+  });
 });

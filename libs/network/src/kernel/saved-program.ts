@@ -3,12 +3,15 @@ import { WriteBehind } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NetworkProgram } from '../contract.js';
 
 /** Coalesces programs that come in a row: only the last is worth writing. */
 const saveDelayMs = 300;
 /** Times as long as the last copy took, where that is longer: one of 10,000 services holds the agent up for a tenth of a second. */
 const restPerWrite = 20;
+/** The same while a task waits for the copy before it may stop. */
+const restPerUrgentWrite = 3;
 /** An earlier program will do after a power cut: whatever starts then hears the leader before long. */
 const syncDelayMs = 5_000;
 
@@ -20,6 +23,9 @@ export class SavedProgram {
   #timer: NodeJS.Timeout | undefined;
   #delayMs = saveDelayMs;
   #portLimits = '[]';
+  /** The program of the last attempt to write. */
+  #written: NetworkProgram | undefined;
+  #urgentWriteAtMs = 0;
 
   constructor(stateDir: string) {
     this.#file = join(stateDir, 'program.json');
@@ -37,6 +43,30 @@ export class SavedProgram {
     this.#portLimits = limits;
     // At the next start an older copy would open ports that are private by now, so no copy is better.
     (this.#write() ? this.#copies.settled() : this.remove()).catch(() => undefined);
+  }
+
+  /**
+   * Resolves when the copy has no endpoint that the newest program lacks. The leader stops such a task once this node has acknowledged
+   * its removal, and an agent that started from an older copy would send connections to it again.
+   */
+  async removalsWritten(): Promise<void> {
+    if (!this.#hasRemovedEndpoint()) return;
+    const restMs = this.#urgentWriteAtMs - performance.now();
+    if (restMs > 0) await sleep(restMs);
+    if (this.#timer) this.#write();
+  }
+
+  #hasRemovedEndpoint(): boolean {
+    const [written, newest] = [this.#written, this.#newest];
+    if (written === newest || newest === undefined) return false;
+    if (written === undefined) return true;
+    const items = new Map(newest.balance.map((item) => [item.id, item]));
+    return written.balance.some((before) => {
+      const after = items.get(before.id);
+      if (after === before) return false;
+      const kept = new Set(after?.endpoints.map(({ taskId }) => taskId));
+      return before.endpoints.some(({ taskId }) => !kept.has(taskId));
+    });
   }
 
   /** Resolves when all that was saved is on the disk. */
@@ -60,6 +90,7 @@ export class SavedProgram {
   #write(): boolean {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#written = this.#newest;
     const fromMs = performance.now();
     try {
       this.#copies.write(this.#file, JSON.stringify(this.#newest));
@@ -67,7 +98,9 @@ export class SavedProgram {
       // On a full disk an older copy is the best there is; the leader's next program makes up for it.
       return false;
     }
-    this.#delayMs = Math.max(saveDelayMs, (performance.now() - fromMs) * restPerWrite);
+    const nowMs = performance.now();
+    this.#delayMs = Math.max(saveDelayMs, (nowMs - fromMs) * restPerWrite);
+    this.#urgentWriteAtMs = nowMs + (nowMs - fromMs) * restPerUrgentWrite;
     return true;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Routes to single addresses: for subnets too small for blocks, and for containers that asked for an address outside
- * their node's. They come from endpoints and attachments; one that leaves keeps its route a while, since its open
- * connections still need it.
+ * their node's. They come from endpoints, draining tasks and attachments. An address that leaves keeps its route a while,
+ * for the last packets of its connections.
  */
 import { remembered, type BalanceItem, type NetworkItem } from '#libs/model';
 import { contains, parseIpv4, parsePrefix, type Prefix } from '../ipv4.js';
@@ -9,13 +9,17 @@ import type { NetworkProgram } from '../contract.js';
 import { partsOf } from '../subnet-parts.js';
 import type { SingleRoutes } from './desired-state.js';
 
-/** Longer than any sensible stop grace period. */
-const lingerMs = 15 * 60 * 1000;
+/**
+ * A task that the leader listed as draining has ended when it leaves that list. Any other may still be draining, because a leader before
+ * 0.7.0 has no such list: it gets longer than any sensible stop grace period.
+ */
+const lingerMs = { drained: 10_000, unknown: 15 * 60_000 };
 
 interface Entry {
   nodeId: string;
-  /** Absent while an endpoint has the address. */
-  goneAtMs?: number;
+  isInactive: boolean;
+  /** Absent while the program has the address. */
+  expiresAtMs?: number;
 }
 
 interface HeldAddress {
@@ -23,36 +27,42 @@ interface HeldAddress {
   networkId: string;
   address: string;
   value: number | undefined;
+  isInactive: boolean;
 }
 
 export class SingleRouteTable {
   readonly #networks = new Map<string, Map<string, Entry>>();
+
+  /** Whether `update` would remove a route although the program is the same. */
+  hasExpired(nowMs: number): boolean {
+    return [...this.#networks.values()].some((entries) =>
+      [...entries.values()].some(({ expiresAtMs = nowMs }) => nowMs > expiresAtMs),
+    );
+  }
 
   update(program: NetworkProgram, nowMs: number): ReadonlyMap<string, SingleRoutes> {
     const single = new Map<string, Map<string, Entry>>();
     const places = new Map<string, { subnets: Prefix[]; blocks: ReadonlyMap<string, Prefix[]> }>();
     for (const network of program.networks) {
       const entries = this.#networks.get(network.id) ?? new Map<string, Entry>();
-      for (const entry of entries.values()) entry.goneAtMs ??= nowMs;
+      for (const entry of entries.values()) entry.expiresAtMs ??= nowMs + (entry.isInactive ? lingerMs.drained : lingerMs.unknown);
       single.set(network.id, entries);
       const subnets = partsOf(network).flatMap(({ subnet }) => parsePrefix(subnet) ?? []);
       places.set(network.id, { subnets, blocks: blocksOf(network) });
     }
-    const add = ({ nodeId, networkId, address, value }: HeldAddress): void => {
+    const add = ({ nodeId, networkId, address, value, isInactive }: HeldAddress): void => {
       const place = places.get(networkId);
       if (!place || value === undefined || !place.subnets.some((subnet) => contains(subnet, value))) return;
       if (place.blocks.get(nodeId)?.some((block) => contains(block, value))) return;
-      single.get(networkId)?.set(address, { nodeId });
+      single.get(networkId)?.set(address, { nodeId, isInactive });
     };
     for (const item of program.balance) addressesOf(item).forEach(add);
     for (const { nodeId, networkId, address = '' } of program.attachments ?? [])
-      add({ nodeId, networkId, address, value: parseIpv4(address) });
+      add({ nodeId, networkId, address, value: parseIpv4(address), isInactive: false });
     const routes = new Map<string, SingleRoutes>();
     this.#networks.clear();
     for (const [networkId, entries] of single) {
-      for (const [address, { goneAtMs }] of entries) {
-        if (goneAtMs !== undefined && nowMs - goneAtMs > lingerMs) entries.delete(address);
-      }
+      for (const [address, { expiresAtMs = nowMs }] of entries) if (nowMs > expiresAtMs) entries.delete(address);
       this.#networks.set(networkId, entries);
       routes.set(networkId, new Map([...entries].map(([address, entry]) => [address, entry.nodeId])));
     }
@@ -60,9 +70,9 @@ export class SingleRouteTable {
   }
 }
 
-const addressesOf = remembered(({ endpoints }: BalanceItem): HeldAddress[] =>
-  endpoints.flatMap(({ nodeId, networks }) =>
-    networks.map(({ networkId, address }) => ({ nodeId, networkId, address, value: parseIpv4(address) })),
+const addressesOf = remembered(({ endpoints, inactive = [] }: BalanceItem): HeldAddress[] =>
+  [...inactive, ...endpoints].flatMap(({ nodeId, networks }, index) =>
+    networks.map(({ networkId, address }) => ({ nodeId, networkId, address, value: parseIpv4(address), isInactive: index < inactive.length })),
   ),
 );
 

@@ -84,6 +84,13 @@ describe('unreachable nodes on the kernel', function () {
     await cluster.restart(2);
   });
 
+  it('does not return to a removed task when its agent is killed right after the acknowledgement', async () => {
+    await cluster.restart(1);
+    await cluster.apply({ endpoints: [1, 2] }, [1]);
+    await cluster.restart(1);
+    expect(await cluster.backends(1)).to.deep.equal([1, 2]);
+  });
+
   it('keeps using a node of an earlier version, which has no rule for probes', async () => {
     await nft(cluster.node(2).namespace, 'flush chain ip enxame_web answer_probe');
     await expectNode2InUse();

@@ -75,6 +75,7 @@ export function neededBy(view: ClusterView, nodeId: NodeId): Set<ItemKey> {
   const balance = items.filter((item): item is BalanceItem => item.kind === 'balance');
   const isPublished = ({ endpoint }: BalanceItem) =>
     endpoint.ports.some(({ PublishMode }) => PublishMode !== 'host');
+  const tasksOf = ({ endpoints, inactive = [] }: BalanceItem) => [...endpoints, ...inactive];
   const networksOf = (id: NodeId): Set<string> =>
     new Set([
       ...tasks
@@ -104,11 +105,11 @@ export function neededBy(view: ClusterView, nodeId: NodeId): Set<ItemKey> {
           view.networks.get(item.id)?.spec.Ingress === true ||
           balance.some(
             (each) =>
-              isPublished(each) && each.endpoints.some((end) => end.networks[0]?.networkId === item.id),
+              isPublished(each) && tasksOf(each).some((end) => end.networks[0]?.networkId === item.id),
           )
         );
       case 'balance': {
-        const reachable = [...item.endpoint.virtualIps, ...item.endpoints.flatMap((end) => end.networks)];
+        const reachable = [...item.endpoint.virtualIps, ...tasksOf(item).flatMap((end) => end.networks)];
         const runsHere = tasks.some((task) => task.nodeId === nodeId && task.serviceId === item.id);
         return isPublished(item) || runsHere || reachable.some(({ networkId }) => own.has(networkId));
       }
