@@ -157,6 +157,8 @@ export interface BalanceItem {
   kind: 'balance';
   id: ServiceId;
   name: string;
+  /** Absent outside stacks, and from a leader before 0.7.0. */
+  stack?: string;
   /** Without the private ports, so that an older node, which could not guard them, does not publish them. See `publishedPortsOf`. */
   endpoint: ServiceEndpoint;
   privatePorts?: PrivatePort[];

@@ -280,6 +280,7 @@ export interface NodeNetwork {
   interfacesFor(options: {
     containerId: string;
     serviceId?: ServiceId;
+    stack?: string | undefined;
     networks: readonly TaskNetwork[];
   }): ContainerInterface[];
   /** As `apply`, for the node's own networks; before the first cluster program it only takes note. */

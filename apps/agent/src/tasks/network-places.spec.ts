@@ -14,7 +14,7 @@ const named = (...options: [target: string, name?: string][]): string[] => {
     ...(name === undefined ? {} : { DriverOpts: { [ifname]: name } }),
   }));
   const task = { networks: ids.map((networkId) => ({ networkId, address: '' })) };
-  const revision = { taskTemplate: { Networks } };
+  const revision = { taskTemplate: { Networks }, serviceLabels: {} };
   return placesOf(network, { containerId: 'c' as ContainerId, task, revision }).map(({ name }) => name);
 };
 

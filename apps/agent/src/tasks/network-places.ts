@@ -1,6 +1,7 @@
 /** A task's places on networks, with the driver options that its service gives them. */
 import {
   bridgeNetwork,
+  stackLabel,
   type ContainerId,
   type ContainerInterface,
   type NetworkId,
@@ -16,14 +17,14 @@ import { checkEndpointOptions, withOptions } from '../engine/networks/endpoint-o
 interface PlacedTask {
   containerId: ContainerId;
   task: Pick<TaskItem, 'networks'> & Partial<Pick<TaskItem, 'serviceId'>>;
-  revision: Pick<RevisionItem, 'taskTemplate'>;
+  revision: Pick<RevisionItem, 'taskTemplate' | 'serviceLabels'>;
 }
 
 export function placesOf(
   network: Pick<NodeNetwork, 'clusterNetworks' | 'interfacesFor'>,
   { containerId, task, revision }: PlacedTask,
 ): ContainerInterface[] {
-  const places = network.interfacesFor({ containerId, serviceId: task.serviceId, networks: task.networks });
+  const places = network.interfacesFor({ containerId, serviceId: task.serviceId, stack: revision.serviceLabels[stackLabel], networks: task.networks });
   const asked = revision.taskTemplate.Networks?.filter(({ DriverOpts }) => DriverOpts) ?? [];
   if (asked.length === 0) return places;
   const known = network.clusterNetworks();

@@ -14,6 +14,7 @@ import {
   remembered,
   settingsOf,
   splitPorts,
+  stackLabel,
   taskStateOrder,
   trafficEncryptionOf,
   type AssignmentItem,
@@ -105,6 +106,7 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     endpoints.push(endpoint);
   }
   const { virtualIps, ports } = service.endpoint;
+  const stack = service.spec.Labels?.[stackLabel];
   const scaling = scaleSettingsOf(service.spec);
   const sleeps = scaling?.range.min === 0 && scaling.isCallable;
   const aliases = aliasesOf(view, service, sleeps);
@@ -115,6 +117,7 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     kind: 'balance',
     id: service.id,
     name: service.spec.Name,
+    ...(stack && { stack }),
     ...splitPorts(service, service.endpoint),
     aliases,
     endpoints,

@@ -391,11 +391,11 @@ function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): s
 }
 
 function reachOf(item: BalanceItem, isRouted: boolean): Reach {
-  const { endpoint, endpoints, inactive = [], aliases, sleepsAfterMs } = item;
+  const { endpoint, endpoints, inactive = [], aliases } = item;
   const isPublished = isRouted || publishedPortsOf(item).some(({ PublishMode }) => PublishMode !== 'host');
   const networks = new Set(endpoint.virtualIps.map(({ networkId }) => networkId));
-  // A lookup must be able to wake a service that has neither tasks nor a virtual IP.
-  if (sleepsAfterMs !== undefined) for (const id of Object.keys(aliases)) networks.add(id as NetworkId);
+  // A service without tasks or a virtual IP keeps its names: a lookup may wake it, and must not find another stack's service instead.
+  for (const id of Object.keys(aliases)) networks.add(id as NetworkId);
   const entries = new Set<NetworkId>();
   for (const { networks: own } of [...endpoints, ...inactive]) {
     for (const { networkId } of own) networks.add(networkId);

@@ -87,7 +87,7 @@ export function answerFromZone(
   query: DecodedPacket,
   networkIds: readonly string[],
   order: (addresses: string[]) => string[],
-  asker = '',
+  { asker = '', stack }: { asker?: string; stack?: string | undefined } = {},
 ): Packet | 'forward' {
   // Bits 11 to 14 are the opcode; only 0, a standard query, is served.
   if (((query.flags ?? 0) >>> 11) & 15) return respond(query, 'notImplemented');
@@ -104,7 +104,7 @@ export function answerFromZone(
   }
   if (!ownTypes.has(question.type)) return 'forward';
   const meant = zone.meant(name, asker, networkIds);
-  const addresses = zone.lookup(meant.name, meant.networkIds);
+  const addresses = zone.lookup(meant.name, meant.networkIds, stack);
   if (addresses === undefined) return 'forward';
   const answers = order(addresses).map(
     (data): Answer => ({

@@ -16,7 +16,7 @@ export class NameService {
   readonly #server: DnsServer;
   readonly #shimQuestions: ShimQuestions | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
-  readonly #serviceByContainer = new Map<string, ServiceId>();
+  readonly #serviceByContainer = new Map<string, { id: ServiceId; stack: string | undefined }>();
   readonly #gateway: string;
   readonly #warn: NodeNetworkOptions['warn'];
   readonly #nodeAddresses: string[];
@@ -30,7 +30,8 @@ export class NameService {
     this.#responder = new Responder({
       upstreams: () => dnsUpstreams ?? resolvers.current(),
       networksOf: (asker) => this.#networksByAddress.get(asker),
-      serviceOf: (containerId) => this.#serviceByContainer.get(containerId),
+      serviceOf: (containerId) => this.#serviceByContainer.get(containerId)?.id,
+      stackOf: (containerId) => this.#serviceByContainer.get(containerId)?.stack,
       wake,
       nodeAddresses: this.#nodeAddresses,
     });
@@ -66,8 +67,8 @@ export class NameService {
     keep(this.#networksByAddress, address, networkIds);
   }
 
-  rememberService(containerId: string, serviceId: ServiceId): void {
-    keep(this.#serviceByContainer, containerId, serviceId);
+  rememberService(containerId: string, id: ServiceId, stack: string | undefined): void {
+    keep(this.#serviceByContainer, containerId, { id, stack });
   }
 }
 

@@ -16,6 +16,8 @@ export interface ResponderOptions {
   networksOf(address: string): readonly string[] | undefined;
   /** The service of a task's container on this node. */
   serviceOf?(containerId: string): ServiceId | undefined;
+  /** The stack of such a container, known before the cluster lists it as an endpoint. */
+  stackOf?(containerId: string): string | undefined;
   /** Addresses of the node itself: it may ask for every name. */
   nodeAddresses: readonly string[];
   /** Waits a short time for a service that may be asleep. Resolves to whether it has an endpoint. */
@@ -78,10 +80,11 @@ export class Responder {
     const who =
       asker.container !== undefined && zone.knows(asker.container) ? asker.container : asker.address;
     const scope = this.#scopeOf(zone, who);
+    const stack = this.#options.stackOf?.(asker.container ?? '') ?? zone.stackOf(asker.address);
     const [question] = query.questions ?? [];
     const { name, networkIds } = zone.meant(question?.name.replace(/\.$/, '') ?? '', who, scope);
     const named =
-      question?.type === 'A' || question?.type === 'AAAA' ? zone.sleepersNamed(name, networkIds) : [];
+      question?.type === 'A' || question?.type === 'AAAA' ? zone.sleepersNamed(name, networkIds, stack) : [];
     // A starting task that looks for its peers must not wait for itself.
     const own = this.#options.serviceOf?.(asker.container ?? '');
     const sleepers = named.filter((id) => id !== own);
@@ -89,10 +92,10 @@ export class Responder {
       await Promise.all(sleepers.map((id) => this.#options.wake?.(id)));
       zone = this.#currentZone();
       // Resolvers ask again after a failure, but take an empty answer as final.
-      if (zone.lookup(name, networkIds)?.length === 0)
+      if (zone.lookup(name, networkIds, stack)?.length === 0)
         return encode(query, respond(query, 'serverFailure'), transport);
     }
-    const response = answerFromZone(zone, query, scope, (all) => this.#rotate(all), who);
+    const response = answerFromZone(zone, query, scope, (all) => this.#rotate(all), { asker: who, stack });
     if (response !== 'forward') return encode(query, response, transport);
     const isOwn = asker.servers !== undefined && asker.servers.length > 0;
     const upstreams = isOwn ? (asker.servers ?? []) : this.#options.upstreams();

@@ -2,6 +2,43 @@ import { expect } from 'chai';
 import type { NetworkProgram } from '../contract.js';
 import { Zone } from './zone.js';
 
+describe('a name that several stacks have', () => {
+  /** Each service has the alias `db`. Without a virtual IP it has no address at all. */
+  const db = (stack: string, networkId: string, address?: string) => ({
+    id: stack,
+    name: `${stack}_db`,
+    stack,
+    endpoint: { mode: address ? 'vip' : 'dnsrr', virtualIps: address ? [{ networkId, address }] : [], ports: [] },
+    aliases: { [networkId]: ['db'] },
+    endpoints: [],
+    inactive: [{ networks: [{ networkId, address: `task of ${stack}` }] }],
+  });
+  const networks = ['proxy', 'shop_default'];
+  const zoneWith = (...balance: object[]): Zone =>
+    new Zone({
+      networks: networks.map((id, index) => ({ id, name: id, subnet: `10.0.${index}.0/24` })),
+      balance: [db('blog', 'proxy', '10.0.0.2'), ...balance],
+    } as unknown as NetworkProgram);
+  const [apart, shared] = [db('shop', 'shop_default', '10.0.1.2'), db('shop', 'proxy', '10.0.0.3')];
+
+  const table: [what: string, shop: object[], name: string, stack: string | undefined, answer: string[]][] = [
+    ["is the caller's own, on a network that sorts later", [apart], 'db', 'shop', ['10.0.1.2']],
+    ["is the caller's own, on the shared network", [shared], 'DB', 'shop', ['10.0.0.3']],
+    ["is the caller's own, also with the network's name", [shared], 'db.proxy', 'shop', ['10.0.0.3']],
+    ["is empty while the caller's own has no address", [db('shop', 'shop_default')], 'db', 'shop', []],
+    ["is the other stack's on a network that the caller names", [apart], 'db.proxy', 'shop', ['10.0.0.2']],
+    ["is the other stack's by its full name", [apart], 'blog_db', 'shop', ['10.0.0.2']],
+    ["is the other stack's if the caller has none", [], 'db', 'shop', ['10.0.0.2']],
+    ['is all of them for a caller outside stacks', [shared], 'db', undefined, ['10.0.0.2', '10.0.0.3']],
+  ];
+  for (const [what, shop, name, stack, answer] of table)
+    it(what, () => expect(zoneWith(...shop).lookup(name, networks, stack)).to.deep.equal(answer));
+
+  it("knows a draining task's stack by its address", () => {
+    expect(zoneWith(apart).stackOf('task of shop')).to.equal('shop');
+  });
+});
+
 describe("names of the node's own networks", () => {
   const zone = new Zone(undefined, {
     networks: [

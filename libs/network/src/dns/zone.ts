@@ -16,6 +16,13 @@ interface Entry {
   addresses: string[];
   /** The services with this name that may scale to zero. */
   sleepers: ServiceId[];
+  /** The part of this entry that belongs to each stack. */
+  stacks?: Map<string, Entry>;
+}
+
+interface Owner {
+  stack?: string | undefined;
+  sleepers?: readonly ServiceId[];
 }
 
 type Names = Map<string, Map<string, Entry>>;
@@ -29,6 +36,7 @@ export class Zone {
   readonly #places = new Map<string, { name: string; place: string }>();
   readonly #pointers = new Map<string, { name: string; networkId: string }[]>();
   readonly #networksOfAddress = new Map<string, string[]>();
+  readonly #stackOfAddress = new Map<string, string>();
   /** Names that containers give others by their own `--link`, by address and network. */
   readonly #links = new Map<string, { networkId: string; names: Readonly<Record<string, string>> }[]>();
   readonly #subnets: { id: string; prefix: ReturnType<typeof parsePrefix> }[] = [];
@@ -98,16 +106,15 @@ export class Zone {
     name: string,
     addresses: readonly string[],
     to = this.#names,
-    sleepers: readonly ServiceId[] = [],
+    { stack, sleepers = [] }: Owner = {},
   ): void {
     const names = to.get(networkId);
     if (!names) return;
-    const key = name.toLowerCase();
-    const known = names.get(key) ?? { addresses: [], sleepers: [] };
-    names.set(key, {
-      addresses: [...known.addresses, ...addresses],
-      sleepers: [...known.sleepers, ...sleepers],
-    });
+    const entry = entryOf(names, name.toLowerCase());
+    for (const each of stack === undefined ? [entry] : [entry, entryOf((entry.stacks ??= new Map()), stack)]) {
+      each.addresses.push(...addresses);
+      each.sleepers.push(...sleepers);
+    }
   }
 
   /** Adds names alone: the node of the attachment knows by its local endpoints who asks from the address. */
@@ -122,20 +129,22 @@ export class Zone {
 
   #addService(item: BalanceItem): void {
     const networkIds = new Set<NetworkId>(item.endpoint.virtualIps.map((vip) => vip.networkId));
-    for (const { networks } of item.inactive ?? []) {
+    const { stack } = item;
+    for (const { networks } of [...(item.inactive ?? []), ...item.endpoints]) {
       const own = networks.map(({ networkId }) => networkId as string);
-      for (const { address } of networks) this.#networksOfAddress.set(address, own);
+      for (const { address } of networks) {
+        this.#networksOfAddress.set(address, own);
+        if (stack !== undefined) this.#stackOfAddress.set(address, stack);
+      }
     }
     for (const endpoint of item.endpoints) {
-      const own = endpoint.networks.map((network) => network.networkId as string);
       for (const { networkId, address } of endpoint.networks) {
         networkIds.add(networkId);
-        this.#networksOfAddress.set(address, own);
         const name = taskNameOf(item.name, { ...endpoint, id: endpoint.taskId });
         const both = this.#both(networkId, address);
         this.#add(networkId, name, both);
         for (const hostname of endpoint.hostnames ?? []) {
-          this.#add(networkId, hostname, both, this.#hostnames);
+          this.#add(networkId, hostname, both, this.#hostnames, { stack });
         }
         this.#point(networkId, address, name);
       }
@@ -152,8 +161,8 @@ export class Zone {
       const addresses =
         item.endpoint.mode === 'vip' && vip !== undefined ? this.#both(networkId, vip) : tasks;
       for (const name of new Set([item.name, ...(item.aliases[networkId] ?? [])])) {
-        this.#add(networkId, name, addresses, this.#names, sleepers);
-        this.#add(networkId, `tasks.${name}`, tasks, this.#names, sleepers);
+        this.#add(networkId, name, addresses, this.#names, { stack, sleepers });
+        this.#add(networkId, `tasks.${name}`, tasks, this.#names, { stack, sleepers });
       }
       if (vip !== undefined) this.#point(networkId, vip, item.name);
     }
@@ -169,6 +178,10 @@ export class Zone {
     const value = parseIpv4(address);
     if (value === undefined) return [];
     return this.#subnets.flatMap(({ id, prefix }) => (prefix && contains(prefix, value) ? [id] : []));
+  }
+
+  stackOf(address: string): string | undefined {
+    return this.#stackOfAddress.get(address);
   }
 
   /** A container by its id: it may ask as soon as the node's program has it. */
@@ -195,40 +208,42 @@ export class Zone {
   }
 
   /**
-   * Addresses of a name on the first of these networks where somebody has it, in Docker's order: the cluster's before the
-   * node's, internal ones last, then by name. On another one it may be somebody else's, such as the `db` of another stack
-   * on a network that both share; and whoever asks for all tasks wants each once. `web.front` asks for one network. Empty
-   * when the name exists without any; undefined when nobody has it.
+   * Addresses of a name on the first of these networks that has it, in Docker's order: the cluster's before the node's, internal
+   * ones last, then by name. If the caller's `stack` has the name on any of them, other stacks are ignored, even while the stack's own
+   * service has no address. `web.front` asks for one network. Empty when the name exists without an address; undefined when it does
+   * not exist.
    */
-  lookup(name: string, networkIds: readonly string[]): string[] | undefined {
-    const entry = this.#entry(name, networkIds);
+  lookup(name: string, networkIds: readonly string[], stack?: string): string[] | undefined {
+    const entry = this.#entry(name, networkIds, stack);
     return entry && [...new Set(entry.addresses)];
   }
 
   /** The services that may scale to zero among those that `lookup` answers with. */
-  sleepersNamed(name: string, networkIds: readonly string[]): readonly ServiceId[] {
-    return this.#entry(name, networkIds)?.sleepers ?? [];
+  sleepersNamed(name: string, networkIds: readonly string[], stack?: string): readonly ServiceId[] {
+    return this.#entry(name, networkIds, stack)?.sleepers ?? [];
   }
 
-  #entry(name: string, networkIds: readonly string[]): Entry | undefined {
+  #entry(name: string, networkIds: readonly string[], stack: string | undefined): Entry | undefined {
     const placeOf = (id: string): string => this.#places.get(id)?.place ?? '';
     const ordered = [...networkIds].sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
     const key = name.toLowerCase();
-    const found = this.#find(key, ordered);
+    const found = this.#find(key, ordered, stack);
     if (found !== undefined) return found;
     for (let dot = key.lastIndexOf('.'); dot > 0; dot = key.lastIndexOf('.', dot - 1)) {
       const network = key.slice(dot + 1);
       const meant = ordered.filter((id) => this.#places.get(id)?.name.toLowerCase() === network);
-      const there = this.#find(key.slice(0, dot), meant);
+      const there = this.#find(key.slice(0, dot), meant, stack);
       if (there !== undefined) return there;
     }
     return undefined;
   }
 
-  #find(key: string, networkIds: readonly string[]): Entry | undefined {
-    const found = [this.#names, this.#hostnames].flatMap((names) =>
+  #find(key: string, networkIds: readonly string[], stack: string | undefined): Entry | undefined {
+    const all = [this.#names, this.#hostnames].flatMap((names) =>
       networkIds.flatMap((id) => names.get(id)?.get(key) ?? []),
     );
+    const own = stack === undefined ? [] : all.flatMap(({ stacks }) => stacks?.get(stack) ?? []);
+    const found = own.length > 0 ? own : all;
     return found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];
   }
 
@@ -246,6 +261,12 @@ export class Zone {
   isIsolated(asker: string): boolean {
     return this.#isolated.has(asker);
   }
+}
+
+function entryOf(entries: Map<string, Entry>, key: string): Entry {
+  let entry = entries.get(key);
+  if (entry === undefined) entries.set(key, (entry = { addresses: [], sleepers: [] }));
+  return entry;
 }
 
 function isDomainName(name: string): boolean {

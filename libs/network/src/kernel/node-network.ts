@@ -282,6 +282,7 @@ class KernelNodeNetwork implements NodeNetwork {
   interfacesFor(request: {
     containerId: string;
     serviceId?: ServiceId;
+    stack?: string | undefined;
     networks: readonly TaskNetwork[];
   }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
@@ -296,7 +297,7 @@ class KernelNodeNetwork implements NodeNetwork {
     });
     const networkIds = request.networks.map((network) => network.networkId as string);
     for (const { address } of request.networks) this.#names.remember(address, networkIds);
-    if (request.serviceId) this.#names.rememberService(request.containerId, request.serviceId);
+    if (request.serviceId) this.#names.rememberService(request.containerId, request.serviceId, request.stack);
     const { tag, linkLocalGateway: gateway } = this.#options;
     return taskInterfaces(items, { ...request, tag, gateway, mtu: this.#wanted.overlayMtu() });
   }
