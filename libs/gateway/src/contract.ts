@@ -181,6 +181,8 @@ export interface EndpointsItem {
   endpoints: GatewayEndpoint[];
   /** `Service.traffic`: this revision gets `percent` of the clients, and all others share the rest. */
   traffic?: { revisionId: RevisionId; percent: number };
+  /** There is no endpoint because an update or a move has stopped the last task, and the next one is on its way. */
+  isBeingReplaced?: true;
 }
 
 /** What `enxame gateway enable` sets. */
@@ -224,6 +226,8 @@ export interface GatewayInput {
   /** Pass unchanged items as the same objects: what was rendered from them is reused. */
   routes: readonly RoutesItem[];
   endpoints: ReadonlyMap<ServiceId, EndpointsItem>;
+  /** Services whose new requests all ask the agent first, whether or not they have endpoints. */
+  paused?: ReadonlySet<ServiceId>;
   /** Host names and wildcards that have a certificate. */
   certifiedNames: ReadonlySet<string>;
   /** Host names with an open HTTP-01 challenge. For all others, a service may answer challenges itself. */
@@ -269,7 +273,7 @@ export interface DesiredState {
 
 /** What HAProxy's Lua action asks the agent: one question and one verdict per connection to `gatewayFiles.askSocket`. */
 export type Question =
-  /** Allow it once the service has a server in HAProxy. */
+  /** Allow it once the service has a server in HAProxy that accepts connections. */
   | { kind: 'hold'; serviceId: ServiceId }
   /** `headers` are in lower case, and include the gateway's `X-Forwarded-*`. `target` is the path with the query. */
   | { kind: 'check'; checkId: string; method: string; target: string; headers: [string, string][] };

@@ -1,10 +1,12 @@
 /** The commands that take a running HAProxy from one configuration to another of the same structure. Pure. */
-import type { Backend, DesiredState, MapEntries } from '#libs/gateway';
+import { mapFiles, type Backend, type DesiredState, type MapEntries } from '#libs/gateway';
 import type { CertificateItem } from '#libs/model';
 import { certificateFile, certificateLine, certificateList, type Configuration } from './gateway-folder.js';
 
 export interface Plan {
   commands: string[];
+  /** Set if requests are to be held: the number of commands that begin the hold. The others remove servers. */
+  holdCommands?: number;
   /** `BACKEND/SERVER` of the servers that take no requests afterwards, but have not been deleted. */
   retired: Set<string>;
 }
@@ -29,15 +31,16 @@ export function planCommands(
   const maps = [...to.state.maps].map(([file, entries]) =>
     mapCommands(file, from.state.maps.get(file), entries),
   );
-  const commands = [
+  const first = [
     ...certificates.additions,
     ...servers.additions,
     ...maps.flatMap(({ additions }) => additions),
     ...maps.toReversed().flatMap(({ removals }) => removals),
-    ...servers.removals,
-    ...certificates.removals,
   ];
-  return { commands, retired };
+  const commands = [...first, ...servers.removals, ...certificates.removals];
+  const pausedBefore = from.state.maps.get(mapFiles.paused);
+  const beginsHold = [...(to.state.maps.get(mapFiles.paused)?.keys() ?? [])].some((key) => !pausedBefore?.has(key));
+  return { commands, retired, ...(beginsHold && { holdCommands: first.length }) };
 }
 
 interface Changes {

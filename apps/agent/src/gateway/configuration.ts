@@ -1,6 +1,6 @@
 /** Joins the cluster's assignment and this node's own facts into the configuration that HAProxy should have. */
 import { renderGateway, type DesiredState, type EndpointsItem, type GatewayHost } from '#libs/gateway';
-import { defaultCertificateId } from '#libs/model';
+import { defaultCertificateId, type ServiceId } from '#libs/model';
 import type { GatewayPort } from '#libs/network';
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -15,6 +15,8 @@ export interface NodeFacts {
   connectionsMax: number;
   /** Tasks that this node does not use, although the leader lists them. */
   avoided: ReadonlySet<string>;
+  /** Services whose requests are held during a replacement. */
+  paused?: ReadonlySet<ServiceId>;
   isShuttingDown?: boolean;
 }
 
@@ -51,6 +53,7 @@ export function configurationOf(
       settings,
       routes,
       endpoints: new Map(assignment.endpoints.map((item) => [item.id, without(item, node.avoided)])),
+      paused: node.paused,
       isShuttingDown: node.isShuttingDown,
       certifiedNames: new Set(certificates.flatMap(({ names }) => names)),
       challengedNames: new Set(challenges.filter(({ type }) => type === 'http-01').map(({ id }) => id)),

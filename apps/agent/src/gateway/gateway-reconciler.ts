@@ -2,7 +2,7 @@
 import { Reconciler } from '#libs/concurrency';
 import type { DesiredState } from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
-import { describeError, type NodeConfig, type NodeDescription } from '#libs/model';
+import { describeError, type NodeConfig, type NodeDescription, type ServiceId } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -30,6 +30,8 @@ export interface GatewayReconcilerOptions {
   turnOff(): void;
   /** Tasks to leave out. */
   avoided(assignment: GatewayAssignment): ReadonlySet<string>;
+  /** Services whose requests are to be held. */
+  paused(): ReadonlySet<ServiceId>;
   statusChanged(): void;
   busyTasksChanged(): void;
   log: Log;
@@ -145,6 +147,8 @@ export class GatewayReconciler {
   async #serve(assignment: GatewayAssignment): Promise<'done' | 'again'> {
     const { haproxy, folder, config, avoided, log } = this.#options;
     const isRestored = this.#isRestored;
+    // Read together with the assignment, which may be replaced during the waits below.
+    const paused = this.#options.paused();
     await this.#options.turnOn();
     haproxy.onExit = () => this.kick('HAProxy has exited');
     if (haproxy.isAdopted) this.#timer ??= setInterval(() => this.#watch(), watchIntervalMs).unref();
@@ -157,6 +161,7 @@ export class GatewayReconciler {
       source: config.network.linkLocalGateway,
       connectionsMax: connectionLimit(),
       avoided: avoided(assignment),
+      paused,
       isShuttingDown: this.#isShuttingDown,
     };
     const wanted = configurationOf({ ...assignment, ...accepted }, node, this.#rendered);

@@ -11,7 +11,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { TrafficCounter } from '../traffic/traffic-counter.js';
 import type { GatewayAssignment } from './assignment.js';
 import { GatewayFolder } from './gateway-folder.js';
@@ -147,6 +147,63 @@ describe("a node's gateway", function () {
     );
     await eventually('the reports', 20_000, () => total('requests') >= sent);
     expect([total('requests'), total('errors')]).to.deep.equal([sent, 1]);
+  });
+
+  describe('while the only task is replaced', () => {
+    const announce = () => gateway.apply({ ...assignment, endpoints: [{ ...endpointsOf([]), isBeingReplaced: true }] });
+    const post = async (): Promise<string> => {
+      const response = await fetch(`http://${address}/`, { method: 'POST', body: 'x'.repeat(100_000) });
+      return `${response.status} ${await response.text()}`;
+    };
+    const workers = () => new Haproxy(new GatewayFolder(runDir), findHaproxy()).workers();
+
+    it('holds requests until the next task listens, without a reload', async () => {
+      const next = createServer((request, response) => request.resume().on('end', () => response.end('next')));
+      await once(next.listen(0, '127.0.0.1'), 'listening');
+      const { port } = next.address() as AddressInfo;
+      await once(next.close(), 'close');
+      const before = await workers();
+      await announce();
+      const early = post();
+      await gateway.apply({ ...assignment, endpoints: [endpointsOf(['new'], port)] });
+      const late = post();
+      // HAProxy by itself would have given up on a closed port by now.
+      expect(await Promise.race([early, late, sleep(2_500, 'held')])).to.equal('held');
+      try {
+        next.listen(port, '127.0.0.1');
+        expect(await Promise.all([early, late])).to.deep.equal(['200 next', '200 next']);
+        expect(await workers()).to.deep.equal(before);
+        expect(reports.filter(({ services }) => services[webId]?.held), 'for the autoscaler').to.deep.equal([]);
+      } finally {
+        next.close().closeAllConnections();
+      }
+    });
+
+    it('fails no request, however often it happens', async () => {
+      const { port } = task.address() as AddressInfo;
+      const statuses = new Set<number>();
+      let [isReplacing, answered] = [true, 0];
+      const clients = Array.from({ length: 8 }, async () => {
+        for (; isReplacing; answered++) statuses.add(await statusOf('/'));
+      });
+      for (let round = 0; round < 20; round++) {
+        await announce();
+        await gateway.apply({ ...assignment, endpoints: [endpointsOf([`new${round}`], port)] });
+        const enough = answered + 30;
+        await eventually('answers', 20_000, () => answered > enough);
+      }
+      isReplacing = false;
+      await Promise.all(clients);
+      expect([...statuses]).to.deep.equal([200]);
+    });
+
+    it('answers 503 as soon as no task is expected', async () => {
+      await announce();
+      const held = post();
+      expect(await Promise.race([held, sleep(200, 'held')])).to.equal('held');
+      await gateway.apply({ ...assignment, endpoints: [endpointsOf([])] });
+      expect([await held, await post()]).to.deep.equal(Array(2).fill('503 no available server\n'));
+    });
   });
 
   it('fails the health path at a shutdown, and keeps serving while the load balancer notices', async () => {

@@ -1,12 +1,12 @@
 /** The HTTP gateway of a node, put together. It lives as long as the agent, and is off while the cluster gives it no assignment. */
 import { findHaproxy } from '#libs/configuration';
 import { LogLimiter } from '#libs/files';
-import type { EndpointsItem, Question, Verdict } from '#libs/gateway';
+import { targetFor, type EndpointsItem, type Question, type Target, type Verdict } from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
-import type { FaultDomains, NodeConfig, ServiceId } from '#libs/model';
+import { remembered, type FaultDomains, type NodeConfig, type ServiceId } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { once } from 'node:events';
-import { createConnection } from 'node:net';
+import { createConnection, type TcpNetConnectOpts } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TrafficCounter } from '../traffic/traffic-counter.js';
@@ -18,6 +18,7 @@ import { GatewayReconciler, type GatewayStatus } from './gateway-reconciler.js';
 import { Haproxy, haproxyLogFile } from './haproxy.js';
 import { HaproxyCallbacks } from './haproxy-callbacks.js';
 import { HeldRequests, unavailable } from './held-requests.js';
+import { Replacements } from './replacements.js';
 import { RequestMonitor } from './request-monitor.js';
 
 const saveDelayMs = 1_000;
@@ -52,6 +53,7 @@ export class Gateway {
   readonly #passwords = new PasswordChecker();
   readonly #forwardAuth: ForwardAuthClient;
   readonly #held: HeldRequests;
+  readonly #replacements: Replacements;
   readonly #haproxyLog: LogLimiter;
   #assignment: GatewayAssignment | undefined;
   #endpoints: ReadonlyMap<ServiceId, EndpointsItem> = new Map();
@@ -71,8 +73,16 @@ export class Gateway {
     this.#haproxyLog = new LogLimiter(folder.pathOf(haproxyLogFile), haproxyLogBytesMax);
     this.#forwardAuth = new ForwardAuthClient({ source: config.network.linkLocalGateway, endpointsOf });
     this.#held = new HeldRequests({
-      isReady: (serviceId) => this.#accepts(serviceId),
-      counted: (serviceId, held) => traffic.setHeld(serviceId, held),
+      verdict: (serviceId) => this.#verdictOnHeld(serviceId),
+      // Requests that wait for a replacement are no reason to add replicas.
+      counted: (serviceId, held) => traffic.setHeld(serviceId, this.#canSleep(serviceId) ? held : 0),
+    });
+    this.#replacements = new Replacements({
+      accepts: (serviceId) => this.#accepts(serviceId),
+      ended: () => {
+        this.#held.recheck();
+        this.#reconciler.kick('end of a hold');
+      },
     });
     this.#monitor = new RequestMonitor({
       haproxy,
@@ -103,6 +113,7 @@ export class Gateway {
       turnOn: () => this.#turnOn(),
       turnOff: () => this.#turnOff(),
       avoided: ({ endpoints }) => new Set([...this.#withdrawn, ...this.#monitor.ejected(endpoints)]),
+      paused: () => this.#replacements.serviceIds,
       statusChanged: () => this.#listener?.statusChanged(),
       busyTasksChanged: () => this.#listener?.busyTasksChanged(),
       log,
@@ -159,6 +170,7 @@ export class Gateway {
   /** The agent ends. HAProxy keeps serving, unless it was turned off first. */
   async stop(): Promise<void> {
     this.#unwatch?.();
+    this.#replacements.stop();
     await this.#reconciler.stop();
     this.#save();
     this.#turnOff();
@@ -167,6 +179,7 @@ export class Gateway {
   #take(assignment: GatewayAssignment | undefined): void {
     this.#assignment = assignment;
     this.#endpoints = new Map(assignment?.endpoints.map((item) => [item.id, item]));
+    this.#replacements.follow(this.#endpoints);
   }
 
   #save(): void {
@@ -206,24 +219,49 @@ export class Gateway {
     return this.#passwords.verify(check, question.headers.find(([name]) => name === 'authorization')?.[1]);
   }
 
+  #canSleep(serviceId: ServiceId): boolean {
+    return targetsOf(this.#assignment, serviceId).some(({ holds }) => holds);
+  }
+
+  async #verdictOnHeld(serviceId: ServiceId): Promise<Verdict | undefined> {
+    if (this.#replacements.has(serviceId)) return undefined;
+    if (this.#canSleep(serviceId)) return (await this.#accepts(serviceId)) ? { isAllowed: true } : undefined;
+    return this.#endpoints.get(serviceId)?.endpoints.length ? { isAllowed: true } : unavailable;
+  }
+
   /** A task without a health check counts as running before its program listens. */
   async #accepts(serviceId: ServiceId): Promise<boolean> {
     const { applied } = this.#reconciler;
     if (!this.#endpoints.get(serviceId)?.endpoints.length) return false;
     const [endpoint] = applied?.endpoints.find(({ id }) => id === serviceId)?.endpoints ?? [];
     if (applied === undefined || endpoint === undefined) return false;
-    const routes = applied.routes.flatMap((item) => item.routes);
-    const port =
-      routes.find(({ target }) => target?.serviceId === serviceId)?.target?.port ?? endpoint.exposedPort;
-    if (port === undefined) return true;
+    const ports = new Set(
+      targetsOf(applied, serviceId).flatMap((target) => targetFor(target, endpoint).port ?? endpoint.exposedPort ?? []),
+    );
     const localAddress = sourceFor(endpoint, this.#options.config.network.linkLocalGateway);
-    const socket = createConnection({ host: endpoint.address, port, localAddress });
-    const connected = once(socket, 'connect', { signal: AbortSignal.timeout(connectMsMax) });
-    return connected
-      .then(
-        () => true,
-        () => false,
-      )
-      .finally(() => socket.destroy());
+    // One open port is enough, so that a route to a wrong port does not hold up the others.
+    for (const port of ports) if (await connects({ host: endpoint.address, port, localAddress })) return true;
+    return ports.size === 0;
   }
+}
+
+const targetsByService = remembered(({ routes }: GatewayAssignment) =>
+  Map.groupBy(
+    routes.flatMap((item) => item.routes.flatMap(({ target }) => target ?? [])),
+    ({ serviceId }) => serviceId,
+  ),
+);
+
+function targetsOf(assignment: GatewayAssignment | undefined, serviceId: ServiceId): readonly Target[] {
+  return (assignment && targetsByService(assignment).get(serviceId)) ?? [];
+}
+
+function connects(to: TcpNetConnectOpts): Promise<boolean> {
+  const socket = createConnection(to);
+  return once(socket, 'connect', { signal: AbortSignal.timeout(connectMsMax) })
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
 }

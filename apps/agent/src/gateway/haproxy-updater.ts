@@ -2,6 +2,7 @@
 import { taskOfServer } from '#libs/gateway';
 import type { Log } from '#libs/log';
 import { describeError } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { firstRefusal, planCommands, withServersOf, type Plan } from './commands.js';
 import type { Configuration, GatewayFolder } from './gateway-folder.js';
 import { RefusedConfiguration, until, type Haproxy } from './haproxy.js';
@@ -15,6 +16,8 @@ const reloadPauseMsMin = 200;
 const refusedRetryMs = 10_000;
 /** HAProxy is replaced after this many reloads in a row in which neither its master nor its worker answered. */
 const silencesMax = 3;
+/** A request that has just passed the rule that would hold it needs a moment to choose its server. */
+const holdNoticeMs = 20;
 /** For the requests in flight when the gateway is turned off. */
 const finishMsMax = 5_000;
 
@@ -91,8 +94,14 @@ export class HaproxyUpdater {
   }
 
   /** False: some command failed. */
-  async #send({ commands, retired }: Plan): Promise<boolean> {
-    const refusal = await this.#haproxy.send(commands).then(firstRefusal, describeError);
+  async #send({ commands, holdCommands, retired }: Plan): Promise<boolean> {
+    const send = (some: string[]) => this.#haproxy.send(some).then(firstRefusal, describeError);
+    let refusal = await send(commands.slice(0, holdCommands));
+    if (holdCommands !== undefined) {
+      await sleep(holdNoticeMs);
+      const later = await send(commands.slice(holdCommands));
+      refusal ??= later;
+    }
     this.#retired = retired;
     if (refusal === undefined) return true;
     this.#log('warn', 'HAProxy refused a command; reloading HAProxy to apply the change', {

@@ -8,7 +8,7 @@ describe('held requests', () => {
     const ready = new Set<ServiceId>();
     const counts: string[] = [];
     const held = new HeldRequests({
-      isReady: async (serviceId) => ready.has(serviceId),
+      verdict: async (serviceId) => (ready.has(serviceId) ? { isAllowed: true } : undefined),
       counted: (serviceId, count) => counts.push(`${serviceId} ${count}`),
       limits: { perServiceMax: 2, totalMax: 3, waitMsMax },
     });

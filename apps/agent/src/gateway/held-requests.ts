@@ -1,4 +1,4 @@
-/** Requests that wait for a service's first task, as when it scales up from zero. */
+/** Requests that wait for a service's task: it scales up from zero, or its only task is being replaced. */
 import type { Verdict } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
 
@@ -16,8 +16,8 @@ export const unavailable: Verdict = {
 };
 
 export interface HeldRequestsOptions {
-  /** Whether HAProxy has a task of the service, and that task accepts connections. */
-  isReady(serviceId: ServiceId): Promise<boolean>;
+  /** Undefined while the service's requests are to keep waiting. */
+  verdict(serviceId: ServiceId): Promise<Verdict | undefined>;
   /** This is what wakes the service. */
   counted(serviceId: ServiceId, held: number): void;
   limits?: typeof limitsDefault;
@@ -55,7 +55,7 @@ export class HeldRequests {
     });
   }
 
-  /** A service may have got its first task. */
+  /** A service's verdict may have changed. */
   recheck(): void {
     for (const wake of this.#sleepers) wake();
   }
@@ -66,9 +66,13 @@ export class HeldRequests {
 
   async #watch(serviceId: ServiceId, waiting: Set<(verdict: Verdict) => void>): Promise<void> {
     this.#services.set(serviceId, waiting);
-    while (waiting.size > 0 && !(await this.#options.isReady(serviceId))) await this.#sleep();
+    let verdict = await this.#options.verdict(serviceId);
+    while (waiting.size > 0 && verdict === undefined) {
+      await this.#sleep();
+      verdict = await this.#options.verdict(serviceId);
+    }
     this.#services.delete(serviceId);
-    for (const release of waiting) release({ isAllowed: true });
+    for (const release of waiting) release(verdict ?? unavailable);
   }
 
   #sleep(): Promise<void> {

@@ -1,12 +1,14 @@
 /** On the leader: what gateways are told. The route table follows the store change by change. */
 import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
+import { volumeLocks, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 import type { ItemKind } from '../sessions/index.js';
 import { newRouteTable, readingOf, settle } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
+import { isBeingReplaced } from './replacement.js';
 
 const servicesPerPart = 100;
 
@@ -15,6 +17,9 @@ export function gatewayItemKinds(): ItemKind[] {
   let table: RouteTable;
   /** The services whose routes the latest change may have affected. */
   let affected: Iterable<ServiceId> = [];
+
+  /** Reached services without endpoints. Any change of their tasks may begin or end a replacement. */
+  const unserved = new Set<string>();
 
   function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
     if (change.table === 'services') {
@@ -37,6 +42,7 @@ export function gatewayItemKinds(): ItemKind[] {
     // A new leader pauses between the IDs that it gets, so the table is built in parts.
     *ids(view) {
       table = new RouteTable(readingOf(view));
+      unserved.clear();
       for (const service of view.services.all()) {
         table.set(service.id, service);
         settle(table, view);
@@ -87,15 +93,18 @@ export function gatewayItemKinds(): ItemKind[] {
     ids: () => table.serviceIds().filter((id) => table.isReached(id)),
     build(view, id): EndpointsItem | undefined {
       const service = view.services.get(id);
+      unserved.delete(id);
       if (service === undefined || !table.isReached(id) || !gatewaySettings(view).isEnabled) return undefined;
       const { traffic, spec } = service;
       const all = gatewayEndpoints(view, service.id);
+      if (all.length === 0) unserved.add(id);
       return {
         kind: 'gateway/endpoints',
         id: service.id,
         name: spec.Name,
         endpoints: all,
         ...(traffic && { traffic }),
+        ...(all.length === 0 && isBeingReplaced(view, service.id) && { isBeingReplaced: true }),
       };
     },
     reaches: (item) => [item.id as ServiceId],
@@ -104,8 +113,9 @@ export function gatewayItemKinds(): ItemKind[] {
       if (!table.hasRoutes) return;
       const ofService = (serviceId: string): void => void (table.isReached(serviceId) && rebuild(serviceId));
       if (name === 'services') ofService(id);
-      if (name === 'tasks' && (isServing(before) || isServing(after)))
+      if (name === 'tasks' && (isServing(before) || isServing(after) || unserved.has((after ?? before)!.serviceId)))
         ofService((after ?? before)!.serviceId);
+      if (name === volumeLocks.name || name === volumeMoves.name) unserved.forEach(ofService);
       if (
         name === 'nodes' &&
         (mayBalanceTo(before) !== mayBalanceTo(after) || before?.status.address !== after?.status.address)

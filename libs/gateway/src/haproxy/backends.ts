@@ -54,6 +54,8 @@ function targetLines(target: Target): (string | false | undefined)[] {
     // A running server cannot change its address or options, so these must cause a reload.
     `# servers: ${target.port ?? 'exposed port'} ${targetOptions(target).join(' ')}`,
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
+    // For a request that passed the frontend before the pause, and then waited for a password check or forward auth.
+    `http-request lua.hold if { nbsrv eq 0 } { be_name,map_str(${mapFiles.paused}) -m found }`,
     ...errorRules(503, '{ nbsrv eq 0 }'),
     target.splits &&
       `http-after-response add-header set-cookie ${word(cookie)} if { var(txn.drawn) -m found }`,

@@ -245,7 +245,7 @@ function plainHttpRules({ binds }: GatewayHost): string[] {
 /** In the frontend, so that a request that is held across a reload goes on to the new worker. */
 function holdingRules(): string[] {
   return [
-    `http-request lua.hold if { ${isIn(mapFiles.holds, 'var(txn.route)')} } { var(txn.route),nbsrv eq 0 }`,
+    `http-request lua.hold if { ${isIn(mapFiles.holds, 'var(txn.route)')} } { var(txn.route),nbsrv eq 0 } || { ${isIn(mapFiles.paused, 'var(txn.route)')} }`,
     'http-request allow if { stopping }',
   ];
 }

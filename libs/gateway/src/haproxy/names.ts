@@ -18,6 +18,8 @@ export const mapFiles = {
   /** Backends that redirect to HTTPS, and that hold requests. */
   redirects: 'redirects.map',
   holds: 'holds.map',
+  /** Backends that hold every new request, even while they have servers. */
+  paused: 'paused.map',
   /** While traffic is split: the new side's share of the buckets and its number of tasks, and those tasks by number. */
   splits: 'splits.map',
   picks: 'picks.map',

@@ -1,7 +1,7 @@
 /** From routes and endpoints to the desired state of a gateway's HAProxy. */
-import { extended } from '#libs/model';
+import { extended, remembered, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import type { Backend, DesiredState, EndpointsItem, GatewayInput, MapEntries, Route } from '../contract.js';
+import type { Backend, DesiredState, EndpointsItem, GatewayInput, MapEntries, Route, RoutesItem } from '../contract.js';
 import { luaScript } from './ask.js';
 import { renderRoute, type RenderedRoute } from './backends.js';
 import { errorPageFiles } from './error-pages.js';
@@ -29,7 +29,9 @@ interface Memory {
 const memories = new WeakMap<DesiredState, Memory>();
 
 /** The result does not depend on `previous`, which only saves work and keeps unchanged parts identical. */
-export function renderGateway(input: GatewayInput, previous?: DesiredState): DesiredState {
+export function renderGateway(given: GatewayInput, previous?: DesiredState): DesiredState {
+  const { paused = new Set<ServiceId>() } = given;
+  const input = paused.size === 0 ? given : { ...given, routes: given.routes.map((item) => withHolds(item, paused)) };
   const before = previous && memories.get(previous);
   const layout = before && fits(before.layout, input) ? before.layout : layoutOf(input, before?.layout);
   const reusable = before?.layout.host.source === input.host.source ? before?.rendered : undefined;
@@ -47,6 +49,8 @@ export function renderGateway(input: GatewayInput, previous?: DesiredState): Des
     for (const [key, value] of each.picks ?? []) picks.set(key, value);
   }
   const maps: [string, MapEntries][] = [
+    // First, so that it has its entries before the route map leads requests to it.
+    [mapFiles.paused, new Map(layout.open.filter((route) => leadsTo(route, paused)).map((route) => [backendName(route), '1']))],
     ...layout.maps,
     [mapFiles.node, new Map(input.isShuttingDown ? [['shutting-down', '1']] : [])],
     [mapFiles.picks, picks],
@@ -65,6 +69,22 @@ export function renderGateway(input: GatewayInput, previous?: DesiredState): Des
   };
   memories.set(state, { layout, rendered });
   return state;
+}
+
+function leadsTo({ target }: Route, services: ReadonlySet<ServiceId>): boolean {
+  return target !== undefined && services.has(target.serviceId);
+}
+
+const holding = remembered(
+  (item: RoutesItem): RoutesItem => ({
+    ...item,
+    routes: item.routes.map((route) => (route.target ? { ...route, target: { ...route.target, holds: true } } : route)),
+  }),
+);
+
+/** Requests to a route that never holds them skip most rules of the frontend. Changing that needs no reload. */
+function withHolds(item: RoutesItem, paused: ReadonlySet<ServiceId>): RoutesItem {
+  return item.routes.some((route) => leadsTo(route, paused)) ? holding(item) : item;
 }
 
 function fits(layout: Layout, { host, settings, routes }: GatewayInput): boolean {

@@ -1,0 +1,43 @@
+import { eventually } from '#libs/concurrency/testing';
+import type { EndpointsItem } from '#libs/gateway';
+import { expect } from 'chai';
+import { Replacements } from './replacements.js';
+import { endpointsOf, webId } from './testing/example-items.js';
+
+describe('the hold during a replacement', () => {
+  const announced: EndpointsItem = { ...endpointsOf([]), isBeingReplaced: true };
+  const setUp = (holdMsMax = 60_000) => {
+    const task = { listens: false, probes: 0 };
+    const replacements = new Replacements({
+      accepts: async () => ++task.probes > 0 && task.listens,
+      ended: () => undefined,
+      holdMsMax,
+    });
+    const isHeldAfter = (item: EndpointsItem): boolean => {
+      replacements.follow(new Map([[webId, item]]));
+      return replacements.has(webId);
+    };
+    return { task, isHeldAfter, untilEnded: () => eventually(() => !replacements.has(webId)) };
+  };
+
+  it('lasts until the next task listens', async () => {
+    const { task, isHeldAfter, untilEnded } = setUp();
+    expect([endpointsOf(['old']), announced, endpointsOf(['new'])].map(isHeldAfter)).to.deep.equal([false, true, true]);
+    await eventually(() => task.probes > 1);
+    expect(isHeldAfter(endpointsOf(['new']))).to.equal(true);
+    task.listens = true;
+    await untilEnded();
+  });
+
+  it('ends at once when the next task fails', () => {
+    const { isHeldAfter } = setUp();
+    expect([announced, endpointsOf([])].map(isHeldAfter)).to.deep.equal([true, false]);
+  });
+
+  it('ends when its time is over, and begins again only with another replacement', async () => {
+    const { isHeldAfter, untilEnded } = setUp(5);
+    isHeldAfter(announced);
+    await untilEnded();
+    expect([{ ...announced }, endpointsOf(['new']), announced].map(isHeldAfter)).to.deep.equal([false, false, true]);
+  });
+});

@@ -1,0 +1,66 @@
+/**
+ * The services whose requests this gateway holds because their only task is being replaced. A hold begins when the leader says so. It ends
+ * when the next task accepts connections, when the leader no longer expects one, or when its time is over.
+ */
+import type { EndpointsItem } from '#libs/gateway';
+import type { ServiceId } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const holdMsMaxDefault = 60_000;
+const pollMs = 25;
+
+export interface ReplacementsOptions {
+  /** Whether HAProxy has a task of the service, and that task accepts connections. */
+  accepts(serviceId: ServiceId): Promise<boolean>;
+  ended(): void;
+  holdMsMax?: number;
+}
+
+export class Replacements {
+  readonly #options: ReplacementsOptions;
+  readonly #held = new Map<ServiceId, NodeJS.Timeout>();
+  /** As the leader said last. A hold whose time is over does not begin again while its service stays here. */
+  #announced: ReadonlySet<ServiceId> = new Set();
+
+  constructor(options: ReplacementsOptions) {
+    this.#options = options;
+  }
+
+  get serviceIds(): ReadonlySet<ServiceId> {
+    return new Set(this.#held.keys());
+  }
+
+  has(serviceId: ServiceId): boolean {
+    return this.#held.has(serviceId);
+  }
+
+  follow(items: ReadonlyMap<ServiceId, EndpointsItem>): void {
+    const before = this.#announced;
+    this.#announced = new Set([...items.values()].filter(({ isBeingReplaced }) => isBeingReplaced).map(({ id }) => id));
+    for (const id of this.#announced) if (!before.has(id) && !this.#held.has(id)) void this.#hold(id);
+    for (const id of this.#held.keys()) if (!this.#announced.has(id) && !items.get(id)?.endpoints.length) this.#end(id);
+  }
+
+  stop(): void {
+    for (const timer of this.#held.values()) clearTimeout(timer);
+    this.#held.clear();
+    this.#announced = new Set();
+  }
+
+  async #hold(id: ServiceId): Promise<void> {
+    const { accepts, holdMsMax = holdMsMaxDefault } = this.#options;
+    const timer = setTimeout(() => this.#end(id), holdMsMax).unref();
+    this.#held.set(id, timer);
+    const isCurrent = (): boolean => this.#held.get(id) === timer;
+    // The second look at the announcement is for another replacement that began during the probe.
+    while (isCurrent() && (this.#announced.has(id) || !(await accepts(id)) || this.#announced.has(id)))
+      await sleep(pollMs, undefined, { ref: false });
+    if (isCurrent()) this.#end(id);
+  }
+
+  #end(id: ServiceId): void {
+    clearTimeout(this.#held.get(id));
+    this.#held.delete(id);
+    this.#options.ended();
+  }
+}
