@@ -100,6 +100,8 @@ export interface BalancerProgram {
   linkLocalGateway: string;
   /** First of 65,536 marks (or 4,096, see `markMask`): it and one more are this node's own, the others its peers'. */
   markBase: number;
+  /** Mark of replies that must use the machine's own routes, although they go to an address of a container network. */
+  outsideMark: number;
   /**
    * Open connections may carry no mark: an earlier version, which set none, ran here before this agent. True until the
    * agent ends.

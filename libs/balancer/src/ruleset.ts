@@ -120,6 +120,7 @@ function fixedChains(program: BalancerProgram): string {
   const dns = `ip daddr ${gateway} meta l4proto { tcp, udp } th dport 53 dnat to ${gateway}:${dnsServerPort}`;
   const noteUnanswered = `meta l4proto tcp ct state new ct status dnat ct status confirmed update @${unansweredSetName} { ip daddr }`;
   const { inside, translated, mask, isOurs, isNotOurs } = marksOf(program);
+  const outside = hex(program.outsideMark);
   const known = `ct mark ${translated} goto translated_connection
     ct direction reply ${isOurs} meta mark set ct mark accept`;
   // Its way is chosen. VXLAN would look for its own with the same mark, every time, and send the packet round again.
@@ -176,10 +177,16 @@ function fixedChains(program: BalancerProgram): string {
   chain return_path_local {
     type route hook output priority mangle; policy accept;
     ${adoption}${known}
+    ct mark ${outside} ct direction reply ip daddr @exclusive_subnets meta mark set ${outside} accept
     # A probe is for a container, even where the machine's own network has the same address.
     tcp dport ${probePort} ip daddr @subnets meta mark set ${inside}
     # So is a connection from the link-local address: that is how the HTTP gateway reaches tasks.
     ct state new ip saddr ${gateway} ip daddr @subnets ct mark set ${translated} meta mark set ${inside}
+  }
+  # A client behind the node's router may have an address that an overlay has too. The node's programs must still answer it.
+  chain outside_clients {
+    type filter hook input priority mangle; policy accept;
+    ct mark 0 ct direction original ip saddr @exclusive_subnets ${['"lo"', overlay, ...inner].map((device) => `iifname != ${device}`).join(' ')} ct mark set ${outside}
   }
   chain balance_incoming {
     type nat hook prerouting priority -105; policy accept;

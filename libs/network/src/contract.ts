@@ -341,6 +341,8 @@ export interface NodeNetwork {
    * which other nodes reach this one.
    */
   firewallWarnings(tcpPorts: readonly number[]): string[];
+  /** About overlays whose subnets contain a name server or another node. */
+  subnetWarnings(): string[];
   /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
   watchCalls(listener: (report: CallReport) => void): () => void;
   /** Ways to all other nodes, as the newest program says. */

@@ -12,6 +12,8 @@ import type { Zone } from './zone.js';
 const rememberedAddressesMax = 10_000;
 
 export class NameService {
+  /** The name servers that the node asks now. */
+  readonly upstreams: () => readonly string[];
   readonly #responder: Responder;
   readonly #server: DnsServer;
   readonly #shimQuestions: ShimQuestions | undefined;
@@ -27,8 +29,9 @@ export class NameService {
     this.#warn = options.warn;
     this.#nodeAddresses = [linkLocalGateway, address, '127.0.0.1'];
     const resolvers = new HostResolvers();
+    this.upstreams = () => dnsUpstreams ?? resolvers.current();
     this.#responder = new Responder({
-      upstreams: () => dnsUpstreams ?? resolvers.current(),
+      upstreams: this.upstreams,
       networksOf: (asker) => this.#networksByAddress.get(asker),
       serviceOf: (containerId) => this.#serviceByContainer.get(containerId)?.id,
       stackOf: (containerId) => this.#serviceByContainer.get(containerId)?.stack,

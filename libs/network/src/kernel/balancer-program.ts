@@ -276,6 +276,7 @@ export function balancerProgramOf(
     address: options.address,
     linkLocalGateway: options.linkLocalGateway,
     markBase: options.markBase,
+    outsideMark: linkMarks(options.markBase).plain,
     ...(local.adoptsConnections ? { adoptsConnections: true } : {}),
     ...(local.flowTable === undefined ? {} : { flowTable: local.flowTable }),
     dataPathPort: program.settings.dataPathPort,

@@ -21,6 +21,7 @@ import {
   encryptedReplyRule,
   lastRule,
   markRule,
+  outsideReplyRule,
   ownPacketsRule,
   passingRules,
   peerPlace,
@@ -263,6 +264,8 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
   state.rules.add(markRule(priorities.marks, table));
   state.rules.add(lastRule(priorities.last, table));
   for (const rule of passingRules(markBase)) state.rules.add(rule);
+  const outsideReplies = outsideReplyRule(markBase);
+  if (outsideReplies !== undefined) state.rules.add(outsideReplies);
   const subnets = [...networks, ...options.local.filter(({ parent }) => parent === undefined)].map(
     ({ subnet }) => subnet,
   );

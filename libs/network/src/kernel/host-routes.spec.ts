@@ -62,6 +62,11 @@ describe('a subnet of containers, beside the routes of the machine', () => {
     expect(freeAddressPool(own, undefined, parseHostRoutes(cloud))).to.equal('192.168.128.0/17');
   });
 
+  it("does not begin at the node's name server, for a new cluster", () => {
+    const poolWith = (server: string) => freeAddressPool([], { nameServers: [server] }, parseHostRoutes(home));
+    expect(['10.0.0.2', '10.200.0.2', '::1'].map(poolWith)).to.deep.equal(['172.24.0.0/13', '10.0.0.0/8', '10.0.0.0/8']);
+  });
+
   it('belongs to the site that the configuration names, and to no other', () => {
     const host = parseHostRoutes(cloud);
     expect(isFreeOnSite('10.0.0.0/24', host, ['10.0.0.0/16'])).to.equal(false);

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { chooseAddressPool } from '../allocation/address-pools.js';
-import { contains, formatPrefix, overlap, parsePrefix, prefixAt, type Prefix } from '../ipv4.js';
+import { contains, formatPrefix, overlap, parseIpv4, parsePrefix, prefixAt, type Prefix } from '../ipv4.js';
 
 export interface HostRoutes {
   /** Destinations of the machine's own routes, without default routes. */
@@ -86,14 +86,19 @@ export function isFreeOnSite(subnet: string, host: HostRoutes, site?: readonly s
   return !blocks.some((block) => overlap(block, asked));
 }
 
-/** For a new cluster's networks. `own`: this node's networks. */
+/**
+ * For a new cluster's networks. `own`: this node's networks. A name server rules out a pool only if it is in the pool's first /16, from
+ * which the first 256 networks come: see `used-addresses.ts` for later ones.
+ */
 export function freeAddressPool(
   own: readonly { subnet: string; bridge?: { device: string } }[],
-  site?: readonly string[],
+  { site, nameServers = [] }: { site?: readonly string[] | undefined; nameServers?: readonly string[] } = {},
   host = readHostRoutes(own.flatMap(({ bridge }) => bridge?.device ?? [])),
 ): string {
   const prefixes = [...host.prefixes, ...own.flatMap(({ subnet }) => parsePrefix(subnet) ?? [])];
-  return chooseAddressPool((pool) => isFreeOnSite(pool, { ...host, prefixes }, site));
+  const servers = nameServers.flatMap((address) => parseIpv4(address) ?? []);
+  const hasServer = ({ base, length }: Prefix): boolean => servers.some((server) => contains(prefixAt(base, Math.max(length, 16)), server));
+  return chooseAddressPool((pool) => isFreeOnSite(pool, { ...host, prefixes }, site) && !hasServer(parsePrefix(pool)!));
 }
 
 /** Equal when nothing that matters here has changed. */

@@ -83,7 +83,8 @@ export function commonMark(markBase: number): { mark: number; mask: number } {
 
 /**
  * Marks of connections between the nodes' own programs: by an encrypted link, and without. The first is also the number of the
- * routing table that leads to the links. No peer has these indexes.
+ * routing table that leads to the links. The second also marks connections
+ * from outside clients that have an address of a container network. No peer has these indexes.
  */
 export function linkMarks(markBase: number): { link: number; plain: number } {
   return { link: encryptedTable(markBase), plain: encryptedTable(markBase | translatedIndex) };

@@ -19,6 +19,7 @@ export type NetworkCommand =
   | { verb: 'unplug'; pid: number; link: ContainerInterface; left: ContainerInterface[] }
   | { verb: 'announceStopping' }
   | { verb: 'portConflicts' }
+  | { verb: 'subnetWarnings' }
   | { verb: 'linkKey' }
   | { verb: 'takeCalls' }
   | { verb: 'destroy' };
@@ -52,6 +53,8 @@ async function main(options: NodeNetworkOptions): Promise<void> {
         return network.announceStopping();
       case 'portConflicts':
         return network.portConflicts();
+      case 'subnetWarnings':
+        return network.subnetWarnings();
       case 'linkKey':
         return network.links.publicKey;
       case 'takeCalls':

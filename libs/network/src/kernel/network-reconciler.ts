@@ -33,6 +33,7 @@ import type { RoutingGuard } from './routing-guard.js';
 import { SingleRouteTable } from './single-routes.js';
 import { acceptAnySource, applySysctls, repairDeviceSysctls } from './sysctls.js';
 import { UnderlayGuard } from './underlay-guard.js';
+import { usedAddresses, usedAddressIn } from './used-addresses.js';
 import type { WantedNetwork } from './wanted-network.js';
 import type { Withdrawals } from './withdrawals.js';
 
@@ -50,6 +51,7 @@ export interface NetworkReconcilerOptions {
   connections: ConnectionTable;
   sharedPorts: SharedPorts;
   listings: RuleListings;
+  nameServers(): readonly string[];
   logGroupFor(program: NetworkProgram): Promise<number | undefined>;
   /** The kernel has this program; `whole`: with what this node refuses. */
   done(program: NetworkProgram, whole: NetworkProgram): void;
@@ -77,7 +79,7 @@ export class NetworkReconciler {
   readonly #refused: RefusedOverlays;
   /** An earlier version had routes in the main table, and connections without marks. */
   #adoptsConnections = false;
-  /** Key of the machine's routes that the newest state of the kernel was made for. */
+  /** Key of the machine's routes and name servers that the newest state of the kernel was made for. */
   #hostRoutes = '';
   readonly #work = new PacedWork(() => this.#reconcile());
   #auditTimer: NodeJS.Timeout | undefined;
@@ -244,12 +246,14 @@ export class NetworkReconciler {
   #overlapping(program: NetworkProgram | undefined): Set<string> {
     const { node, wanted } = this.#options;
     const host = readHostRoutes(wanted.bridges);
-    this.#hostRoutes = hostRoutesKey(host);
+    const nameServers = this.#options.nameServers();
+    this.#hostRoutes = `${hostRoutesKey(host)}|${nameServers.join()}`;
+    const used = usedAddresses({ nameServers, peers: program?.peers ?? [] }, host);
     const own = wanted.local.networks.filter(({ subnet }) => !isFreeOnHost(subnet, host));
     const overlays =
       program?.networks
         .flatMap(partsOf)
-        .filter(({ subnet }) => !isFreeOnSite(subnet, host, node.siteNetworks)) ?? [];
+        .filter(({ subnet }) => !isFreeOnSite(subnet, host, node.siteNetworks) || usedAddressIn(subnet, used)) ?? [];
     return new Set([...own, ...overlays].map(({ subnet }) => subnet));
   }
 

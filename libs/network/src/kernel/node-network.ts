@@ -56,6 +56,7 @@ import { RoutingGuard } from './routing-guard.js';
 import { SavedProgram } from './saved-program.js';
 import { SharedPorts } from './shared-ports.js';
 import { applySysctls, forgetSavedSysctls, restoreSysctls } from './sysctls.js';
+import { hiddenAddressWarnings, usedAddresses } from './used-addresses.js';
 import { WantedNetwork } from './wanted-network.js';
 import { Withdrawals } from './withdrawals.js';
 
@@ -117,6 +118,7 @@ class KernelNodeNetwork implements NodeNetwork {
       links: this.links,
       routing: this.#routing,
       connections: this.#connections,
+      nameServers: this.#names.upstreams,
       logGroupFor: (program) => this.#waker.logGroupFor(program),
       done: (program, whole) => {
         const { local } = this.#wanted;
@@ -263,7 +265,7 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   findAddressPool(): string {
-    return freeAddressPool(this.#wanted.local.networks, this.#options.siteNetworks);
+    return freeAddressPool(this.#wanted.local.networks, { site: this.#options.siteNetworks, nameServers: this.#names.upstreams() });
   }
 
   withdraw(taskId: string): Promise<void> {
@@ -411,6 +413,12 @@ class KernelNodeNetwork implements NodeNetwork {
     );
     needed.push(...udpPorts(this.#wanted.program));
     return this.#firewall.warnings(needed, openIpv6Ports(this.publishedPorts(), this.#wanted.local));
+  }
+
+  subnetWarnings(): string[] {
+    const { networks = [], peers = [] } = this.#wanted.program ?? {};
+    const host = readHostRoutes(this.#wanted.bridges);
+    return hiddenAddressWarnings(networks, usedAddresses({ nameServers: this.#names.upstreams(), peers }, host));
   }
 
   peerLinks(): PeerLink[] {

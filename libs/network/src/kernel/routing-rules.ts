@@ -1,5 +1,5 @@
 /** The node's rules for policy routing, as `ip rule` takes them behind `pref`. The kernel tries them in turn for every packet. Pure. */
-import { commonMark, peerMark, rulePriorities } from './names.js';
+import { commonMark, linkMarks, peerMark, rulePriorities } from './names.js';
 
 /** Nodes whose rules stand in one row. */
 const rowLength = 64;
@@ -24,6 +24,13 @@ export function passingRules(markBase: number): string[] {
     `${own} iif lo goto ${overlay}`,
     `${unmarked} not fwmark 0x${mark.toString(16)}/0x${mask.toString(16)} goto ${passed}`,
   ];
+}
+
+/** Replies to an outside client go past the node's rules, even if an overlay has the client's address. */
+export function outsideReplyRule(markBase: number): string | undefined {
+  if (!hasRoomForJumps(markBase)) return undefined;
+  const { overlay, passed } = rulePriorities(markBase);
+  return `${overlay} fwmark 0x${linkMarks(markBase).plain.toString(16)} goto ${passed}`;
 }
 
 export function markRule(priority: number, mark: number): string {
