@@ -183,6 +183,8 @@ export interface EndpointsItem {
   traffic?: { revisionId: RevisionId; percent: number };
   /** There is no endpoint because an update or a move has stopped the last task, and the next one is on its way. */
   isBeingReplaced?: true;
+  /** `enxame.balance=local` */
+  prefersLocal?: true;
 }
 
 /** What `enxame gateway enable` sets. */
@@ -210,6 +212,8 @@ export interface GatewayHost {
   connectionsMax: number;
   /** More lines for the `global` section. */
   globalLines?: readonly string[];
+  /** For services that prefer the tasks on this node. */
+  nodeId?: NodeId | undefined;
   /** The source address of connections to tasks that are not on the host network. */
   source?: string;
   /** HAProxy's `crt-list`. Its owner writes it, with the default certificate in the first line. */

@@ -172,6 +172,8 @@ export interface BalanceItem {
   inactive?: InactiveTask[];
   /** During a canary or blue-green rollout: the share of new connections that goes to the endpoints of the new version. */
   newPercent?: number;
+  /** `enxame.balance=local` */
+  prefersLocal?: true;
   /** The idle time of a service that scales to zero and that other containers can call. Without endpoints, its callers are held. */
   sleepsAfterMs?: number;
 }

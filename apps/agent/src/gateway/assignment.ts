@@ -1,10 +1,12 @@
 /** What the cluster tells a node's gateway. Plain data, so that it can be saved for the next agent. */
 import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
-import type { CertificateItem, ChallengeItem } from '#libs/model';
+import type { CertificateItem, ChallengeItem, NodeId } from '#libs/model';
 
 export const gatewayPorts = { http: 80, https: 443 } as const;
 
 export interface GatewayAssignment {
+  /** This node. Absent in what an agent before 0.7.0 saved. */
+  nodeId?: NodeId;
   settings: GatewayItem;
   routes: RoutesItem[];
   endpoints: EndpointsItem[];

@@ -40,6 +40,7 @@ export function configurationOf(
     connectionsMax: node.connectionsMax,
     // With SO_REUSEPORT, another HAProxy on this machine could silently share the ports.
     globalLines: ['chroot .', 'noreuseport'],
+    nodeId: assignment.nodeId,
     source: node.source,
     certificateList,
     httpChallengeSocket: challengeSockets.http,

@@ -1,8 +1,8 @@
 /** The whole gateway of a node with the real HAProxy, on a loopback address of its own. */
 import { eventually } from '#libs/concurrency/testing';
 import { findHaproxy } from '#libs/configuration';
-import { healthPath } from '#libs/gateway';
-import type { TrafficReport } from '#libs/model';
+import { healthPath, type EndpointsItem } from '#libs/gateway';
+import type { NodeId, TrafficReport } from '#libs/model';
 import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -204,6 +204,29 @@ describe("a node's gateway", function () {
       await gateway.apply({ ...assignment, endpoints: [endpointsOf([])] });
       expect([await held, await post()]).to.deep.equal(Array(2).fill('503 no available server\n'));
     });
+  });
+
+  it("prefers the tasks on its own node if the service asks for that, and falls back to all others", async () => {
+    const servers = ['here', 'far1', 'far2'].map((name) => ({ name, server: createServer((_, response) => response.end(name)) }));
+    await Promise.all(servers.map(({ server }) => once(server.listen(0, '127.0.0.1'), 'listening')));
+    const endpoints = servers.map(({ name, server }) => ({
+      ...endpointsOf([name], (server.address() as AddressInfo).port).endpoints[0]!,
+      nodeId: name as NodeId,
+    }));
+    const answersWith = async (item: Partial<EndpointsItem>): Promise<string[]> => {
+      await gateway.apply({ ...assignment, nodeId: 'here' as NodeId, endpoints: [{ ...endpointsOf([]), endpoints, ...item }] });
+      const answers = new Set<string>();
+      for (let count = 0; count < 9; count++) answers.add(await (await fetch(`http://${address}/`)).text());
+      return [...answers].sort();
+    };
+    try {
+      expect(await answersWith({ prefersLocal: true })).to.deep.equal(['here']);
+      expect(await answersWith({ prefersLocal: true, endpoints: endpoints.slice(1) })).to.deep.equal(['far1', 'far2']);
+      expect(await answersWith({ prefersLocal: true })).to.deep.equal(['here']);
+      expect(await answersWith({})).to.deep.equal(['far1', 'far2', 'here']);
+    } finally {
+      for (const { server } of servers) server.close().closeAllConnections();
+    }
   });
 
   it('fails the health path at a shutdown, and keeps serving while the load balancer notices', async () => {

@@ -191,7 +191,7 @@ export class ClusterConnection {
     });
     const consumers: Consumer[] = [
       kernelNetwork,
-      gatewayConsumer(async (assignment) => {
+      gatewayConsumer(nodeId, async (assignment) => {
         // A task must be reachable before it gets requests. Meanwhile the node may have left the cluster.
         await networkSettled();
         if (options.cluster.session === this.#session) await gateway.apply(assignment);

@@ -1,11 +1,12 @@
 /** Gives the node's HTTP gateway its part of the assignments. */
 import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
-import { publishedPortsOf, type CertificateItem, type ChallengeItem } from '#libs/model';
+import { publishedPortsOf, type CertificateItem, type ChallengeItem, type NodeId } from '#libs/model';
 import { gatewayPorts, type GatewayAssignment } from '../gateway/assignment.js';
 import type { AssignmentSet } from './assignment-set.js';
 import type { Consumer } from './consumers.js';
 
 export function gatewayConsumer(
+  nodeId: NodeId,
   apply: (assignment: GatewayAssignment | undefined) => Promise<void>,
 ): Consumer {
   return {
@@ -19,15 +20,16 @@ export function gatewayConsumer(
       'balance',
       'task',
     ],
-    apply: (set) => apply(gatewayAssignmentOf(set)),
+    apply: (set) => apply(gatewayAssignmentOf(set, nodeId)),
   };
 }
 
 /** Undefined if this node is no gateway. */
-function gatewayAssignmentOf(set: AssignmentSet): GatewayAssignment | undefined {
+function gatewayAssignmentOf(set: AssignmentSet, nodeId: NodeId): GatewayAssignment | undefined {
   const settings = set.items<GatewayItem>('gateway/settings').get('settings');
   return (
     settings && {
+      nodeId,
       settings,
       routes: [...set.items<RoutesItem>('gateway/routes').values()],
       endpoints: [...set.items<EndpointsItem>('gateway/endpoints').values()],

@@ -1,6 +1,6 @@
 /** On the leader: what gateways are told. The route table follows the store change by change. */
 import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
-import type { AppliedChange, ClusterView, ServiceId } from '#libs/model';
+import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from '#libs/model';
 import { volumeLocks, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 import type { ItemKind } from '../sessions/index.js';
@@ -104,6 +104,7 @@ export function gatewayItemKinds(): ItemKind[] {
         name: spec.Name,
         endpoints: all,
         ...(traffic && { traffic }),
+        ...(settingsOf(spec).balance.mode === 'local' && { prefersLocal: true }),
         ...(all.length === 0 && isBeingReplaced(view, service.id) && { isBeingReplaced: true }),
       };
     },

@@ -122,6 +122,7 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
     aliases,
     endpoints,
     ...(inactive.length > 0 && { inactive }),
+    ...(settingsOf(service.spec).balance.mode === 'local' && { prefersLocal: true }),
     ...(sleeps && { sleepsAfterMs: scaling.idleMs }),
     ...(service.traffic && { newPercent: service.traffic.percent }),
   };

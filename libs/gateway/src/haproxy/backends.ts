@@ -4,7 +4,7 @@
  * retry of a failed request lands on an old task.
  */
 import { joinHostPort, remembered } from '#libs/model';
-import type { Backend, EndpointsItem, GatewayEndpoint, Route, Server, Target } from '../contract.js';
+import type { Backend, EndpointsItem, GatewayEndpoint, GatewayHost, Route, Server, Target } from '../contract.js';
 import { listenerKey, targetFor } from '../table/listeners.js';
 import { errorRules } from './error-pages.js';
 import { middlewareRules } from './middleware-rules.js';
@@ -99,7 +99,7 @@ function targetOptions({ protocol, healthCheck: check }: Target): string[] {
   ];
 }
 
-export function renderRoute(route: Route, item: EndpointsItem | undefined, source?: string): RenderedRoute {
+export function renderRoute(route: Route, item: EndpointsItem | undefined, { source, nodeId }: Pick<GatewayHost, 'source' | 'nodeId'>): RenderedRoute {
   const { target } = route;
   const name = backendName(route);
   const { main, forNewSide, forUpgrades } = sectionsOf(route);
@@ -131,7 +131,12 @@ export function renderRoute(route: Route, item: EndpointsItem | undefined, sourc
   const old = reachable.filter((endpoint) => endpoint.revisionId !== revisionId);
   const isSplit = fresh.length > 0 && old.length > 0;
   const cookieOf = ({ taskId }: GatewayEndpoint) => target.sticky && `cookie ${digest(taskId)}`;
-  const servers = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, cookieOf(endpoint)));
+  // A backup server gets requests only while no other is healthy, and from its sticky clients.
+  const servers = (isSplit ? old : reachable).map((endpoint) =>
+    item?.prefersLocal && endpoint.nodeId !== nodeId
+      ? serverOf(endpoint, `${cookieOf(endpoint) ?? ''} backup`.trim(), '.far')
+      : serverOf(endpoint, cookieOf(endpoint)),
+  );
   const backends: RenderedRoute['backends'] = [[name, backend(main, servers)]];
   if (forUpgrades !== undefined) {
     const overHttp1 = servers.map((server) => ({

@@ -293,6 +293,7 @@ export function routeDefaults(settings: GatewayItem): string {
     'timeout server 60s',
     'timeout tunnel 1h',
     'balance leastconn',
+    'option allbackups',
     'retries 2',
     'retry-on conn-failure empty-response',
     'option redispatch 1',

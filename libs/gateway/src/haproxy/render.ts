@@ -34,7 +34,8 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
   const input = paused.size === 0 ? given : { ...given, routes: given.routes.map((item) => withHolds(item, paused)) };
   const before = previous && memories.get(previous);
   const layout = before && fits(before.layout, input) ? before.layout : layoutOf(input, before?.layout);
-  const reusable = before?.layout.host.source === input.host.source ? before?.rendered : undefined;
+  const { source, nodeId } = before?.layout.host ?? {};
+  const reusable = source === input.host.source && nodeId === input.host.nodeId ? before?.rendered : undefined;
   const rendered: Memory['rendered'] = new Map();
   const backends = new Map<string, Backend>();
   const [splits, picks] = [new Map<string, string>(), new Map<string, string>()];
@@ -42,7 +43,7 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
     const from = route.target && input.endpoints.get(route.target.serviceId);
     const known = reusable?.get(route);
     const each =
-      known && known.from === from ? known : extended(renderRoute(route, from, input.host.source), { from });
+      known && known.from === from ? known : extended(renderRoute(route, from, input.host), { from });
     rendered.set(route, each);
     for (const [name, backend] of each.backends) backends.set(name, backend);
     for (const [key, value] of each.splits ?? []) splits.set(key, value);

@@ -4,6 +4,7 @@ import { isEnxameError, type EnxameError } from '../errors.js';
 import { remembered } from '../remembered.js';
 import type { Label, LabelGroup, Labelled } from './label.js';
 import { backup } from './backup.js';
+import { balance } from './balance.js';
 import { certificate } from './certificate.js';
 import { compose } from './compose.js';
 import { cron } from './cron.js';
@@ -20,6 +21,7 @@ const groups = {
   http,
   certificate,
   ports,
+  balance,
   rollout,
   scale,
   startOrder,

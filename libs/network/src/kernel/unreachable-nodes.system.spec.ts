@@ -50,6 +50,22 @@ describe('unreachable nodes on the kernel', function () {
     expect(await cluster.answers(asker, vip.ipv6, 80)).to.deep.equal(['web1']);
   });
 
+  it('prefers its own task if the service asks for that, and falls back to the others', async () => {
+    const answers = async () => [
+      await cluster.answers(cluster.client, cluster.address(1), 8080),
+      await cluster.answers(asker, vip.ipv4, 80),
+    ];
+    await cluster.apply({ prefersLocal: true });
+    expect(await answers()).to.deep.equal([['web1'], ['web1']]);
+    await cluster.node(1).send({ verb: 'withdraw', taskId: 'web1' });
+    expect(await answers()).to.deep.equal(Array(2).fill(['web2', 'web3']));
+    await cluster.apply({ endpoints: [] });
+    await cluster.apply({ prefersLocal: true, canary: { nodes: [3], percent: 10 } });
+    expect(await cluster.backends(1), 'a canary keeps its share').to.deep.equal([1, 3]);
+    await cluster.apply({ prefersLocal: true, canary: { nodes: [1], percent: 0 } });
+    expect(await cluster.backends(1), 'a version without traffic gets none').to.deep.equal([2, 3]);
+  });
+
   it('sends the repeated SYN of a client that came too early to another task', async () => {
     await cluster.connect(3, false);
     const early = await Promise.all(all.map(() => cluster.talk(cluster.client, cluster.address(1), 8080)));

@@ -24,6 +24,9 @@ export interface ClusterState {
   /** Nodes whose task is an endpoint. Absent: all. */
   endpoints?: readonly number[];
   sleepsAfterMs?: number;
+  prefersLocal?: true;
+  /** A rollout's split: the nodes with the new version, and its share. */
+  canary?: { nodes: readonly number[]; percent: number };
   down?: readonly number[];
   /** Absent: 8080/tcp through the ingress. */
   ports?: ServiceEndpoint['ports'];
@@ -170,7 +173,7 @@ export class WebCluster {
 
   #program(
     self: number,
-    { endpoints = this.numbers, down = [], ports, sleepsAfterMs }: ClusterState,
+    { endpoints = this.numbers, down = [], ports, sleepsAfterMs, prefersLocal, canary }: ClusterState,
   ): NetworkProgram {
     const peer = (n: number): PeerItem => ({
       kind: 'peer',
@@ -216,6 +219,8 @@ export class WebCluster {
           name: 'web',
           aliases: {},
           sleepsAfterMs,
+          prefersLocal,
+          newPercent: canary?.percent,
           endpoint: {
             mode: 'vip',
             virtualIps: [{ networkId, address: vip.ipv4 }],
@@ -227,6 +232,7 @@ export class WebCluster {
             taskId: `web${n}` as TaskId,
             nodeId: `n${n}` as NodeId,
             slot: n,
+            ...(canary?.nodes.includes(n) && { isNew: true }),
             networks: [{ networkId, address: taskAddress(n) }],
           })),
         },
