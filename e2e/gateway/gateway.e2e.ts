@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, readProcessFile, run, TestCluster } from '../harness/cluster.js';
-import { GatewayClient } from '../harness/gateway.js';
+import { GatewayClient, type GatewayAnswer } from '../harness/gateway.js';
 import { changeKinds, churn, churnHost, createChurnService } from '../harness/gateway-churn.js';
 import { GatewayLoad } from '../harness/gateway-load.js';
 
@@ -135,6 +135,59 @@ describe('the gateway', function () {
       socket.destroy();
     }
     await cluster.scale('chat', 0);
+  });
+
+  const single = 'single.localhost';
+  const replaceSingle = (...options: string[]) =>
+    cluster.docker(['service', 'update', '--detach', '--no-resolve-image', '--force', ...options, 'single']);
+  const singleTask = async () => JSON.parse((await gateway.until(`https://${single}/json`)).body).task as string;
+
+  it('keeps connections to the only task through other nodes while it drains, and holds new requests', async () => {
+    await cluster.docker(['network', 'create', '--driver', 'overlay', 'single']);
+    const options = `--network single --constraint node.hostname==node-3 --publish 18090:8080 --label enxame.http=${single}
+      --stop-grace-period 10m --stop-signal SIGKILL --restart-delay 10m --update-monitor 1ms --env DEMO_TASK={{.Task.ID}}`;
+    await create('single', ...options.split(/\s+/));
+    const task = await singleTask();
+    const sockets = [await gateway.upgrade(single, 2), await gateway.upgrade(single, 1, 18_090)];
+    try {
+      await replaceSingle();
+      await eventually('the port to refuse new clients', 30_000, () =>
+        gateway.upgrade(single, 1, 18_090).then((socket) => !socket.destroy(), () => true),
+      );
+      let held!: Promise<GatewayAnswer>;
+      await eventually('a request that waits', 30_000, () => {
+        held = gateway.send(`https://${single}/json`, { node: 2, method: 'POST', body: 'x', waitMs: 60_000 });
+        return Promise.race([held.then(() => false), sleep(1_000, true)]);
+      });
+      expect(await Promise.all(sockets.map(echoes))).to.deep.equal([true, true]);
+      for (const socket of sockets) socket.destroy();
+      expect((await held).status).to.equal(200);
+    } finally {
+      for (const socket of sockets) socket.destroy();
+    }
+    await eventually('the next task', 60_000, async () => (await singleTask()) !== task);
+  });
+
+  it('loses no request during stop-first updates of the only task, and holds none after a crash', async () => {
+    const addresses = gateway.nodes.map((node) => cluster.addressOf(node));
+    const load = new GatewayLoad({ addresses, host: single, clients: 1, pauseMs: 5 });
+    const move = ['--constraint-rm', 'node.hostname==node-3', '--constraint-add', 'node.hostname==node-1'];
+    try {
+      for (const options of [[], move]) {
+        const task = await singleTask();
+        await replaceSingle(...options);
+        await eventually('the next task', 60_000, async () => (await singleTask()) !== task);
+      }
+    } finally {
+      await load.stop();
+    }
+    expect((await load.stop()).failures).to.deep.equal([]);
+    await eventually('the end of the update', 30_000, async () =>
+      (await cluster.docker(['service', 'inspect', '--format', '{{.UpdateStatus.State}}', 'single'])) === 'completed',
+    );
+    await cluster.docker(['kill', await cluster.docker(['ps', '--quiet', '--filter', 'name=single'])]);
+    await gateway.until(`https://${single}/`, 503, { waitMs: 5_000 });
+    await cluster.docker(['service', 'rm', 'single']);
   });
 
   it('is back after kill -9 of its worker or its master', async () => {

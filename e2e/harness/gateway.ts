@@ -56,12 +56,12 @@ export class GatewayClient {
     return { status: response.statusCode ?? 0, headers: response.headers, body: await text(response) };
   }
 
-  /** An upgraded connection to the demo's `/ws`, which echoes every byte. */
-  async upgrade(host: string, node = 1): Promise<Socket> {
+  /** An upgraded connection to the demo's `/ws`, which echoes every byte. `port`: a published port, instead of the gateway. */
+  async upgrade(host: string, node = 1, port?: number): Promise<Socket> {
     const handshake = { 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==', 'sec-websocket-version': '13' };
     const headers = { host, connection: 'upgrade', upgrade: 'websocket', ...handshake };
     const options = { host: this.#cluster.addressOf(node), path: '/ws', headers, servername: host };
-    const call = httpsRequest({ ...options, rejectUnauthorized: false, agent: false }).end();
+    const call = (port ? httpRequest : httpsRequest)({ ...options, port, rejectUnauthorized: false, agent: false }).end();
     const [, socket] = (await once(call, 'upgrade', { signal: AbortSignal.timeout(30_000) })) as [
       unknown,
       Socket,

@@ -169,7 +169,12 @@ export class NodeAgent {
           ...(role === 'manager' ? [config.clusterPort] : []),
           config.enginePort,
         ]);
-        return [...closed, ...network.subnetWarnings(), ...network.links.traffic().warnings, ...this.#links.warnings()];
+        return [
+          ...closed,
+          ...network.subnetWarnings(),
+          ...network.links.traffic().warnings,
+          ...this.#links.warnings(),
+        ];
       },
       encrypted: () => network.links.traffic().what,
       pluginsFor: (capability) => this.#engine.plugins.namesFor(capability),

@@ -12,6 +12,7 @@ const base: BalancerProgram = {
   address: '192.0.2.1',
   linkLocalGateway: '169.254.1.1',
   markBase: 0x0e000000,
+  outsideMark: 0x4e000fff,
   dataPathPort: 4789,
   devicePrefix: { overlay: 'xspec-', container: 'e1234-', bridge: 'e1234-b-' },
   bridges: ['br-spec'],

@@ -2,7 +2,14 @@
  * What changed of an item with a long list: a node that has the item is told the entries that are new or gone, and not the thousands
  * that stay. To make a change twice is to make it once.
  */
-import type { AssignmentItem, AssignmentKind, BalanceItem, EndpointItem, InactiveTask, NetworkItem } from './assignment.js';
+import type {
+  AssignmentItem,
+  AssignmentKind,
+  BalanceItem,
+  EndpointItem,
+  InactiveTask,
+  NetworkItem,
+} from './assignment.js';
 import { EnxameError } from './errors.js';
 import type { NetworkId, NodeId, ServiceId, TaskId } from './ids.js';
 
@@ -27,7 +34,11 @@ export function withChange(item: AssignmentItem | undefined, change: ItemChange)
   if (item?.kind === 'balance' && change.kind === 'balance') {
     const { inactive: before = [], ...rest } = item;
     const inactive = change.inactive === undefined ? before : withTaskChanges(before, change.inactive);
-    return { ...rest, endpoints: withTaskChanges(item.endpoints, change), ...(inactive.length > 0 && { inactive }) };
+    return {
+      ...rest,
+      endpoints: withTaskChanges(item.endpoints, change),
+      ...(inactive.length > 0 && { inactive }),
+    };
   }
   if (item?.kind === 'network' && change.kind === 'network') {
     const blocks = { ...item.blocks, ...change.put };
@@ -48,14 +59,20 @@ function isSame(one: unknown, other: unknown): boolean {
   return one === other || JSON.stringify(one) === JSON.stringify(other);
 }
 
-function withTaskChanges<Entry extends InactiveTask>(list: readonly Entry[], { put, remove }: TaskChanges<Entry>): Entry[] {
+function withTaskChanges<Entry extends InactiveTask>(
+  list: readonly Entry[],
+  { put, remove }: TaskChanges<Entry>,
+): Entry[] {
   const entries = new Map(list.map((entry) => [entry.taskId, entry]));
   for (const taskId of remove) entries.delete(taskId);
   for (const entry of put) entries.set(entry.taskId, entry);
   return [...entries.values()].sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
 }
 
-function taskChanges<Entry extends InactiveTask>(before: readonly Entry[] = [], after: readonly Entry[] = []): TaskChanges<Entry> {
+function taskChanges<Entry extends InactiveTask>(
+  before: readonly Entry[] = [],
+  after: readonly Entry[] = [],
+): TaskChanges<Entry> {
   const left = new Map(before.map((entry) => [entry.taskId, entry]));
   const put: Entry[] = [];
   for (const entry of after) {

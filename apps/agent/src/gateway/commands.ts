@@ -39,7 +39,9 @@ export function planCommands(
   ];
   const commands = [...first, ...servers.removals, ...certificates.removals];
   const pausedBefore = from.state.maps.get(mapFiles.paused);
-  const beginsHold = [...(to.state.maps.get(mapFiles.paused)?.keys() ?? [])].some((key) => !pausedBefore?.has(key));
+  const beginsHold = [...(to.state.maps.get(mapFiles.paused)?.keys() ?? [])].some(
+    (key) => !pausedBefore?.has(key),
+  );
   return { commands, retired, ...(beginsHold && { holdCommands: first.length }) };
 }
 

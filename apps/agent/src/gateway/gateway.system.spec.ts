@@ -150,7 +150,8 @@ describe("a node's gateway", function () {
   });
 
   describe('while the only task is replaced', () => {
-    const announce = () => gateway.apply({ ...assignment, endpoints: [{ ...endpointsOf([]), isBeingReplaced: true }] });
+    const announce = () =>
+      gateway.apply({ ...assignment, endpoints: [{ ...endpointsOf([]), isBeingReplaced: true }] });
     const post = async (): Promise<string> => {
       const response = await fetch(`http://${address}/`, { method: 'POST', body: 'x'.repeat(100_000) });
       return `${response.status} ${await response.text()}`;
@@ -158,7 +159,9 @@ describe("a node's gateway", function () {
     const workers = () => new Haproxy(new GatewayFolder(runDir), findHaproxy()).workers();
 
     it('holds requests until the next task listens, without a reload', async () => {
-      const next = createServer((request, response) => request.resume().on('end', () => response.end('next')));
+      const next = createServer((request, response) =>
+        request.resume().on('end', () => response.end('next')),
+      );
       await once(next.listen(0, '127.0.0.1'), 'listening');
       const { port } = next.address() as AddressInfo;
       await once(next.close(), 'close');
@@ -173,7 +176,10 @@ describe("a node's gateway", function () {
         next.listen(port, '127.0.0.1');
         expect(await Promise.all([early, late])).to.deep.equal(['200 next', '200 next']);
         expect(await workers()).to.deep.equal(before);
-        expect(reports.filter(({ services }) => services[webId]?.held), 'for the autoscaler').to.deep.equal([]);
+        expect(
+          reports.filter(({ services }) => services[webId]?.held),
+          'for the autoscaler',
+        ).to.deep.equal([]);
       } finally {
         next.close().closeAllConnections();
       }
@@ -206,22 +212,32 @@ describe("a node's gateway", function () {
     });
   });
 
-  it("prefers the tasks on its own node if the service asks for that, and falls back to all others", async () => {
-    const servers = ['here', 'far1', 'far2'].map((name) => ({ name, server: createServer((_, response) => response.end(name)) }));
+  it('prefers the tasks on its own node if the service asks for that, and falls back to all others', async () => {
+    const servers = ['here', 'far1', 'far2'].map((name) => ({
+      name,
+      server: createServer((_, response) => response.end(name)),
+    }));
     await Promise.all(servers.map(({ server }) => once(server.listen(0, '127.0.0.1'), 'listening')));
     const endpoints = servers.map(({ name, server }) => ({
       ...endpointsOf([name], (server.address() as AddressInfo).port).endpoints[0]!,
       nodeId: name as NodeId,
     }));
     const answersWith = async (item: Partial<EndpointsItem>): Promise<string[]> => {
-      await gateway.apply({ ...assignment, nodeId: 'here' as NodeId, endpoints: [{ ...endpointsOf([]), endpoints, ...item }] });
+      await gateway.apply({
+        ...assignment,
+        nodeId: 'here' as NodeId,
+        endpoints: [{ ...endpointsOf([]), endpoints, ...item }],
+      });
       const answers = new Set<string>();
       for (let count = 0; count < 9; count++) answers.add(await (await fetch(`http://${address}/`)).text());
       return [...answers].sort();
     };
     try {
       expect(await answersWith({ prefersLocal: true })).to.deep.equal(['here']);
-      expect(await answersWith({ prefersLocal: true, endpoints: endpoints.slice(1) })).to.deep.equal(['far1', 'far2']);
+      expect(await answersWith({ prefersLocal: true, endpoints: endpoints.slice(1) })).to.deep.equal([
+        'far1',
+        'far2',
+      ]);
       expect(await answersWith({ prefersLocal: true })).to.deep.equal(['here']);
       expect(await answersWith({})).to.deep.equal(['far1', 'far2', 'here']);
     } finally {

@@ -236,7 +236,9 @@ export class Gateway {
     const [endpoint] = applied?.endpoints.find(({ id }) => id === serviceId)?.endpoints ?? [];
     if (applied === undefined || endpoint === undefined) return false;
     const ports = new Set(
-      targetsOf(applied, serviceId).flatMap((target) => targetFor(target, endpoint).port ?? endpoint.exposedPort ?? []),
+      targetsOf(applied, serviceId).flatMap(
+        (target) => targetFor(target, endpoint).port ?? endpoint.exposedPort ?? [],
+      ),
     );
     const localAddress = sourceFor(endpoint, this.#options.config.network.linkLocalGateway);
     // One open port is enough, so that a route to a wrong port does not hold up the others.
@@ -245,12 +247,12 @@ export class Gateway {
   }
 }
 
-const targetsByService = remembered(({ routes }: GatewayAssignment) =>
-  Map.groupBy(
-    routes.flatMap((item) => item.routes.flatMap(({ target }) => target ?? [])),
-    ({ serviceId }) => serviceId,
-  ),
-);
+const targetsByService = remembered(({ routes }: GatewayAssignment) => {
+  const targets = new Map<ServiceId, Target[]>();
+  for (const { target } of routes.flatMap((item) => item.routes))
+    if (target) targets.set(target.serviceId, [...(targets.get(target.serviceId) ?? []), target]);
+  return targets;
+});
 
 function targetsOf(assignment: GatewayAssignment | undefined, serviceId: ServiceId): readonly Target[] {
   return (assignment && targetsByService(assignment).get(serviceId)) ?? [];

@@ -22,7 +22,11 @@ describe('the hold during a replacement', () => {
 
   it('lasts until the next task listens', async () => {
     const { task, isHeldAfter, untilEnded } = setUp();
-    expect([endpointsOf(['old']), announced, endpointsOf(['new'])].map(isHeldAfter)).to.deep.equal([false, true, true]);
+    expect([endpointsOf(['old']), announced, endpointsOf(['new'])].map(isHeldAfter)).to.deep.equal([
+      false,
+      true,
+      true,
+    ]);
     await eventually(() => task.probes > 1);
     expect(isHeldAfter(endpointsOf(['new']))).to.equal(true);
     task.listens = true;
@@ -38,6 +42,10 @@ describe('the hold during a replacement', () => {
     const { isHeldAfter, untilEnded } = setUp(5);
     isHeldAfter(announced);
     await untilEnded();
-    expect([{ ...announced }, endpointsOf(['new']), announced].map(isHeldAfter)).to.deep.equal([false, false, true]);
+    expect([{ ...announced }, endpointsOf(['new']), announced].map(isHeldAfter)).to.deep.equal([
+      false,
+      false,
+      true,
+    ]);
   });
 });

@@ -36,9 +36,12 @@ export class Replacements {
 
   follow(items: ReadonlyMap<ServiceId, EndpointsItem>): void {
     const before = this.#announced;
-    this.#announced = new Set([...items.values()].filter(({ isBeingReplaced }) => isBeingReplaced).map(({ id }) => id));
+    this.#announced = new Set(
+      [...items.values()].filter(({ isBeingReplaced }) => isBeingReplaced).map(({ id }) => id),
+    );
     for (const id of this.#announced) if (!before.has(id) && !this.#held.has(id)) void this.#hold(id);
-    for (const id of this.#held.keys()) if (!this.#announced.has(id) && !items.get(id)?.endpoints.length) this.#end(id);
+    for (const id of this.#held.keys())
+      if (!this.#announced.has(id) && !items.get(id)?.endpoints.length) this.#end(id);
   }
 
   stop(): void {

@@ -24,7 +24,12 @@ export function placesOf(
   network: Pick<NodeNetwork, 'clusterNetworks' | 'interfacesFor'>,
   { containerId, task, revision }: PlacedTask,
 ): ContainerInterface[] {
-  const places = network.interfacesFor({ containerId, serviceId: task.serviceId, stack: revision.serviceLabels[stackLabel], networks: task.networks });
+  const places = network.interfacesFor({
+    containerId,
+    serviceId: task.serviceId,
+    stack: revision.serviceLabels[stackLabel],
+    networks: task.networks,
+  });
   const asked = revision.taskTemplate.Networks?.filter(({ DriverOpts }) => DriverOpts) ?? [];
   if (asked.length === 0) return places;
   const known = network.clusterNetworks();

@@ -114,7 +114,10 @@ export function gatewayItemKinds(): ItemKind[] {
       if (!table.hasRoutes) return;
       const ofService = (serviceId: string): void => void (table.isReached(serviceId) && rebuild(serviceId));
       if (name === 'services') ofService(id);
-      if (name === 'tasks' && (isServing(before) || isServing(after) || unserved.has((after ?? before)!.serviceId)))
+      if (
+        name === 'tasks' &&
+        (isServing(before) || isServing(after) || unserved.has((after ?? before)!.serviceId))
+      )
         ofService((after ?? before)!.serviceId);
       if (name === volumeLocks.name || name === volumeMoves.name) unserved.forEach(ofService);
       if (

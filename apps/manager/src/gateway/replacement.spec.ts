@@ -5,12 +5,27 @@ import { expect } from 'chai';
 import { plainNode, plainTask, revision, web } from '../sessions/testing/example-cluster.js';
 import { isBeingReplaced } from './replacement.js';
 
-const [a, b] = ['a', 'b'].map((id) => ({ id: id as NodeId, hostname: `host-${id}` })) as [VolumeMove['from'], VolumeMove['to']];
-const taskTemplate = { ContainerSpec: { Image: 'web', Mounts: [{ Type: 'volume' as const, Source: 'data', Target: '/data' }] } };
+const [a, b] = ['a', 'b'].map((id) => ({ id: id as NodeId, hostname: `host-${id}` })) as [
+  VolumeMove['from'],
+  VolumeMove['to'],
+];
+const taskTemplate = {
+  ContainerSpec: { Image: 'web', Mounts: [{ Type: 'volume' as const, Source: 'data', Target: '/data' }] },
+};
 const cluster: Change[] = [
-  ...[plainNode('a', 1, 'ready'), plainNode('b', 2, 'ready'), plainNode('lost', 3, 'down')].map((object): Change => ({ op: 'put', table: 'nodes', object })),
-  { op: 'put', table: 'revisions', object: { id: revision, serviceId: web, serviceName: 'web', serviceLabels: {}, taskTemplate } },
-  { op: 'put', table: 'services', object: { id: web, revisionId: revision, spec: { Name: 'web', TaskTemplate: taskTemplate } } },
+  ...[plainNode('a', 1, 'ready'), plainNode('b', 2, 'ready'), plainNode('lost', 3, 'down')].map(
+    (object): Change => ({ op: 'put', table: 'nodes', object }),
+  ),
+  {
+    op: 'put',
+    table: 'revisions',
+    object: { id: revision, serviceId: web, serviceName: 'web', serviceLabels: {}, taskTemplate },
+  },
+  {
+    op: 'put',
+    table: 'services',
+    object: { id: web, revisionId: revision, spec: { Name: 'web', TaskTemplate: taskTemplate } },
+  },
 ];
 
 let count = 0;
@@ -24,10 +39,26 @@ function next(cause: Task['cause'], state: TaskState = 'ready'): Change {
   if (state === 'pending') task.status.error = 'no suitable node';
   return { op: 'put', table: 'tasks', object: { ...task, cause } };
 }
-const home = (node: VolumeMove['from']) => volumeHomes.put({ id: 'data', pinnedBy: ['web'], node, hasData: true });
+const home = (node: VolumeMove['from']) =>
+  volumeHomes.put({ id: 'data', pinnedBy: ['web'], node, hasData: true });
 const move = (state: VolumeMove['state']) =>
-  volumeMoves.put({ id: 'data', moveId: 'm', from: a, to: b, replace: false, state, copiedBytes: 0, totalBytes: 0 });
-const restore = volumeLocks.put({ id: 'data', operation: 'restore', holderId: 'h', renewals: 0, stopsTasksOn: [a.id] });
+  volumeMoves.put({
+    id: 'data',
+    moveId: 'm',
+    from: a,
+    to: b,
+    replace: false,
+    state,
+    copiedBytes: 0,
+    totalBytes: 0,
+  });
+const restore = volumeLocks.put({
+  id: 'data',
+  operation: 'restore',
+  holderId: 'h',
+  renewals: 0,
+  stopsTasksOn: [a.id],
+});
 
 describe('a service without endpoints', () => {
   const table: [what: string, isPlanned: boolean, ...history: Change[]][] = [
@@ -37,9 +68,31 @@ describe('a service without endpoints', () => {
     ['it is updated long after a crash', true, old('failed'), next('update'), old('running')],
     ['its node is drained', true, next('drain'), old('shutdown')],
     ['its volume moves', true, home(a), move('stopping'), next('drain', 'pending'), old('shutdown')],
-    ['its volume has just moved', true, home(a), next('drain', 'pending'), old('shutdown'), home(b), move('done')],
-    ['the move of its volume has just failed', true, home(a), next('drain', 'pending'), old('shutdown'), move('failed')],
-    ['its volume moved earlier, and no node can take it', false, home(b), move('done'), next('drain', 'pending'), old('shutdown')],
+    [
+      'its volume has just moved',
+      true,
+      home(a),
+      next('drain', 'pending'),
+      old('shutdown'),
+      home(b),
+      move('done'),
+    ],
+    [
+      'the move of its volume has just failed',
+      true,
+      home(a),
+      next('drain', 'pending'),
+      old('shutdown'),
+      move('failed'),
+    ],
+    [
+      'its volume moved earlier, and no node can take it',
+      false,
+      home(b),
+      move('done'),
+      next('drain', 'pending'),
+      old('shutdown'),
+    ],
     ['its volume is restored', false, home(a), restore, next('drain'), old('shutdown')],
     ['it was scaled to zero', false, old('running')],
     ['it is scaled up again', false, old('shutdown'), next('scale')],

@@ -14,7 +14,9 @@ export function isBeingReplaced(view: ClusterView, serviceId: ServiceId): boolea
 }
 
 function isSuccessor(task: Readonly<Task>): boolean {
-  return isWanted(task) && !isTerminal(task.status.state) && ['update', 'drain', 'rebalance'].includes(task.cause);
+  return (
+    isWanted(task) && !isTerminal(task.status.state) && ['update', 'drain', 'rebalance'].includes(task.cause)
+  );
 }
 
 function canStart(view: ClusterView, task: Readonly<Task>): boolean {
@@ -26,7 +28,9 @@ function canStart(view: ClusterView, task: Readonly<Task>): boolean {
   if (!error || task.cause === 'update' || moveHolding(view, task) !== undefined) return true;
   // The move of its volume has just ended, and the scheduler has yet to look at the task again.
   return [...volumeMoves.rows(view).all()].some(
-    (move) => move.version > task.version && isHeldBy(view, task, { ...move, from: move.state === 'done' ? move.to : move.from }),
+    (move) =>
+      move.version > task.version &&
+      isHeldBy(view, task, { ...move, from: move.state === 'done' ? move.to : move.from }),
   );
 }
 
@@ -35,5 +39,7 @@ function hasRun({ status }: Readonly<Task>): boolean {
 }
 
 function wasStoppedOnPurpose(view: ClusterView, { status, nodeId }: Readonly<Task>): boolean {
-  return status.state === 'shutdown' || (status.state === 'running' && mayBalanceTo(view.nodes.get(nodeId ?? '')));
+  return (
+    status.state === 'shutdown' || (status.state === 'running' && mayBalanceTo(view.nodes.get(nodeId ?? '')))
+  );
 }

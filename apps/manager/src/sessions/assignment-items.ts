@@ -80,11 +80,20 @@ export function mayBalanceTo(node: Readonly<Node> | undefined): boolean {
 
 /** True for a task that has its addresses, and is to become an endpoint. */
 export function isComing(task: Readonly<Task>): boolean {
-  return task.networks.length > 0 && isWanted(task) && isTold(task) && taskStateOrder[task.status.state] < taskStateOrder.running;
+  return (
+    task.networks.length > 0 &&
+    isWanted(task) &&
+    isTold(task) &&
+    taskStateOrder[task.status.state] < taskStateOrder.running
+  );
 }
 
 /** A draining task still has connections. One that is coming keeps nodes from removing its network between two tasks. */
-function inactiveTasks(view: ClusterView, tasks: readonly Readonly<Task>[], hasEndpoints: boolean): InactiveTask[] {
+function inactiveTasks(
+  view: ClusterView,
+  tasks: readonly Readonly<Task>[],
+  hasEndpoints: boolean,
+): InactiveTask[] {
   const coming = hasEndpoints ? undefined : tasks.find(isComing);
   return tasks
     .filter((task) => task === coming || (mustLeaveFirst(task) && task.networks.length > 0))
@@ -111,7 +120,10 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
   const sleeps = scaling?.range.min === 0 && scaling.isCallable;
   const aliases = aliasesOf(view, service, sleeps);
   const inactive = inactiveTasks(view, tasks, endpoints.length > 0);
-  if (endpoints.length + inactive.length + virtualIps.length + ports.length + Object.keys(aliases).length === 0)
+  if (
+    endpoints.length + inactive.length + virtualIps.length + ports.length + Object.keys(aliases).length ===
+    0
+  )
     return undefined;
   return {
     kind: 'balance',

@@ -288,7 +288,9 @@ describe('the dispatcher', () => {
         fields: { status: { state: 'shutdown', atMs: 1, message: '' } },
       });
       await store.propose([{ op: 'put', table: 'tasks', object: next }, ended(task.id)]);
-      await eventually(() => far.items.some((item) => item.kind === 'balance' && item.inactive?.[0]?.taskId === 't1'));
+      await eventually(() =>
+        far.items.some((item) => item.kind === 'balance' && item.inactive?.[0]?.taskId === 't1'),
+      );
       expect(has('network:back'), 'until the next task runs').to.equal(true);
       await store.propose([ended(next.id)]);
       await eventually(() => !has('network:back'));

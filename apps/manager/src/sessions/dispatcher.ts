@@ -273,7 +273,8 @@ export class Dispatcher {
         all: () => (task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : []),
         isBehind,
         // Without another endpoint the node has nowhere better to send connections, and waiting would prolong the outage.
-        isRestarting: (id: NodeId) => view.nodes.get(id)?.status.state === 'disconnected' && this.#hasEndpoints(task),
+        isRestarting: (id: NodeId) =>
+          view.nodes.get(id)?.status.state === 'disconnected' && this.#hasEndpoints(task),
         requestsTo: (id: TaskId) => this.#requestsTo(id, view),
         found: new Map(),
       };

@@ -97,7 +97,10 @@ const balance: ItemKind = {
   },
   onChange({ table, id, before, after }, view, rebuild) {
     if (table === 'services') rebuild(id);
-    if (table === 'tasks' && (isListed(view, before) || isListed(view, after) || inactivityOf(before) !== inactivityOf(after)))
+    if (
+      table === 'tasks' &&
+      (isListed(view, before) || isListed(view, after) || inactivityOf(before) !== inactivityOf(after))
+    )
       rebuild((after ?? before)!.serviceId);
     if (table === 'nodes' && mayBalanceTo(before) !== mayBalanceTo(after))
       for (const task of view.tasksOfNode(id)) rebuild(task.serviceId);

@@ -58,7 +58,10 @@ describe('removal gate', () => {
     expect(returning.check(task, restarting, 9000).open).to.equal(false);
     expect(returning.check(task, nodesOf(node('a', 'ready', 0)), 9500).open).to.equal(false);
     expect(returning.check(task, nodesOf(node('a', 'ready', 8)), 9600).open).to.equal(true);
-    expect([63_999, 64_000].map((nowMs) => looping.check(task, restarting, nowMs).open)).to.deep.equal([false, true]);
+    expect([63_999, 64_000].map((nowMs) => looping.check(task, restarting, nowMs).open)).to.deep.equal([
+      false,
+      true,
+    ]);
   });
 
   it('waits for requests in flight beyond the limit for silent nodes, but not beyond the grace period', () => {

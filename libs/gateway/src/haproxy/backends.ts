@@ -4,7 +4,15 @@
  * retry of a failed request lands on an old task.
  */
 import { joinHostPort, remembered } from '#libs/model';
-import type { Backend, EndpointsItem, GatewayEndpoint, GatewayHost, Route, Server, Target } from '../contract.js';
+import type {
+  Backend,
+  EndpointsItem,
+  GatewayEndpoint,
+  GatewayHost,
+  Route,
+  Server,
+  Target,
+} from '../contract.js';
 import { listenerKey, targetFor } from '../table/listeners.js';
 import { errorRules } from './error-pages.js';
 import { middlewareRules } from './middleware-rules.js';
@@ -99,7 +107,11 @@ function targetOptions({ protocol, healthCheck: check }: Target): string[] {
   ];
 }
 
-export function renderRoute(route: Route, item: EndpointsItem | undefined, { source, nodeId }: Pick<GatewayHost, 'source' | 'nodeId'>): RenderedRoute {
+export function renderRoute(
+  route: Route,
+  item: EndpointsItem | undefined,
+  { source, nodeId }: Pick<GatewayHost, 'source' | 'nodeId'>,
+): RenderedRoute {
   const { target } = route;
   const name = backendName(route);
   const { main, forNewSide, forUpgrades } = sectionsOf(route);

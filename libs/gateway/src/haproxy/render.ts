@@ -1,7 +1,15 @@
 /** From routes and endpoints to the desired state of a gateway's HAProxy. */
 import { extended, remembered, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import type { Backend, DesiredState, EndpointsItem, GatewayInput, MapEntries, Route, RoutesItem } from '../contract.js';
+import type {
+  Backend,
+  DesiredState,
+  EndpointsItem,
+  GatewayInput,
+  MapEntries,
+  Route,
+  RoutesItem,
+} from '../contract.js';
 import { luaScript } from './ask.js';
 import { renderRoute, type RenderedRoute } from './backends.js';
 import { errorPageFiles } from './error-pages.js';
@@ -31,11 +39,13 @@ const memories = new WeakMap<DesiredState, Memory>();
 /** The result does not depend on `previous`, which only saves work and keeps unchanged parts identical. */
 export function renderGateway(given: GatewayInput, previous?: DesiredState): DesiredState {
   const { paused = new Set<ServiceId>() } = given;
-  const input = paused.size === 0 ? given : { ...given, routes: given.routes.map((item) => withHolds(item, paused)) };
+  const input =
+    paused.size === 0 ? given : { ...given, routes: given.routes.map((item) => withHolds(item, paused)) };
   const before = previous && memories.get(previous);
   const layout = before && fits(before.layout, input) ? before.layout : layoutOf(input, before?.layout);
   const { source, nodeId } = before?.layout.host ?? {};
-  const reusable = source === input.host.source && nodeId === input.host.nodeId ? before?.rendered : undefined;
+  const reusable =
+    source === input.host.source && nodeId === input.host.nodeId ? before?.rendered : undefined;
   const rendered: Memory['rendered'] = new Map();
   const backends = new Map<string, Backend>();
   const [splits, picks] = [new Map<string, string>(), new Map<string, string>()];
@@ -51,7 +61,12 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
   }
   const maps: [string, MapEntries][] = [
     // First, so that it has its entries before the route map leads requests to it.
-    [mapFiles.paused, new Map(layout.open.filter((route) => leadsTo(route, paused)).map((route) => [backendName(route), '1']))],
+    [
+      mapFiles.paused,
+      new Map(
+        layout.open.filter((route) => leadsTo(route, paused)).map((route) => [backendName(route), '1']),
+      ),
+    ],
     ...layout.maps,
     [mapFiles.node, new Map(input.isShuttingDown ? [['shutting-down', '1']] : [])],
     [mapFiles.picks, picks],
@@ -79,7 +94,9 @@ function leadsTo({ target }: Route, services: ReadonlySet<ServiceId>): boolean {
 const holding = remembered(
   (item: RoutesItem): RoutesItem => ({
     ...item,
-    routes: item.routes.map((route) => (route.target ? { ...route, target: { ...route.target, holds: true } } : route)),
+    routes: item.routes.map((route) =>
+      route.target ? { ...route, target: { ...route.target, holds: true } } : route,
+    ),
   }),
 );
 

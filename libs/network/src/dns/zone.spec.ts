@@ -8,7 +8,11 @@ describe('a name that several stacks have', () => {
     id: stack,
     name: `${stack}_db`,
     stack,
-    endpoint: { mode: address ? 'vip' : 'dnsrr', virtualIps: address ? [{ networkId, address }] : [], ports: [] },
+    endpoint: {
+      mode: address ? 'vip' : 'dnsrr',
+      virtualIps: address ? [{ networkId, address }] : [],
+      ports: [],
+    },
     aliases: { [networkId]: ['db'] },
     endpoints: [],
     inactive: [{ networks: [{ networkId, address: `task of ${stack}` }] }],

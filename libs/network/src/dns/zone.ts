@@ -111,7 +111,9 @@ export class Zone {
     const names = to.get(networkId);
     if (!names) return;
     const entry = entryOf(names, name.toLowerCase());
-    for (const each of stack === undefined ? [entry] : [entry, entryOf((entry.stacks ??= new Map()), stack)]) {
+    for (const each of stack === undefined
+      ? [entry]
+      : [entry, entryOf((entry.stacks ??= new Map()), stack)]) {
       each.addresses.push(...addresses);
       each.sleepers.push(...sleepers);
     }

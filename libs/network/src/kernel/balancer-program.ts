@@ -84,9 +84,14 @@ function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[]
 /** Each side of a rollout's split is judged by itself, so that the new version gets its share on every node. */
 function withLocalPreferred(item: BalanceItem, self: string): BalanceItem {
   if (!item.prefersLocal) return item;
-  const localSides = new Set(item.endpoints.filter(({ nodeId }) => nodeId === self).map(({ isNew }) => isNew));
+  const localSides = new Set(
+    item.endpoints.filter(({ nodeId }) => nodeId === self).map(({ isNew }) => isNew),
+  );
   if (localSides.size === 0) return item;
-  return { ...item, endpoints: item.endpoints.filter(({ nodeId, isNew }) => nodeId === self || !localSides.has(isNew)) };
+  return {
+    ...item,
+    endpoints: item.endpoints.filter(({ nodeId, isNew }) => nodeId === self || !localSides.has(isNew)),
+  };
 }
 
 /** What every node balances of a service. The same objects as long as that stays as it is: their rules are rendered once. */
@@ -259,7 +264,9 @@ export function balancerProgramOf(
     if (!keptEverywhere.has(portName({ protocol: port.protocol, port: port.publishedPort }))) publish(port);
   };
   const known = new Set<string>(program.networks.map((network) => network.id));
-  const balance = program.balance.map((item) => withLocalPreferred(withoutEndpoints(item, withdrawn), program.self));
+  const balance = program.balance.map((item) =>
+    withLocalPreferred(withoutEndpoints(item, withdrawn), program.self),
+  );
   for (const item of balance.sort((a, b) => (a.id < b.id ? -1 : 1))) {
     const everywhere = balancedEverywhere(item);
     const holds = logGroup !== undefined && item.sleepsAfterMs !== undefined && item.endpoints.length === 0;

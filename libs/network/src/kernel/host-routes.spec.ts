@@ -63,8 +63,13 @@ describe('a subnet of containers, beside the routes of the machine', () => {
   });
 
   it("does not begin at the node's name server, for a new cluster", () => {
-    const poolWith = (server: string) => freeAddressPool([], { nameServers: [server] }, parseHostRoutes(home));
-    expect(['10.0.0.2', '10.200.0.2', '::1'].map(poolWith)).to.deep.equal(['172.24.0.0/13', '10.0.0.0/8', '10.0.0.0/8']);
+    const poolWith = (server: string) =>
+      freeAddressPool([], { nameServers: [server] }, parseHostRoutes(home));
+    expect(['10.0.0.2', '10.200.0.2', '::1'].map(poolWith)).to.deep.equal([
+      '172.24.0.0/13',
+      '10.0.0.0/8',
+      '10.0.0.0/8',
+    ]);
   });
 
   it('belongs to the site that the configuration names, and to no other', () => {

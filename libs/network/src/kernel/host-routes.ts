@@ -97,8 +97,11 @@ export function freeAddressPool(
 ): string {
   const prefixes = [...host.prefixes, ...own.flatMap(({ subnet }) => parsePrefix(subnet) ?? [])];
   const servers = nameServers.flatMap((address) => parseIpv4(address) ?? []);
-  const hasServer = ({ base, length }: Prefix): boolean => servers.some((server) => contains(prefixAt(base, Math.max(length, 16)), server));
-  return chooseAddressPool((pool) => isFreeOnSite(pool, { ...host, prefixes }, site) && !hasServer(parsePrefix(pool)!));
+  const hasServer = ({ base, length }: Prefix): boolean =>
+    servers.some((server) => contains(prefixAt(base, Math.max(length, 16)), server));
+  return chooseAddressPool(
+    (pool) => isFreeOnSite(pool, { ...host, prefixes }, site) && !hasServer(parsePrefix(pool)!),
+  );
 }
 
 /** Equal when nothing that matters here has changed. */

@@ -253,7 +253,9 @@ export class NetworkReconciler {
     const overlays =
       program?.networks
         .flatMap(partsOf)
-        .filter(({ subnet }) => !isFreeOnSite(subnet, host, node.siteNetworks) || usedAddressIn(subnet, used)) ?? [];
+        .filter(
+          ({ subnet }) => !isFreeOnSite(subnet, host, node.siteNetworks) || usedAddressIn(subnet, used),
+        ) ?? [];
     return new Set([...own, ...overlays].map(({ subnet }) => subnet));
   }
 

@@ -265,7 +265,10 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   findAddressPool(): string {
-    return freeAddressPool(this.#wanted.local.networks, { site: this.#options.siteNetworks, nameServers: this.#names.upstreams() });
+    return freeAddressPool(this.#wanted.local.networks, {
+      site: this.#options.siteNetworks,
+      nameServers: this.#names.upstreams(),
+    });
   }
 
   withdraw(taskId: string): Promise<void> {
@@ -418,7 +421,10 @@ class KernelNodeNetwork implements NodeNetwork {
   subnetWarnings(): string[] {
     const { networks = [], peers = [] } = this.#wanted.program ?? {};
     const host = readHostRoutes(this.#wanted.bridges);
-    return hiddenAddressWarnings(networks, usedAddresses({ nameServers: this.#names.upstreams(), peers }, host));
+    return hiddenAddressWarnings(
+      networks,
+      usedAddresses({ nameServers: this.#names.upstreams(), peers }, host),
+    );
   }
 
   peerLinks(): PeerLink[] {

@@ -164,7 +164,8 @@ function ruleText(rule: RuleJson, markBase: number): string | undefined {
   const { priority = 0, dport, fwmark, iif, dst, dstlen = 32, src, srclen = 32, table } = rule;
   const priorities = rulePriorities(markBase);
   if (isAmongRows(markBase, rule.goto ?? priority)) return rowRuleText(priority, rule);
-  if (priority === priorities.overlay && rule.goto === priorities.passed && fwmark !== undefined) return outsideReplyRule(markBase);
+  if (priority === priorities.overlay && rule.goto === priorities.passed && fwmark !== undefined)
+    return outsideReplyRule(markBase);
   if (rule.goto !== undefined || rule.nop !== undefined)
     return passingRules(markBase).find((passing) => passing.startsWith(`${priority} `));
   // Of earlier versions. For its sake the kernel took every packet apart before it looked for a route.

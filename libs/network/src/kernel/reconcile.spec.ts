@@ -269,7 +269,8 @@ describe('SingleRouteTable', () => {
     const table = new SingleRouteTable();
     const draining = { endpoints: [], inactive: item('n2').endpoints } as unknown as BalanceItem;
     const hourMs = 3_600_000;
-    for (const nowMs of [0, hourMs]) expect(routes(table, [draining], nowMs)).to.deep.equal([['10.9.0.3', 'n2']]);
+    for (const nowMs of [0, hourMs])
+      expect(routes(table, [draining], nowMs)).to.deep.equal([['10.9.0.3', 'n2']]);
     expect(routes(table, [], hourMs), 'for the last packets').to.have.length(1);
     expect([5_000, 15_000].map((laterMs) => table.hasExpired(hourMs + laterMs))).to.deep.equal([false, true]);
     expect(routes(table, [], hourMs + 15_000)).to.deep.equal([]);

@@ -45,7 +45,8 @@ export class SingleRouteTable {
     const places = new Map<string, { subnets: Prefix[]; blocks: ReadonlyMap<string, Prefix[]> }>();
     for (const network of program.networks) {
       const entries = this.#networks.get(network.id) ?? new Map<string, Entry>();
-      for (const entry of entries.values()) entry.expiresAtMs ??= nowMs + (entry.isInactive ? lingerMs.drained : lingerMs.unknown);
+      for (const entry of entries.values())
+        entry.expiresAtMs ??= nowMs + (entry.isInactive ? lingerMs.drained : lingerMs.unknown);
       single.set(network.id, entries);
       const subnets = partsOf(network).flatMap(({ subnet }) => parsePrefix(subnet) ?? []);
       places.set(network.id, { subnets, blocks: blocksOf(network) });
@@ -62,7 +63,8 @@ export class SingleRouteTable {
     const routes = new Map<string, SingleRoutes>();
     this.#networks.clear();
     for (const [networkId, entries] of single) {
-      for (const [address, { expiresAtMs = nowMs }] of entries) if (nowMs > expiresAtMs) entries.delete(address);
+      for (const [address, { expiresAtMs = nowMs }] of entries)
+        if (nowMs > expiresAtMs) entries.delete(address);
       this.#networks.set(networkId, entries);
       routes.set(networkId, new Map([...entries].map(([address, entry]) => [address, entry.nodeId])));
     }
@@ -72,7 +74,13 @@ export class SingleRouteTable {
 
 const addressesOf = remembered(({ endpoints, inactive = [] }: BalanceItem): HeldAddress[] =>
   [...inactive, ...endpoints].flatMap(({ nodeId, networks }, index) =>
-    networks.map(({ networkId, address }) => ({ nodeId, networkId, address, value: parseIpv4(address), isInactive: index < inactive.length })),
+    networks.map(({ networkId, address }) => ({
+      nodeId,
+      networkId,
+      address,
+      value: parseIpv4(address),
+      isInactive: index < inactive.length,
+    })),
   ),
 );
 

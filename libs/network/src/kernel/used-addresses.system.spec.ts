@@ -8,14 +8,20 @@ import { TestWorld, type TestNode } from './testing/test-world.js';
 const [own, router] = ['192.168.88.10', '192.168.88.1'];
 const far = { nameServer: '10.5.0.53', peer: '10.6.0.2', client: '10.7.0.9' };
 const networks = ['10.5.0.0/24', '10.6.0.0/24', '10.7.0.0/24'].map(
-  (subnet, index) => ({ id: `n${index}`, name: `app${index}`, subnet, vni: 4096 + index, blocks: {} }) as NetworkItem,
+  (subnet, index) =>
+    ({ id: `n${index}`, name: `app${index}`, subnet, vni: 4096 + index, blocks: {} }) as NetworkItem,
 );
 const program = {
   generation: 1,
   self: 'a',
   settings: { dataPathPort: 4789, addressPools: ['10.0.0.0/8'] },
   networks,
-  peers: [own, far.peer].map((address, index) => ({ id: 'ab'[index], hostname: 'ab'[index], index: index + 1, address })),
+  peers: [own, far.peer].map((address, index) => ({
+    id: 'ab'[index],
+    hostname: 'ab'[index],
+    index: index + 1,
+    address,
+  })),
   balance: [],
 } as unknown as NetworkProgram;
 
@@ -27,7 +33,8 @@ describe('an overlay with addresses that are also behind the router', function (
 
   before(async () => {
     site = await world.machine('site', router);
-    for (const address of Object.values(far)) await mustRun('ip', ['-n', site, 'addr', 'add', address, 'dev', 'lo']);
+    for (const address of Object.values(far))
+      await mustRun('ip', ['-n', site, 'addr', 'add', address, 'dev', 'lo']);
     await mustRun('ip', ['-n', site, 'route', 'add', own, 'dev', 'eth0', 'src', far.client]);
     await world.serve(site, 53, 'site');
     node = await world.node('a', {

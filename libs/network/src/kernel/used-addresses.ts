@@ -18,7 +18,9 @@ export function usedAddresses(
 ): UsedAddress[] {
   const used = (what: string, address = ''): UsedAddress | [] => {
     const value = parseIpv4(address);
-    return value === undefined || prefixes.some((prefix) => contains(prefix, value)) ? [] : { address, value, what };
+    return value === undefined || prefixes.some((prefix) => contains(prefix, value))
+      ? []
+      : { address, value, what };
   };
   return [
     ...nameServers.flatMap((address) => used('a name server', address)),
@@ -34,7 +36,10 @@ export function usedAddressIn(subnet: string, used: readonly UsedAddress[]): Use
 }
 
 /** The node keeps its route to such an address, but the network's own containers cannot have one. */
-export function hiddenAddressWarnings(networks: readonly NetworkItem[], used: readonly UsedAddress[]): string[] {
+export function hiddenAddressWarnings(
+  networks: readonly NetworkItem[],
+  used: readonly UsedAddress[],
+): string[] {
   return networks.flatMap(partsOf).flatMap(({ name, subnet }) => {
     const hidden = usedAddressIn(subnet, used);
     return hidden === undefined
