@@ -22,7 +22,7 @@ const serviceCountsDefault = '10,10000';
 const rounds = 7;
 const connections = 32;
 const seconds = 2;
-const [publishedPort, haproxyPort, ownPort] = [18_080, 18_081, 8_080];
+const [publishedPort, haproxyPort, localPort, ownPort] = [18_080, 18_081, 18_082, 8_080];
 const archive = join(demoImages, 'enxame-demo-1.tar');
 const others = { nodes: Number(process.env['NODES'] ?? 10), replicas: 3, waitMs: 10 * 60_000 };
 /** Of the block for benchmarks (RFC 2544): real nodes build their ways there, and nothing is sent. */
@@ -54,6 +54,9 @@ export async function benchBalance(): Promise<void> {
     const place = ['--constraint', 'node.hostname==node-1', '-p', `${publishedPort}:${ownPort}`];
     await cluster.docker(['service', 'create', '-d', '--name', 'web', ...place, 'enxame/demo:1']);
     const [task] = await cluster.allRunning('web', 1);
+    const everywhere = `--name near --replicas 2 --replicas-max-per-node 1 --label enxame.balance=local -p ${localPort}:${ownPort}`;
+    await cluster.docker(['service', 'create', '-d', ...everywhere.split(' '), 'enxame/demo:1']);
+    await cluster.allRunning('near', 2);
     const address = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
     const container = task?.Status.ContainerStatus?.ContainerID ?? '';
     const taskAddress = await cluster.docker(['inspect', '--format', address, container]);
@@ -70,6 +73,7 @@ export async function benchBalance(): Promise<void> {
     const ways = {
       'the node itself': `${first}:${ownPort}`,
       'published port': `${first}:${publishedPort}`,
+      'a task on each node, local': `${first}:${localPort}`,
       'bare routing': `${bareAddresses.routed}:${ownPort}`,
       'published port of another node': `${second}:${publishedPort}`,
       'bare routing and VXLAN': `${bareAddresses.passedOn}:${ownPort}`,

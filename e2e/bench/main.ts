@@ -13,6 +13,7 @@ import { benchDeploy } from './deploy.js';
 import { benchDashboard } from './dashboard.js';
 import { benchFailover } from './failover.js';
 import { benchGatewayChanges } from './gateway/changes.js';
+import { benchGatewayReleases } from './gateway/releases.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
 import { benchIdle } from './idle.js';
 import { benchLogs } from './logs.js';
@@ -56,6 +57,7 @@ const benches: Record<string, () => Promise<void>> = {
   soak: () => benchSoak(isQuick),
   gateway: () => benchGatewayChanges(isQuick).then(() => benchGatewaySpeed(isQuick)),
   'gateway-changes': () => benchGatewayChanges(isQuick),
+  'gateway-releases': () => benchGatewayReleases(isQuick),
   'gateway-speed': () => benchGatewaySpeed(isQuick),
 };
 

@@ -27,6 +27,8 @@ export interface GatewayLoadOptions {
   clients: number;
   /** Between two requests of a fast client. */
   pauseMs: number;
+  /** Called for each good answer to a fast client. */
+  answered?(): void;
 }
 
 type Kind = 'http1' | 'http2' | 'new' | 'slow';
@@ -95,6 +97,7 @@ export class GatewayLoad {
           ? this.#http2(address, call)
           : this.#http1(address, call, kind === 'new'));
         if (status !== 200) throw new Error(`status ${status}`);
+        if (kind !== 'slow') this.#options.answered?.();
       } catch (error) {
         const what = `${new Date().toISOString()} ${kind} ${call.method} via ${address}`;
         if (++result.failed <= 10) result.failures.push(`${what}: ${(error as Error).message}`);

@@ -56,6 +56,16 @@ ${hosts.map((_, index) => `backend b${index}\n  server task ${target}\n`).join('
   };
 }
 
+/** Undefined if Traefik is not there and cannot be fetched. */
+export async function findTraefik(): Promise<string | undefined> {
+  const binary = join(traefikFolder, 'bin/traefik');
+  const install = ['create', '-qy', '-p', traefikFolder, '-c', 'conda-forge', 'traefik'];
+  if (!existsSync(binary)) await run('micromamba', install, { timeoutMs: 300_000 });
+  if (existsSync(binary)) return binary;
+  console.log(`Skipping Traefik. To include it, run: micromamba ${install.join(' ')}`);
+  return undefined;
+}
+
 /** With its defaults: no access log and no metrics. Undefined if Traefik is not there and cannot be fetched. */
 export async function startTraefik({
   folder,
@@ -63,13 +73,8 @@ export async function startTraefik({
   hosts,
   target,
 }: PeerOptions): Promise<Peer | undefined> {
-  const binary = join(traefikFolder, 'bin/traefik');
-  const install = ['create', '-qy', '-p', traefikFolder, '-c', 'conda-forge', 'traefik'];
-  if (!existsSync(binary)) await run('micromamba', install, { timeoutMs: 300_000 });
-  if (!existsSync(binary)) {
-    console.log(`Skipping Traefik. To include it, run: micromamba ${install.join(' ')}`);
-    return undefined;
-  }
+  const binary = await findTraefik();
+  if (binary === undefined) return undefined;
   const port = 9443;
   const each = (value: (host: string, name: string, index: number) => object): object =>
     Object.fromEntries(hosts.map((host, index) => [`r${index}`, value(host, `r${index}`, index)]));

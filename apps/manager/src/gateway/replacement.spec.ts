@@ -71,10 +71,9 @@ describe('a service without endpoints', () => {
     [
       'its volume has just moved',
       true,
-      home(a),
+      home(b),
       next('drain', 'pending'),
       old('shutdown'),
-      home(b),
       move('done'),
     ],
     [

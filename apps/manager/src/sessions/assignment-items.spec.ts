@@ -49,6 +49,7 @@ describe('assignment items', () => {
         hostnames: [`c-${taskId}`, 'web-1.host-a'],
         networks: [{ networkId: ingress, address: '10.1.1.1' }],
       })),
+      inactive: [{ taskId: 't2', nodeId: 'a', networks: [{ networkId: ingress, address: '10.1.1.1' }] }],
     });
     const shared = ['settings', 'network', 'peer', 'balance'];
     const other = itemsForNode(view, 'b' as NodeId, (task) => task.desiredState);

@@ -67,6 +67,7 @@ describe('kernel objects', () => {
         'rule add pref 25690 nop protocol kernel',
         'rule add pref 25686 iif lo goto 25688 protocol kernel',
         'rule add pref 25687 not fwmark 0xe000000/0xbfff0000 goto 25690 protocol kernel',
+        'rule add pref 25688 fwmark 0x4e000fff goto 25690 protocol kernel',
         'rule add pref 25689 to 10.0.0.0/16 iif lo lookup 234881024 protocol kernel',
         'rule add pref 25689 fwmark 0xe000002 lookup 234881026 protocol kernel',
       ],
