@@ -140,7 +140,8 @@ describe('the gateway', function () {
   const single = 'single.localhost';
   const replaceSingle = (...options: string[]) =>
     cluster.docker(['service', 'update', '--detach', '--no-resolve-image', '--force', ...options, 'single']);
-  const singleTask = async () => JSON.parse((await gateway.until(`https://${single}/json`)).body).task as string;
+  const singleTask = async () =>
+    JSON.parse((await gateway.until(`https://${single}/json`)).body).task as string;
 
   it('keeps connections to the only task through other nodes while it drains, and holds new requests', async () => {
     await cluster.docker(['network', 'create', '--driver', 'overlay', 'single']);
@@ -152,7 +153,10 @@ describe('the gateway', function () {
     try {
       await replaceSingle();
       await eventually('the port to refuse new clients', 30_000, () =>
-        gateway.upgrade(single, 1, 18_090).then((socket) => !socket.destroy(), () => true),
+        gateway.upgrade(single, 1, 18_090).then(
+          (socket) => !socket.destroy(),
+          () => true,
+        ),
       );
       let held!: Promise<GatewayAnswer>;
       await eventually('a request that waits', 30_000, () => {
@@ -182,8 +186,12 @@ describe('the gateway', function () {
       await load.stop();
     }
     expect((await load.stop()).failures).to.deep.equal([]);
-    await eventually('the end of the update', 30_000, async () =>
-      (await cluster.docker(['service', 'inspect', '--format', '{{.UpdateStatus.State}}', 'single'])) === 'completed',
+    await eventually(
+      'the end of the update',
+      30_000,
+      async () =>
+        (await cluster.docker(['service', 'inspect', '--format', '{{.UpdateStatus.State}}', 'single'])) ===
+        'completed',
     );
     await cluster.docker(['kill', await cluster.docker(['ps', '--quiet', '--filter', 'name=single'])]);
     await gateway.until(`https://${single}/`, 503, { waitMs: 5_000 });

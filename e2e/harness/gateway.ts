@@ -61,7 +61,12 @@ export class GatewayClient {
     const handshake = { 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==', 'sec-websocket-version': '13' };
     const headers = { host, connection: 'upgrade', upgrade: 'websocket', ...handshake };
     const options = { host: this.#cluster.addressOf(node), path: '/ws', headers, servername: host };
-    const call = (port ? httpRequest : httpsRequest)({ ...options, port, rejectUnauthorized: false, agent: false }).end();
+    const call = (port ? httpRequest : httpsRequest)({
+      ...options,
+      port,
+      rejectUnauthorized: false,
+      agent: false,
+    }).end();
     const [, socket] = (await once(call, 'upgrade', { signal: AbortSignal.timeout(30_000) })) as [
       unknown,
       Socket,

@@ -73,15 +73,39 @@ describe('docker run on overlay networks', function () {
 
   it("resolves a name to the caller's own stack, even if another stack has it on a shared network", async () => {
     const create = (stack: string, name: string, ...rest: string[]) =>
-      on(1, 'service', 'create', '-d', '--no-resolve-image', '--name', `${stack}_${name}`, '--label', `com.docker.stack.namespace=${stack}`, '--constraint', 'node.role==manager', ...rest);
+      on(
+        1,
+        'service',
+        'create',
+        '-d',
+        '--no-resolve-image',
+        '--name',
+        `${stack}_${name}`,
+        '--label',
+        `com.docker.stack.namespace=${stack}`,
+        '--constraint',
+        'node.role==manager',
+        ...rest,
+      );
     const answering = (host: string): Promise<string> =>
       eventually(`an answer from ${host}`, 30_000, async () => {
         const container = await on(1, 'ps', '-q', '--filter', 'name=shop_app');
         return JSON.parse(await on(1, 'exec', container, ...read(host))).service;
       });
     // Of a container's networks, `closed` is searched first.
-    for (const [stack, network] of [['shop', 'shared'], ['blog', 'closed']] as const)
-      await create(stack, 'db', '--network', `name=${network},alias=db`, '-e', `DEMO_SERVICE=${stack}`, 'enxame/demo:1');
+    for (const [stack, network] of [
+      ['shop', 'shared'],
+      ['blog', 'closed'],
+    ] as const)
+      await create(
+        stack,
+        'db',
+        '--network',
+        `name=${network},alias=db`,
+        '-e',
+        `DEMO_SERVICE=${stack}`,
+        'enxame/demo:1',
+      );
     await create('shop', 'app', '--init', '--network', 'shared', '--network', 'closed', ...sleeper);
     expect([await answering('db.closed'), await answering('db')]).to.deep.equal(['blog', 'shop']);
     await on(1, 'service', 'rm', 'shop_app', 'shop_db', 'blog_db');

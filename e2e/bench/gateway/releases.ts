@@ -27,7 +27,8 @@ interface ContainerState {
 
 const host = 'blog.localhost';
 const words = (text: string): string[] => text.split(/\s+/);
-const service = words(`service create --detach --no-resolve-image --name blog --network blog --constraint node.role==manager
+const service =
+  words(`service create --detach --no-resolve-image --name blog --network blog --constraint node.role==manager
   --mount type=volume,source=blog,target=/data --update-order stop-first --update-monitor 1ms --health-interval 200ms`);
 
 export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
@@ -75,16 +76,28 @@ async function prepareSwarm(dockerd: DockerdPeer, cluster: TestCluster): Promise
   await dockerd.initSwarm();
   await docker(['load', '--quiet', '--input', cluster.demoImage('1')]);
   await docker(words('network create --driver overlay --attachable blog'));
-  await docker(words('run --detach --name proxy --network blog --no-healthcheck --publish 443:443 enxame/demo:1'));
-  const labels = [`routers.blog.rule=Host(\`${host}\`)`, 'routers.blog.tls=true', 'services.blog.loadbalancer.server.port=8080'];
-  await docker([...service, ...labels.flatMap((label) => ['--label', `traefik.http.${label}`]), 'enxame/demo:1']);
+  await docker(
+    words('run --detach --name proxy --network blog --no-healthcheck --publish 443:443 enxame/demo:1'),
+  );
+  const labels = [
+    `routers.blog.rule=Host(\`${host}\`)`,
+    'routers.blog.tls=true',
+    'services.blog.loadbalancer.server.port=8080',
+  ];
+  await docker([
+    ...service,
+    ...labels.flatMap((label) => ['--label', `traefik.http.${label}`]),
+    'enxame/demo:1',
+  ]);
   return { docker, addresses: [address] };
 }
 
 /** From the events, because a container's state has only its last five checks. */
 async function firstHealthyAtMs(docker: Docker, container: string, since: string): Promise<number> {
   const events = await docker([
-    ...words(`events --since ${since} --until ${Date.now() / 1_000} --filter container=${container} --format`),
+    ...words(
+      `events --since ${since} --until ${Date.now() / 1_000} --filter container=${container} --format`,
+    ),
     '{{.TimeNano}} {{.Action}}',
   ]);
   return Number(/^(\d+) health_status: healthy/m.exec(events)?.[1]) / 1e6;
@@ -92,7 +105,8 @@ async function firstHealthyAtMs(docker: Docker, container: string, since: string
 
 /** Resolves with the number of failed requests. */
 async function measure(name: string, { docker, addresses }: Engine, releases: number): Promise<number> {
-  const stateOf = async (id: string) => JSON.parse(await docker(['inspect', '--format', '{{json .State}}', id])) as ContainerState;
+  const stateOf = async (id: string) =>
+    JSON.parse(await docker(['inspect', '--format', '{{json .State}}', id])) as ContainerState;
   const healthyOtherThan = (old: string): Promise<string> =>
     eventually('a healthy task', 120_000, async () => {
       const id = await docker(words('ps --quiet --filter name=blog --filter health=healthy'));
@@ -104,7 +118,13 @@ async function measure(name: string, { docker, addresses }: Engine, releases: nu
     return failed === 0;
   });
   let answers: number[] = [];
-  const load = new GatewayLoad({ addresses, host, clients: 6 / addresses.length, pauseMs: 10, answered: () => answers.push(Date.now()) });
+  const load = new GatewayLoad({
+    addresses,
+    host,
+    clients: 6 / addresses.length,
+    pauseMs: 10,
+    answered: () => answers.push(Date.now()),
+  });
   const seconds = { gap: [] as number[], added: [] as number[] };
   try {
     for (let release = 0; release < releases; release++) {
@@ -129,7 +149,9 @@ async function measure(name: string, { docker, addresses }: Engine, releases: nu
   const { sent, failed, failures } = await load.stop();
   console.log(`\n${name}: ${releases} releases, ${failed} failed of ${sent} requests`);
   console.log(`  seconds without an answer: ${spread(summarize(seconds.gap))}`);
-  console.log(`  of those, beyond the drain, the stop, the start and the first health check: ${spread(summarize(seconds.added))}`);
+  console.log(
+    `  of those, beyond the drain, the stop, the start and the first health check: ${spread(summarize(seconds.added))}`,
+  );
   for (const failure of failures.slice(0, 3)) console.log(`  ${failure}`);
   return failed;
 }

@@ -68,14 +68,7 @@ describe('a service without endpoints', () => {
     ['it is updated long after a crash', true, old('failed'), next('update'), old('running')],
     ['its node is drained', true, next('drain'), old('shutdown')],
     ['its volume moves', true, home(a), move('stopping'), next('drain', 'pending'), old('shutdown')],
-    [
-      'its volume has just moved',
-      true,
-      home(b),
-      next('drain', 'pending'),
-      old('shutdown'),
-      move('done'),
-    ],
+    ['its volume has just moved', true, home(b), next('drain', 'pending'), old('shutdown'), move('done')],
     [
       'the move of its volume has just failed',
       true,
