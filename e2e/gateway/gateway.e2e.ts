@@ -67,7 +67,7 @@ describe('the gateway', function () {
       await createChurnService(cluster);
       await gateway.until(web, 200, { node: 1 });
       await gateway.until(`http://${churnHost}/json`, 200, { node: 3 });
-      await routesSay(new RegExp(`port 443 is in use by node \\(pid ${holder.pid}\\)`));
+      await routesSay(new RegExp(`port 443 is in use by (node|MainThread) \\(pid ${holder.pid}\\)`));
     } finally {
       holder.kill();
     }

@@ -46,7 +46,8 @@ describe('published ports on the kernel', function () {
   };
   const conflicts = async (): Promise<string[]> =>
     ((await cluster.node(1).send({ verb: 'portConflicts' })) as PortConflict[]).map(
-      (each) => `${each.service} ${each.port} ${each.holder.replace(/pid \d+/, 'pid')} ${each.isKept}`,
+      (each) =>
+        `${each.service} ${each.port} ${each.holder.replace(/^(node|MainThread) \(pid \d+/, 'node (pid')} ${each.isKept}`,
     );
 
   before(async () => {
