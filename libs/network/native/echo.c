@@ -1,5 +1,5 @@
 /*
- * enxame-ports echo ADDRESS BYTES MARK: sends ICMP echo requests of exactly BYTES, with a firewall mark and without fragmenting them.
+ * enxame-ports echo ADDRESS BYTES MARK: sends unfragmented ICMP echo requests of exactly BYTES, with a firewall mark.
  * `enxame check` tests the overlay with it, because a machine may have no ping, or one that lacks these options.
  */
 #include <arpa/inet.h>
@@ -68,7 +68,8 @@ int send_echoes(const char *host, size_t bytes, uint32_t mark) {
   int peer = socket(AF_INET, SOCK_RAW, IPPROTO_ICMP), whole = IP_PMTUDISC_DO;
   if (peer < 0) return not_sent("cannot open an ICMP socket");
   if (setsockopt(peer, SOL_SOCKET, SO_MARK, &mark, sizeof mark) < 0) return not_sent("cannot mark packets");
-  if (setsockopt(peer, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof whole) < 0) return not_sent("cannot forbid fragments");
+  if (setsockopt(peer, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof whole) < 0)
+    return not_sent("cannot forbid fragments");
   if (connect(peer, (struct sockaddr *)&address, sizeof address) < 0) return not_sent("cannot find a route");
   request.icmp.type = ICMP_ECHO;
   if (getrandom(&request.icmp.un.echo.id, sizeof request.icmp.un.echo.id, 0) < 0) return not_sent("getrandom");
