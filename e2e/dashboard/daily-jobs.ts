@@ -137,6 +137,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
 
     await visit(page, 'volumes');
     await press('Restore: notes_data');
+    await dialog().locator('option:enabled').nth(1).waitFor({ state: 'attached' });
     await dialog().getByRole('combobox').selectOption({ index: 1 });
     await press('Review');
     await shows('notes will restart on them');

@@ -12,6 +12,8 @@ export interface Question {
   field?: ComponentChildren;
   /** Without it, the dialog only informs. */
   confirm?: string;
+  /** Something has been done already, which closing does not cancel. */
+  isAfterChange?: boolean;
   isDestructive?: boolean;
   /** Resolves with the message to show, or with the next question. If it fails, the dialog stays open and shows why. */
   run?(value: string, valueOf: (name: string) => string): Promise<string | Question>;
@@ -71,7 +73,7 @@ export function Dialogs() {
 }
 
 function QuestionDialog({ asked }: { asked: Question }) {
-  const { title, text, field, confirm, isDestructive, run } = asked;
+  const { title, text, field, confirm, isAfterChange, isDestructive, run } = asked;
   const [state, setState] = useState<{ isBusy?: true; error?: string }>({});
   const close = (): void => void (question.value = undefined);
   const submit = async (event: SubmitEvent): Promise<void> => {
@@ -102,7 +104,7 @@ function QuestionDialog({ asked }: { asked: Question }) {
         )}
         <div class="actions">
           <button type="button" class="button" onClick={close}>
-            {confirm ? 'Cancel' : 'Close'}
+            {confirm && !isAfterChange ? 'Cancel' : 'Close'}
           </button>
           {confirm && (
             <button

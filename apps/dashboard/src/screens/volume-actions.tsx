@@ -1,10 +1,11 @@
 /** Backing up and restoring a volume. The leader does the work, and a dialog follows it to its end. */
 import type { Operations, VolumeBackupState } from '#libs/api-client';
+import { useEffect, useState } from 'preact/hooks';
 import { nowMs } from '../api/connection.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, notify, notifyFailure, type Question } from '../components/dialog.js';
+import { ask, type Question } from '../components/dialog.js';
 import { Badge, Command, type State } from '../components/parts.js';
 import { Warnings } from '../components/plan.js';
 import { bytes, relativeTime } from '../format.js';
@@ -21,12 +22,7 @@ export function VolumeActions({ state, hasTarget }: { state: VolumeBackupState; 
   return (
     <>
       <Action {...shared} label="Back up" icon="upload" run={() => backUp(state)} />
-      <Action
-        {...shared}
-        label="Restore"
-        icon="undo"
-        run={() => void chooseBackup(state.volume).then(ask, notifyFailure)}
-      />
+      <Action {...shared} label="Restore" icon="undo" run={() => ask(chooseBackup(state.volume))} />
     </>
   );
 }
@@ -43,26 +39,40 @@ function backUp({ volume, services }: VolumeBackupState): void {
   });
 }
 
-async function chooseBackup(volume: string): Promise<Question> {
-  notify(`Reading the backups of ${volume}`);
-  const { backups } = await api.call('listVolumeBackups', { params: { name: volume } });
-  if (backups.length === 0) throw new Error(`the backup target has no backup of ${volume}`);
+/** The backup target may take a while to answer. */
+function BackupChoice({ volume }: { volume: string }) {
+  const [list, setList] = useState<Operations['listVolumeBackups']['response'] | Error>();
+  useEffect(
+    () => void api.call('listVolumeBackups', { params: { name: volume } }).then(setList, setList),
+    [volume],
+  );
+  const backups = list instanceof Error ? [] : (list?.backups ?? []);
+  return (
+    <>
+      <label class="field">
+        Backup
+        <select name="value">
+          <option value="">The latest</option>
+          {list === undefined && <option disabled>Reading the others…</option>}
+          {backups.toReversed().map((backup) => (
+            <option key={backup.id} value={backup.id}>
+              {described(backup)}
+            </option>
+          ))}
+        </select>
+      </label>
+      <Warnings of={[list instanceof Error && list.message]} />
+    </>
+  );
+}
+
+function chooseBackup(volume: string): Question {
   return {
     title: `Restore ${volume}`,
     text: 'You will see the plan before anything changes.',
     field: (
       <>
-        <label class="field">
-          Backup
-          <select name="value">
-            <option value="">The latest</option>
-            {backups.toReversed().map((backup) => (
-              <option key={backup.id} value={backup.id}>
-                {described(backup)}
-              </option>
-            ))}
-          </select>
-        </label>
+        <BackupChoice volume={volume} />
         <label class="field">
           Into a new volume (optional)
           <input

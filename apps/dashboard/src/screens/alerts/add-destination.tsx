@@ -88,6 +88,7 @@ export function addDestination(): void {
       return {
         ...testQuestion(name),
         title: `Added ${name}`,
+        isAfterChange: true,
         field: (
           <>
             {secret && (

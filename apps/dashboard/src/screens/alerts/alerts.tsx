@@ -15,7 +15,7 @@ export function AlertsScreen() {
   const { alerts, destinations = [], mutes = [] } = live.data ?? {};
   const actions = (
     <>
-      <MuteAction effect="No destination hears of any problem." />
+      <MuteAction effect="No alerts are sent to any destination." />
       <Action label="Add destination" icon="plus" needs="admin" run={addDestination} isPrimary />
     </>
   );
@@ -81,7 +81,7 @@ function Destination({ name, kind, target, stacks, afterSeconds, waiting, failur
       <span class="actions">
         <Action label="Test" icon="play" needs="admin" rowName={name} run={() => ask(testQuestion(name))} />
         {kind !== 'heartbeat' && (
-          <MuteAction target={name} name={name} effect={`${name} hears of no problems.`} />
+          <MuteAction target={name} name={name} effect={`No alerts are sent to ${name}.`} />
         )}
         <Action label="Remove" icon="stop" needs="admin" rowName={name} run={remove} />
       </span>

@@ -53,5 +53,8 @@ export function undoneDifferences(later: readonly Pick<HistoryEntry, 'difference
       before: after,
       after: byField.has(field) ? byField.get(field)!.after : before,
     });
-  return [...byField.values()].filter((each) => each.before !== each.after && !isRestartCounter(each));
+  // Roles below deployer see every value as the same placeholder.
+  const mayDiffer = ({ before, after }: Differences[number]): boolean =>
+    before !== after || before === '<hidden>';
+  return [...byField.values()].filter((each) => mayDiffer(each) && !isRestartCounter(each));
 }
