@@ -1,4 +1,5 @@
 /** Relates the findings of all checks to each other, so that one fault leads to one alert. Pure. */
+import { composeAdvice } from './compose-advice.js';
 import type { ClusterFacts } from './facts.js';
 import { keyOf, type Identified } from './findings/finding.js';
 
@@ -33,8 +34,10 @@ export function withCauses({ services, nodes }: ClusterFacts, found: readonly Id
       causeNode === undefined ? undefined : byKey.get(keyOf('node', { type: 'node', name: causeNode }));
     const causeKey = (node ?? (tasks?.isPast ? undefined : tasks))?.key;
     const isPlanned = rebooting.has(each.check === 'node' ? each.object.name : (causeNode ?? ''));
+    const lasting = composeAdvice(each.service ?? '', stack, each.commands);
     return {
       ...each,
+      ...(lasting.length > 0 && { details: [...(each.details ?? []), ...lasting] }),
       ...(stack && { stack }),
       ...(causeNode && { causeNode }),
       ...(causeKey && { causeKey }),

@@ -9,7 +9,7 @@ import {
   type Found,
   type Identified,
 } from './findings/finding.js';
-import { gateway } from './findings/gateway.js';
+import { gateway, ignoredTraefikLabels } from './findings/gateway.js';
 import { localHealth, membership, noNode, warnings } from './findings/local-node.js';
 import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
@@ -43,6 +43,7 @@ const clusterChecks: Check[] = [
   ({ observed = [] }) => observed,
   waitingRollouts,
   gateway,
+  ignoredTraefikLabels,
   unusableVolumes,
   splitVolumes,
   displacedVolumes,

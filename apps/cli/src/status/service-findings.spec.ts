@@ -1,6 +1,8 @@
 import type { NodeId, ServiceHealth, TaskTrouble } from '#libs/model';
 import {
+  composeAdvice,
   forLogin,
+  ignoredTraefikLabels,
   replicasOnOneNode,
   serviceStates,
   type ClusterFacts,
@@ -167,6 +169,36 @@ const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][]
 ];
 
 describe('status findings for services', () => {
+  it("gives the Compose file's line for a fix to a stack's service", () => {
+    const lines = [
+      '--limit-memory 32M shop_web   # raise the limit',
+      '--label-add enxame.http.port=8080 shop_web',
+      '--publish-rm target=80 --publish-add published=8081,target=80 shop_web',
+      '--force shop_web',
+      '--limit-memory 32M shop_db',
+    ].map(
+      (words) => composeAdvice('shop_web', 'shop', [`docker service update ${words}`])[0]?.split('under ')[1],
+    );
+    expect(lines).to.deep.equal([
+      'services.web in the Compose file: set deploy.resources.limits.memory: 32M',
+      'services.web in the Compose file: set enxame.http.port: "8080" in deploy.labels',
+      'services.web in the Compose file: publish port 80 as 8081 in ports',
+      undefined,
+      undefined,
+    ]);
+    expect(composeAdvice('web', undefined, ['docker service update --limit-memory 32M web'])).to.deep.equal(
+      [],
+    );
+  });
+
+  it('mentions ignored Traefik labels, unless a proxy of the user may read them', () => {
+    const kindsWith = (PublishedPort: number): string[] => {
+      const facts = { routes: { ignoredTraefikServices: 2 }, services: [{ ports: [{ PublishedPort }] }] };
+      return ignoredTraefikLabels(facts as ClusterFacts).map(({ kind }) => kind);
+    };
+    expect([kindsWith(8080), kindsWith(443)]).to.deep.equal([['advice'], []]);
+  });
+
   it('ranks a problem by the replicas that serve', () => {
     const severityOf = (running: number, unsteady = 0): unknown => {
       const health = { completed: 0, abandoned: 0, isCrashLooping: unsteady > 0, unsteady, tasks: [] };

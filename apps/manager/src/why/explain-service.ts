@@ -7,8 +7,10 @@ import {
   type ScheduleNote,
   type Service,
   type Task,
+  stackLabel,
 } from '#libs/model';
 import { readCron } from '#libs/orchestrator';
+import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../services/service.presenter.js';
@@ -73,6 +75,10 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
   for (const other of facts.others) {
     if (other.kind === 'crashes' && crashed !== undefined) crashed.details.push(other.message);
     else causes.push(other);
+  }
+  for (const each of causes) {
+    const commands = each.suggestions.map(({ command }) => command);
+    each.details = [...each.details, ...composeAdvice(name, service.spec.Labels?.[stackLabel], commands)];
   }
   const outlook =
     health.abandoned > 0

@@ -61,7 +61,7 @@ function deviceOf(device: Field): object {
 export function namespaceOf(field: Field): string | undefined {
   if (/^(service|container):/.test(field.text() ?? ''))
     field.fail(
-      "a task cannot share another container's namespace, because the two containers may run on different nodes",
+      "a task cannot share another container's namespace, because the two containers may run on different nodes. Run both programs in one image, or reach the other service over a network, as with a VPN's HTTP proxy",
     );
   return field.text();
 }

@@ -1,6 +1,15 @@
 /** Problems of the HTTPS gateway and its routes. */
 import type { ClusterFacts } from '../facts.js';
-import { about, aboutService, listed, partOf, problem, theCluster, type Identified } from './finding.js';
+import {
+  about,
+  aboutService,
+  advice,
+  listed,
+  partOf,
+  problem,
+  theCluster,
+  type Identified,
+} from './finding.js';
 
 const namedNodesMax = 5;
 
@@ -25,4 +34,18 @@ export function gateway({ routes, nodes: all }: Pick<ClusterFacts, 'routes' | 'n
     }),
   );
   return [...ofGateways, ...ofRoutes];
+}
+
+export function ignoredTraefikLabels({ routes, services }: ClusterFacts): Identified[] {
+  const count = routes?.ignoredTraefikServices ?? 0;
+  // A service on the gateway's ports may be Traefik, which reads the labels itself.
+  const hasOwnProxy = services.some(({ ports }) =>
+    ports?.some(({ PublishedPort }) => PublishedPort === 80 || PublishedPort === 443),
+  );
+  if (count === 0 || hasOwnProxy) return [];
+  const found = advice(
+    `The gateway ignores the Traefik labels of ${count === 1 ? 'one service' : `${count} services`}.`,
+    'enxame gateway enable --traefik-labels   # to serve their routes',
+  );
+  return [about('traefik-labels', theCluster, found)];
 }
