@@ -105,6 +105,8 @@ export const testPackages = [
     why: "firewalls in tests' own namespaces, and dockerd's in benches",
   },
   { name: 'e2fsprogs', commands: ['mke2fs'], why: 'creates the disk of the stock server' },
+  { name: 'xfsprogs', commands: ['mkfs.xfs'], why: 'tests snapshots with reflinks' },
+  { name: 'btrfs-progs', commands: ['mkfs.btrfs'], why: 'tests snapshots with reflinks' },
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },

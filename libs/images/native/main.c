@@ -3,6 +3,7 @@
 #include "pack.h"
 #include "source.h"
 #include "transfer.h"
+#include "view.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -122,6 +123,9 @@ int main(int argc, char **argv) {
   if (argc >= 3 && strcmp(argv[1], "pack") == 0) return pack_layer(argv[2], argv + 3, argc - 3);
   if (argc >= 6 && argc % 2 == 0 && strcmp(argv[1], "mirror") == 0) return mirror_trees(argc - 2, argv + 2);
   if (argc == 3 && strcmp(argv[1], "measure") == 0) return measure_tree(argv[2]);
+  if (argc >= 8 && argc % 2 == 0 && strcmp(argv[1], "view") == 0) return view_trees(argc - 2, argv + 2);
+  if (argc == 3 && strcmp(argv[1], "unmount") == 0) return unmount_view(argv[2]);
+  if (argc == 2 && strcmp(argv[1], "clock") == 0) return report_clock();
   int paths = 2;
   while (paths < argc && strcmp(argv[paths], "--") != 0) paths++;
   if (paths > 2 && paths + 2 == argc && strcmp(argv[1], "tree") == 0)
@@ -132,6 +136,7 @@ int main(int argc, char **argv) {
           "usage: enxame-unpack remove|sync FOLDER\n       enxame-unpack pack FOLDER [PLACE...]\n       enxame-unpack "
           "layer|growing|volume FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n"
           "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n"
-          "       enxame-unpack measure|send|receive FOLDER\n");
+          "       enxame-unpack view RESERVE BUDGET SINCE SCRATCH SOURCE VIEW...\n"
+          "       enxame-unpack measure|send|receive|unmount FOLDER\n       enxame-unpack clock\n");
   return exit_usage;
 }

@@ -1,26 +1,11 @@
 #define _GNU_SOURCE
 #include "mirror.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/resource.h>
-#include <sys/timerfd.h>
-#include <sys/vfs.h>
 #include <unistd.h>
-
-enum {
-  depth_max = 512,
-  /* Threads share a directory in batches of entries of this size. */
-  batch_bytes = 1024,
-  /* Some file systems store whole seconds. */
-  time_margin_ns = 1000 * 1000 * 1000,
-  frozen_niceness = -15,
-};
 
 struct tree {
   dev_t device;
@@ -52,7 +37,7 @@ struct visit {
 static int scratch, visits;
 
 static bool has_changed(const struct folder_job *job, const struct stat *status) {
-  return status->st_ctim.tv_sec * 1000000000LL + status->st_ctim.tv_nsec >= job->since_ns;
+  return ctime_ns(status) >= job->since_ns;
 }
 
 /* Records this visit, and returns `since_ns` of the last one. */
@@ -66,33 +51,11 @@ static int64_t record_visit(const struct original *from, int to, bool is_new) {
   return !is_new && last.copy == now.copy && last.source == now.source ? last.since_ns : INT64_MIN;
 }
 
-struct batch {
-  _Alignas(struct dirent64) char bytes[batch_bytes + sizeof(struct dirent64)];
-  ssize_t at, length;
-};
-
-/* The kernel gives each entry to only one of the threads that read the descriptor. */
-static const char *next_name(struct folder_job *job, int folder, struct batch *batch) {
-  for (;;) {
-    if (batch->at == batch->length) {
-      batch->at = 0;
-      batch->length = getdents64(folder, batch->bytes, batch_bytes);
-      /* ENOENT: the directory has been removed meanwhile. */
-      if (batch->length < 0 && errno != ENOENT) fail_system("cannot list a directory");
-      if (batch->length <= 0) return NULL;
-      if (batch->length > batch_bytes * 3 / 4) crew_grow(&job->crew);
-    }
-    struct dirent64 *entry = (struct dirent64 *)(batch->bytes + batch->at);
-    batch->at += entry->d_reclen;
-    if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) return entry->d_name;
-  }
-}
-
 static void remove_vanished(void *argument) {
   struct folder_job *job = argument;
   struct batch batch = {0};
   struct stat status;
-  for (const char *name; (name = next_name(job, job->to, &batch));)
+  for (const char *name; (name = next_name(&job->crew, job->to, &batch));)
     if (!find_entry(job->from, name, &status)) remove_entry(job->to, name);
 }
 
@@ -100,11 +63,8 @@ static void visit_entries(void *argument);
 
 /* Closes `to`. */
 static void visit_folder(struct tree *tree, const struct original *from, int to, int depth, bool is_new) {
-  if (depth > depth_max) fail_archive("directories are nested more than %d levels deep", depth_max);
-  if (from->status.st_dev != tree->device) fail_archive("another file system is mounted at \"%s\"", from->name);
   struct folder_job job = {.tree = tree, .to = to, .depth = depth, .since_ns = INT64_MIN};
-  job.from = openat(from->fd, ".", O_RDONLY | O_DIRECTORY | O_NOATIME);
-  if (job.from < 0) fail_system("cannot open \"%s\"", from->name);
+  job.from = enter_folder(from, tree->device, depth);
   if (to >= 0) {
     if (tree->has_reliable_times) job.since_ns = record_visit(from, to, is_new);
     /* The ctime is read after the visit's time, so that no change falls between the two. */
@@ -152,14 +112,14 @@ static void visit_entries(void *argument) {
   struct batch batch = {0};
   struct stat status;
   uint64_t files = 0, bytes = 0, disk_bytes = 0;
-  for (const char *name; (name = next_name(job, job->from, &batch));) {
+  for (const char *name; (name = next_name(&job->crew, job->from, &batch));) {
     if (!find_entry(job->from, name, &status)) continue;
     bool is_folder = S_ISDIR(status.st_mode);
     if (S_ISREG(status.st_mode)) {
       files++;
       bytes += status.st_size;
     }
-    disk_bytes += status.st_blocks * 512 / (is_folder || status.st_nlink == 0 ? 1 : status.st_nlink);
+    disk_bytes += disk_share(&status);
     if (is_folder || (job->to >= 0 && has_changed(job, &status))) visit_entry(job, name);
   }
   job->tree->files += files;
@@ -167,36 +127,15 @@ static void visit_entries(void *argument) {
   job->tree->disk_bytes += disk_bytes;
 }
 
-static int open_folder(const char *path) {
-  int fd = open(path, O_RDONLY | O_DIRECTORY);
-  if (fd < 0) fail_system("cannot open \"%s\"", path);
-  return fd;
-}
-
 static void visit_tree(const char *source, int to, bool is_live) {
   struct original from = {.fd = open_folder(source), .name = source};
-  struct statfs disk;
-  if (fstat(from.fd, &from.status) < 0 || fstatfs(from.fd, &disk) < 0) fail_system("cannot read \"%s\"", source);
-  bool is_btrfs = disk.f_type == BTRFS_SUPER_MAGIC;
+  if (fstat(from.fd, &from.status) < 0) fail_system("cannot read \"%s\"", source);
+  enum flush flush = flush_for(from.fd);
   struct tree tree = {
-      .device = from.status.st_dev,
-      /* tmpfs, for one, sets no time for writes through mmap. */
-      .has_reliable_times = disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC || is_btrfs,
-  };
-  /* Writing only the pages spares a flush of the disk's cache for each file, but btrfs may defer it. */
-  if (is_live && tree.has_reliable_times) tree.flush = is_btrfs ? flush_file : flush_pages;
+      .device = from.status.st_dev, .has_reliable_times = flush != flush_none, .flush = is_live ? flush : flush_none};
   visit_folder(&tree, &from, to, 0, false);
   close(from.fd);
   printf("%lld %lld %lld ", tree.files, tree.bytes, tree.disk_bytes);
-}
-
-/* Reading the result fails with ECANCELED once each time that the clock has been set. */
-static int watch_clock(void) {
-  int timer = timerfd_create(CLOCK_REALTIME, TFD_NONBLOCK);
-  struct itimerspec never = {.it_value.tv_sec = INT64_MAX};
-  if (timer < 0 || timerfd_settime(timer, TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET, &never, NULL) < 0)
-    fail_system("cannot watch the clock");
-  return timer;
 }
 
 int mirror_trees(int argc, char **argv) {
@@ -207,13 +146,9 @@ int mirror_trees(int argc, char **argv) {
   if (visits < 0) fail_system("cannot write to \"%s\"", argv[1]);
   int clock = watch_clock();
   for (int command = 'l'; command == 'l' && (command = getchar()) != EOF;) {
-    uint64_t ticks;
     /* After a jump of the clock, times prove nothing. */
-    if (read(clock, &ticks, sizeof ticks) < 0 && errno == ECANCELED && ftruncate(visits, 0) < 0)
-      fail_system("cannot write to \"%s\"", argv[1]);
-    /* A service waits for the frozen pass. */
-    if (command == 'f') setpriority(PRIO_PROCESS, 0, frozen_niceness);
-    flush_ns = 0;
+    if (was_clock_set(clock) && ftruncate(visits, 0) < 0) fail_system("cannot write to \"%s\"", argv[1]);
+    begin_pass(command);
     for (int at = 2; at < argc; at += 2) visit_tree(argv[at], open_folder(argv[at + 1]), command == 'l');
     printf("%lld\n", flush_ns / 1000000);
     fflush(stdout);

@@ -19,6 +19,8 @@
 
 #include "unpack.h"
 
+#include <dirent.h>
+#include <linux/limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
@@ -40,6 +42,25 @@ void crew_run(struct crew *crew, void (*work)(void *job), void *job);
 /* For `work` to call when there are more pieces: adds a thread if a core is idle. */
 void crew_grow(struct crew *crew);
 
+/* mirror_clock.c */
+enum {
+  /* A ctime counts as past only after this long, because some file systems store whole seconds. */
+  time_margin_ns = 1000 * 1000 * 1000,
+};
+int64_t clock_ns(clockid_t clock);
+int64_t ctime_ns(const struct stat *status);
+int watch_clock(void);
+/* True once for each time that the clock has been set since `watch_clock`. */
+bool was_clock_set(int watch);
+/* `enxame-unpack clock`: answers each byte on stdin with a number that grows whenever the clock has been set. */
+int report_clock(void);
+
+/* mirror_source.c: reads a tree that a container controls. */
+enum {
+  depth_max = 512,
+  /* Threads share a directory in batches of entries of this size. */
+  batch_bytes = 1024,
+};
 /* An entry of a source tree. */
 struct original {
   /* May be an O_PATH descriptor. */
@@ -47,20 +68,51 @@ struct original {
   const char *name;
   struct stat status;
 };
+struct batch {
+  _Alignas(struct dirent64) char bytes[batch_bytes + sizeof(struct dirent64)];
+  ssize_t at, length;
+};
+/* This path leads to the descriptor's own inode and no further, even if that is a symbolic link. */
+struct fd_path {
+  char text[32];
+};
+struct fd_path path_of(int fd);
+int open_folder(const char *path);
+/* Opens a directory for listing. Fails if it is nested too deeply, or is not on `device`. */
+int enter_folder(const struct original *from, dev_t device, int depth);
+/* The kernel gives each entry to only one of the threads that read the descriptor. */
+const char *next_name(struct crew *crew, int folder, struct batch *batch);
+/* False if there is no such entry. */
+bool find_entry(int folder, const char *name, struct stat *status);
+/* The disk space of one name. Hard links share their inode's. */
+int64_t disk_share(const struct stat *status);
+void read_target(int folder, const char *name, char target[PATH_MAX]);
+/* Returns the end of the list. */
+char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name);
+enum flush { flush_none, flush_pages, flush_file };
+extern atomic_llong flush_ns;
+extern bool is_frozen;
+/* Takes the byte that starts a pass. */
+void begin_pass(int command);
+/* How to flush the files of this file system. `flush_none`: even after a flush, a change need not show in a ctime. */
+enum flush flush_for(int fd);
+/* Waits for the calls that are changing the file. False on an error. */
+bool await_writes(int file);
+/* Opens a regular file for reading. After the flush, whatever changes its content also changes its ctime. */
+int open_flushed(const struct original *from, enum flush flush);
 
 /* mirror_data.c */
 void reserve_space(int folder, int64_t bytes);
 /* Call before writing. Fails if the disk is down to its reserve. */
 void claim_space(int64_t bytes);
+/* False once it is known that the disk has no reflinks. */
+extern atomic_bool may_clone;
+/* Makes `to` share the blocks of `from`. False if that is impossible, or if `mirror_data` is the better way. */
+bool clone_data(int from, int to);
 /* Makes the open file `to` equal to the open file `from`. Writes only the blocks that differ, and keeps holes. */
 void mirror_data(int from, int to, const char *name);
 
 /* mirror_entry.c */
-enum flush { flush_none, flush_pages, flush_file };
-extern atomic_llong flush_ns;
-int64_t clock_ns(clockid_t clock);
-/* False if there is no such entry. */
-bool find_entry(int folder, const char *name, struct stat *status);
 void remove_entry(int folder, const char *name);
 void mirror_attributes(const struct original *from, int to);
 /* Copies anything but a directory into `folder`. `links` holds the copies of inodes that have several names. */

@@ -3,9 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 enum {
@@ -13,6 +18,10 @@ enum {
   /* Both buffers stay in a core's cache between the read and the comparison. */
   buffer_bytes = 128 << 10,
   piece_bytes = 4 << 20,
+  /* Writers of the source wait while a range is cloned. */
+  clone_bytes = 32 << 20,
+  /* Cloning first writes the source to the disk, which takes longer than comparing a small file. */
+  compared_bytes_max = 1 << 20,
   space_check_bytes = 1 << 20,
   reserved_inodes = 1024,
 };
@@ -20,10 +29,13 @@ enum {
 static int space_folder;
 static int64_t reserved_bytes;
 static atomic_llong claimed_bytes;
+atomic_bool may_clone;
 
 void reserve_space(int folder, int64_t bytes) {
   space_folder = folder;
   reserved_bytes = bytes;
+  struct statfs disk;
+  may_clone = fstatfs(folder, &disk) == 0 && (disk.f_type == XFS_SUPER_MAGIC || disk.f_type == BTRFS_SUPER_MAGIC);
 }
 
 void claim_space(int64_t bytes) {
@@ -36,6 +48,32 @@ void claim_space(int64_t bytes) {
     fail_system("the copy would fill the disk");
   /* btrfs has no limit on inodes, and reports 0. */
   if (disk.f_files > 0 && disk.f_favail < reserved_inodes) fail_system("the copy would use up the disk's inodes");
+}
+
+static bool is_in_memory(int fd) {
+  char byte;
+  return preadv2(fd, &(struct iovec){&byte, 1}, 1, 0, RWF_NOWAIT) >= 0;
+}
+
+bool clone_data(int from, int to) {
+  struct stat source, copy;
+  if (!may_clone || fstat(from, &source) < 0 || fstat(to, &copy) < 0) return false;
+  /*
+   * The time for cloning grows with the number of extents, and writes to a cloned file multiply those. A busy file is
+   * therefore cloned once and compared from then on, unless the pause would have to wait for the disk to read it.
+   */
+  bool is_cloned =
+      is_frozen ? source.st_size > compared_bytes_max && (copy.st_size == 0 || !is_in_memory(to)) : copy.st_size == 0;
+  if (!is_cloned || ftruncate(to, source.st_size) < 0) return false;
+  for (off_t at = 0; at < source.st_size; at += clone_bytes) {
+    /* The length 0 means the rest of the file. */
+    struct file_clone_range range = {from, at, source.st_size - at > clone_bytes ? clone_bytes : 0, at};
+    claim_space(page_bytes);
+    if (ioctl(to, FICLONERANGE, &range) == 0) continue;
+    if (errno == EOPNOTSUPP) may_clone = false;
+    return false;
+  }
+  return true;
 }
 
 struct file_job {

@@ -3,36 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
-
-atomic_llong flush_ns;
-
-int64_t clock_ns(clockid_t clock) {
-  struct timespec now;
-  clock_gettime(clock, &now);
-  return now.tv_sec * 1000000000LL + now.tv_nsec;
-}
-
-/* This path leads to the descriptor's own inode and no further, even if that is a symbolic link. */
-struct fd_path {
-  char text[32];
-};
-
-static struct fd_path path_of(int fd) {
-  struct fd_path path;
-  snprintf(path.text, sizeof path.text, "/proc/self/fd/%d", fd);
-  return path;
-}
-
-bool find_entry(int folder, const char *name, struct stat *status) {
-  if (fstatat(folder, name, status, AT_SYMLINK_NOFOLLOW) == 0) return true;
-  if (errno != ENOENT) fail_system("cannot read \"%s\"", name);
-  return false;
-}
 
 void remove_entry(int folder, const char *name) {
   if (unlinkat(folder, name, 0) == 0 || errno == ENOENT) return;
@@ -40,14 +14,6 @@ void remove_entry(int folder, const char *name) {
   if (inner >= 0) empty_folder(inner);
   if (inner < 0 || unlinkat(folder, name, AT_REMOVEDIR) < 0) fail_system("cannot remove the copy of \"%s\"", name);
   close(inner);
-}
-
-/* Returns the end of the list. */
-static char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name) {
-  ssize_t length = listxattr(path, NULL, 0);
-  if (length > 0) length = listxattr(path, keys, XATTR_LIST_MAX);
-  if (length < 0 && errno != ENOTSUP) fail_system("cannot list the extended attributes of \"%s\"", name);
-  return length < 0 ? keys : keys + length;
 }
 
 static void mirror_xattrs(const char *from, const char *to, const char *name) {
@@ -78,29 +44,6 @@ void mirror_attributes(const struct original *from, int to) {
     fail_system("cannot copy the times of \"%s\"", from->name);
 }
 
-/* After this, whatever changes the file's content also changes its ctime. */
-static void flush_source(int fd, enum flush flush, const char *name) {
-  int64_t start = clock_ns(CLOCK_MONOTONIC);
-  /*
-   * write() sets the time when it begins, and may then take long. Wait for it by taking the inode's lock, which ext4
-   * and btrfs do for SEEK_DATA, and XFS for a read.
-   */
-  char byte;
-  if ((lseek(fd, 0, SEEK_DATA) < 0 && errno != ENXIO) || pread(fd, &byte, 1, 0) < 0)
-    fail_system("cannot read \"%s\"", name);
-  /* A write through mmap sets the time only if its page was clean. */
-  int wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-  if ((flush == flush_pages ? sync_file_range(fd, 0, 0, wait) : fdatasync(fd)) < 0)
-    fail_system("cannot write \"%s\" to the disk", name);
-  flush_ns += clock_ns(CLOCK_MONOTONIC) - start;
-}
-
-static void read_target(int folder, const char *name, char target[PATH_MAX]) {
-  ssize_t length = readlinkat(folder, name, target, PATH_MAX - 1);
-  if (length < 0) fail_system("cannot read a symbolic link");
-  target[length] = 0;
-}
-
 /* Leaves an inode of the right type at `name`, and reuses the one that is there if it can. */
 static void provide_inode(const struct original *from, int folder, const char *name) {
   const struct stat *status = &from->status;
@@ -127,10 +70,8 @@ static void mirror_inode(const struct original *from, int folder, const char *na
   int to = openat(folder, name, (is_file ? O_RDWR | O_NOATIME : O_PATH) | O_NOFOLLOW);
   if (to < 0) fail_system("cannot open the copy of \"%s\"", from->name);
   if (is_file) {
-    int file = open(path_of(from->fd).text, O_RDONLY | O_NOATIME);
-    if (file < 0) fail_system("cannot open \"%s\"", from->name);
-    if (flush != flush_none) flush_source(file, flush, from->name);
-    mirror_data(file, to, from->name);
+    int file = open_flushed(from, flush);
+    if (!clone_data(file, to)) mirror_data(file, to, from->name);
     close(file);
   }
   mirror_attributes(from, to);

@@ -12,6 +12,7 @@
  *   enxame-unpack tree LAYER... -- PATH      writes what a container would see at PATH as a tar to stdout
  *   enxame-unpack lookup LAYER... -- PATH... tells where paths lead in what a container would see
  *   enxame-unpack mirror|measure ...         copies volumes for snapshots: see mirror.h
+ *   enxame-unpack view|unmount|clock ...     shows snapshots of volumes without copying all files: see view.h
  *
  * The archive is hostile until proven otherwise. Whatever it says, nothing outside FOLDER is reached:
  *   - the program is confined by chroot to FOLDER/fs before it reads the first byte;
@@ -37,6 +38,8 @@ enum {
   /* The disk is full, or a quota is reached. */
   exit_no_space = 3,
   exit_system = 4,
+  /* This machine or this tree cannot have a view. */
+  exit_no_view = 5,
 
   block_bytes = 512,
   path_bytes_max = 4096,

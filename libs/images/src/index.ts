@@ -93,7 +93,11 @@ export {
   type Manifest,
 } from './content/manifest.js';
 export { platformOf } from './content/platform-words.js';
-export { TreeMirror, type MirrorPass, type TreeSize } from './layers/tree-mirror.js';
+export { ClockEpochs } from './snapshots/clock-epochs.js';
+export { TreeMirror, type MirrorPass, type TreeSize } from './snapshots/tree-mirror.js';
+export { ViewUnavailable } from './snapshots/copier-process.js';
+export { TreeView } from './snapshots/tree-view.js';
+export { unmountView } from './layers/unpack-program.js';
 export { defaultUnpackProgram, removeTree, writeVolume } from './layers/unpack-program.js';
 export { exchange } from './outbound/exchange.js';
 export { Outbound, type OutboundOptions } from './outbound/outbound.js';

@@ -21,6 +21,8 @@ export type BackupSource = ({ directory: string } | { stdin: Readable; filename:
   /** Reads every file, even if an earlier snapshot seems to have it. */
   force?: boolean;
   onProgress?(bytes: number): void;
+  /** Keeps the snapshot of a backup that failed to read some files, so that the next attempt need not read the others again. */
+  keepsPartial?: boolean;
 };
 
 interface Summary {
@@ -79,7 +81,8 @@ export class Repository {
         });
     } catch (error) {
       // restic stores a snapshot even if it could not read some files.
-      if (summary.snapshot_id !== undefined) await this.forget([summary.snapshot_id]).catch(() => undefined);
+      if (summary.snapshot_id !== undefined && !source.keepsPartial)
+        await this.forget([summary.snapshot_id]).catch(() => undefined);
       throw error;
     }
     if (summary.snapshot_id === undefined)

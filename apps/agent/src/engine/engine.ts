@@ -85,7 +85,7 @@ export interface Engine {
   startNetworks(): void;
   plugins: Pick<Plugins, 'start' | 'stopAll' | 'namesFor'>;
   servicePlugins: ServicePlugins;
-  snapshots: Pick<Snapshots, 'withSnapshot'>;
+  snapshots: Pick<Snapshots, 'withSnapshot' | 'withView'>;
   drills: Pick<Drills, 'run'>;
   /** To be called once the runtime has started and before the routes are served. */
   start(): void;
@@ -289,6 +289,7 @@ export function createEngine(options: EngineOptions): Engine {
       managed.close();
       logs.stop();
       history.stop();
+      void snapshots.stop();
       buildkit.close();
       cacheLimits.stop();
       imageCleanup.stop();

@@ -148,6 +148,12 @@ export async function removeTree(program: string, folder: string): Promise<void>
   if (result.exitCode !== 0) throw failure(`cannot remove ${folder}`, result);
 }
 
+/** Removes what a killed view has left mounted at `folder`, if anything. */
+export async function unmountView(folder: string): Promise<void> {
+  const result = await run(defaultUnpackProgram(), ['unmount', folder], undefined);
+  if (result.exitCode !== 0) throw failure(`cannot unmount ${folder}`, result);
+}
+
 /** Streams a program's stdout. Fails at the end with the program's words when it did not succeed. */
 async function* outputOf(program: string, argv: readonly string[], what: string): AsyncGenerator<Buffer> {
   const child = spawn(program, argv, { stdio: ['ignore', 'pipe', 'pipe'], env: {} });

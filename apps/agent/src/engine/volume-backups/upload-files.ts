@@ -5,13 +5,11 @@ import type { VolumeStore } from '#libs/runtime';
 import { readdir } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import type { Snapshots } from '../volumes/snapshots.js';
-import { readTopAttributes } from '../volumes/tree-archive.js';
-import { measureTree } from '../volumes/volume-tree.js';
 import type { Source } from './prepare-source.js';
 
 export interface UploadDependencies {
   volumes: Pick<VolumeStore, 'get'>;
-  snapshots: Pick<Snapshots, 'withSnapshot'>;
+  snapshots: Pick<Snapshots, 'withView'>;
 }
 
 export type Upload = { source: Source; id: string } & Omit<
@@ -26,7 +24,7 @@ export function uploadFiles(
   signal: AbortSignal,
 ): Promise<Upload[]> {
   const request = { volumes: sources.map(({ name }) => name), maxPauseMs, signal };
-  return deps.snapshots.withSnapshot(request, async ({ takenAtMs, pauseMs, volumes }) => {
+  return deps.snapshots.withView(request, async ({ takenAtMs, pauseMs, volumes }) => {
     const replaced = sources.find(
       ({ name, volume }) => deps.volumes.get(name)?.createdAtMs !== volume.createdAtMs,
     );
@@ -38,19 +36,32 @@ export function uploadFiles(
     const atMs = Math.floor(takenAtMs);
     const uploads: Upload[] = [];
     for (const source of sources) {
-      const { directory, root } = volumes.find(({ name }) => name === source.name)!;
-      const { files, bytes: sizeBytes, diskBytes } = await measureTree(directory, signal);
-      const attributes = await readTopAttributes(directory, signal);
+      const {
+        directory,
+        root,
+        files,
+        bytes: sizeBytes,
+        diskBytes,
+      } = volumes.find(({ name }) => name === source.name)!;
       const isEmpty =
         files === 0 && (await readdir(directory, { withFileTypes: true })).every((entry) => entry.isSocket());
       const content = isEmpty
         ? { stdin: Readable.from(['The volume was empty.\n']), filename: 'empty' }
-        : { directory };
-      const { id, addedBytes } = await source.repository.backup({
+        : { directory, keepsPartial: true };
+      const {
+        id,
+        addedBytes,
+        files: storedFiles,
+      } = await source.repository.backup({
         ...content,
         ...source.uploadOptions,
         atMs,
       });
+      if (!isEmpty && storedFiles !== files)
+        throw new EnxameError(
+          'internal',
+          `restic stored ${storedFiles} of the ${files} files of volume ${source.name}`,
+        );
       uploads.push({
         source,
         id,
@@ -61,7 +72,7 @@ export function uploadFiles(
         diskBytes,
         addedBytes,
         pauseMs: Math.round(pauseMs),
-        root: { ...root, attributes },
+        root,
         isEmpty,
       });
     }

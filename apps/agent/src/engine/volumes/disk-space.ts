@@ -1,12 +1,37 @@
 /** Temporary copies of volumes must leave room for the services and the Raft log on the same disk. */
 import { EnxameError, formatBytes } from '#libs/model';
-import { statfs } from 'node:fs/promises';
+import { constants, copyFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 
 const reserveShare = 0.05;
 const reserveBytesMax = 2e9;
+/** XFS and btrfs, by the numbers of statfs(2). */
+const cloningFileSystems = [0x58465342, 0x9123683e];
 
 const reserveOf = (diskBytes: number): number =>
   Math.min(Math.round(diskBytes * reserveShare), reserveBytesMax);
+
+export async function reserveBytesOf(directory: string): Promise<number> {
+  const { blocks, bsize } = await statfs(directory);
+  return reserveOf(blocks * bsize);
+}
+
+/** Whether the copier will use reflinks for copies from `source` to the empty directory `scratch`. */
+export async function canClone(source: string, scratch: string): Promise<boolean> {
+  const [from, to, { type }] = await Promise.all([stat(source), stat(scratch), statfs(scratch)]);
+  if (from.dev !== to.dev || !cloningFileSystems.includes(type)) return false;
+  // XFS has reflinks only if it was created with them.
+  const [original, clone] = [join(scratch, 'original'), join(scratch, 'clone')];
+  try {
+    await writeFile(original, '');
+    await copyFile(original, clone, constants.COPYFILE_FICLONE_FORCE);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    await Promise.all([rm(original, { force: true }), rm(clone, { force: true })]);
+  }
+}
 
 /** What a copy may take without touching the reserve. */
 export async function spareBytes(directory: string): Promise<number> {

@@ -1,16 +1,17 @@
 /**
- * A snapshot is what a program would find in its volumes after being killed. The volumes are copied while it runs, and the
- * copies are brought up to date while every writer is frozen. A copy is used once and never outlives the agent, so a
- * half-updated one cannot be taken for complete.
+ * A snapshot is what a program would find in its volumes after being killed. The volumes are read while it runs, and the
+ * last changes while every writer is frozen. A snapshot is used once and never outlives the agent, so a half-updated one
+ * cannot be taken for complete.
  */
-import { TreeMirror, type MirrorPass } from '#libs/images';
+import { ClockEpochs, TreeMirror, TreeView, unmountView, ViewUnavailable, type TreeSize } from '#libs/images';
 import type { Log } from '#libs/log';
 import { EnxameError, formatDuration, isEnxameError } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { statSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { requireSpace } from './disk-space.js';
+import { mkdir, readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { canClone, requireSpace, reserveBytesOf, spareBytes } from './disk-space.js';
+import { readTopAttributes } from './tree-archive.js';
 import { measureTree, removeVolumeTree } from './volume-tree.js';
 
 export interface SnapshotRequest {
@@ -20,13 +21,11 @@ export interface SnapshotRequest {
   signal: AbortSignal;
 }
 
-export interface VolumeSnapshot {
+export interface VolumeSnapshot extends TreeSize {
   name: string;
   directory: string;
-  /** As `measureTree` counts them. */
-  files: number;
-  bytes: number;
-  root: { uid: number; gid: number; mode: number };
+  /** restic leaves out the top directory. `attributes` are those of `readTopAttributes`. */
+  root: { uid: number; gid: number; mode: number; attributes: string | undefined };
 }
 
 export interface Snapshot {
@@ -44,41 +43,74 @@ export interface SnapshotDependencies {
   log: Log;
 }
 
+/** One request, while it is its turn. */
+interface Work extends SnapshotRequest {
+  /** Follows "cannot". */
+  action: string;
+  trees: { name: string; source: string; identity: string; copy: string }[];
+  scratch: string;
+}
+
+type Copier = Pick<TreeMirror, 'pass'>;
+type Use<T> = (snapshot: Snapshot) => Promise<T>;
+
 const livePassesMax = 6;
 const shortPassMs = 20;
 /** A live pass competes with the service for the machine, so the frozen one may be this much faster. */
 const frozenSpeedupMax = 3;
+const viewAttemptsMax = 3;
+/** When everything is read, files that have changed this recently are expected to change again. */
+const recentMs = 86_400_000;
+/** A view has its files read again by the next one if they changed within a second before it. */
+const settlingMs = 2_000;
+const dumpAdvice = 'back up a dump with enxame.backup.command instead';
 
 export class Snapshots {
   readonly #deps: SnapshotDependencies;
   /** By volume: the end of the last snapshot that was asked for. */
   readonly #queues = new Map<string, Promise<unknown>>();
+  readonly #epochs = new ClockEpochs();
+  /** By volume: its last view that was read. This decides only what is worth copying, never what is up to date. */
+  readonly #lastViews = new Map<string, { epoch: string; beganMs: number }>();
   #swept: Promise<void> | undefined;
 
   constructor(deps: SnapshotDependencies) {
     this.#deps = deps;
   }
 
-  /** Removes the copies that a killed agent has left. */
+  /** Removes the copies and views that a killed agent has left. */
   start(): void {
-    this.#swept = this.#discard(this.#directory);
+    this.#swept = readdir(this.#directory).then(
+      (names) => this.#discard(names.map((name) => join(this.#directory, name))),
+      () => undefined,
+    );
   }
 
-  /** The copies exist until `use` ends. Snapshots of the same volume wait for each other. */
-  async withSnapshot<T>(request: SnapshotRequest, use: (snapshot: Snapshot) => Promise<T>): Promise<T> {
-    const volumes = [...new Set(request.volumes)];
-    for (const name of volumes) this.#sourceOf(name);
-    const earlier = [this.#swept, ...volumes.map((name) => this.#queues.get(name))];
-    const turn = Promise.allSettled(earlier).then(async () => {
-      try {
-        return await use(await this.#take({ ...request, volumes }));
-      } finally {
-        for (const name of volumes) await this.#discard(join(this.#directory, name));
+  stop(): Promise<void> {
+    return this.#epochs.stop();
+  }
+
+  /** Makes complete copies, which exist until `use` ends. Snapshots of the same volume wait for each other. */
+  withSnapshot<T>(request: SnapshotRequest, use: Use<T>): Promise<T> {
+    return this.#inTurn(request, (work) => this.#useCopies(work, use));
+  }
+
+  /**
+   * Like `withSnapshot`, but copies only the files that are likely to change, and is read-only. Reading any other file
+   * fails if it has changed since the pause. `use` is then called again, with a new snapshot.
+   * A file with the same inode number and ctime as in an earlier view has the same content.
+   */
+  withView<T>(request: SnapshotRequest, use: Use<T>): Promise<T> {
+    return this.#inTurn(request, async (work) => {
+      for (let attempt = 1; attempt <= viewAttemptsMax; attempt++) {
+        const outcome = await this.#useView(work, attempt === viewAttemptsMax, use);
+        if (outcome === 'unavailable') return this.#useCopies(work, use);
+        if (outcome !== 'outdated') return outcome.result;
       }
-    });
-    for (const name of volumes) this.#queues.set(name, turn);
-    return turn.finally(() => {
-      for (const name of volumes) if (this.#queues.get(name) === turn) this.#queues.delete(name);
+      throw new EnxameError(
+        'resource-exhausted',
+        `cannot ${work.action}: files changed while they were read, ${viewAttemptsMax} times in a row, and the disk has no room to copy them first. Free some space, or ${dumpAdvice}`,
+      );
     });
   }
 
@@ -86,61 +118,131 @@ export class Snapshots {
     return this.#deps.volumes.scratchOf('snapshots');
   }
 
-  async #take(request: SnapshotRequest): Promise<Snapshot> {
-    const { volumes, signal } = request;
-    const directory = this.#directory;
-    const action = `take a snapshot of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`;
-    const trees = volumes.map((name) => ({ name, ...this.#sourceOf(name), copy: join(directory, name) }));
-    let neededBytes = 0;
-    for (const { source } of trees) neededBytes += (await measureTree(source, signal)).diskBytes;
-    const { reserveBytes } = await requireSpace(dirname(directory), neededBytes, action);
-    const scratch = join(directory, `.${volumes[0]}`);
-    for (const path of [scratch, ...trees.map(({ copy }) => copy)]) {
-      await removeVolumeTree(path);
-      await mkdir(path, { recursive: true, mode: 0o700 });
-    }
+  async #inTurn<T>(request: SnapshotRequest, run: (work: Work) => Promise<T>): Promise<T> {
+    const volumes = [...new Set(request.volumes)];
+    for (const name of volumes) this.#sourceOf(name);
+    const earlier = [this.#swept, ...volumes.map((name) => this.#queues.get(name))];
+    const turn = Promise.allSettled(earlier).then(async () => {
+      const work: Work = {
+        ...request,
+        action: `take a snapshot of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`,
+        trees: volumes.map((name) => ({ name, ...this.#sourceOf(name), copy: join(this.#directory, name) })),
+        scratch: join(this.#directory, `.${volumes[0]}`),
+      };
+      return run(work).finally(() => this.#discard(directoriesOf(work)));
+    });
+    for (const name of volumes) this.#queues.set(name, turn);
+    return turn.finally(() => {
+      for (const name of volumes) if (this.#queues.get(name) === turn) this.#queues.delete(name);
+    });
+  }
+
+  async #useCopies<T>(work: Work, use: Use<T>): Promise<T> {
+    const { action, trees, scratch } = work;
+    await makeEmpty(directoriesOf(work));
+    const { reserveBytes } = await requireSpace(this.#directory, await bytesToCopy(work), action);
     const mirror = TreeMirror.start({ what: `cannot ${action}`, trees, scratch, reserveBytes });
+    const times = await this.#capture(mirror, work).finally(() => mirror.close());
+    await this.#discard([scratch]);
+    const sizes = await Promise.all(trees.map(({ copy }) => measureTree(copy, work.signal)));
+    return use(await this.#describe(work, times, sizes));
+  }
+
+  async #useView<T>(
+    work: Work,
+    isLastAttempt: boolean,
+    use: Use<T>,
+  ): Promise<{ result: T } | 'outdated' | 'unavailable'> {
+    const { action, trees, scratch, signal } = work;
+    await makeEmpty(directoriesOf(work));
+    const beganMs = this.#deps.nowMs();
+    const view = new TreeView({
+      what: `cannot ${action}`,
+      trees,
+      scratch,
+      reserveBytes: await reserveBytesOf(scratch),
+      ...(await this.#chooseCopies(work, isLastAttempt)),
+    });
     try {
-      const sources = trees.map(({ source }) => source);
-      const { pass, ...times } = await this.#copy(mirror, sources, request);
-      const copies = trees.map(({ name, copy, identity }, index): VolumeSnapshot => {
-        if (this.#sourceOf(name).identity !== identity)
-          throw new EnxameError('conflict', `cannot ${action}: ${name} was replaced meanwhile`);
-        const { files, bytes } = pass.trees[index]!;
-        const { uid, gid, mode } = statSync(copy);
-        return { name, directory: copy, files, bytes, root: { uid, gid, mode: mode & 0o7777 } };
+      const times = await this.#capture(view, work);
+      const epoch = await this.#epochs.current();
+      const sizes = await view.open(epoch, signal);
+      if (await view.isOutdated()) return 'outdated';
+      const [used] = await Promise.allSettled([this.#describe(work, times, sizes).then(use)]);
+      signal.throwIfAborted();
+      const isOutdated = await view.isOutdated();
+      if (used.status === 'rejected' && !isOutdated) throw used.reason;
+      for (const { name } of trees) this.#lastViews.set(name, { epoch, beganMs });
+      return used.status === 'fulfilled' && !isOutdated ? { result: used.value } : 'outdated';
+    } catch (error) {
+      if (!(error instanceof ViewUnavailable)) throw error;
+      this.#deps.log('info', 'copying whole volumes', { volumes: work.volumes, reason: error.message });
+      return 'unavailable';
+    } finally {
+      await view.close();
+    }
+  }
+
+  /** The reader skips what it knows from the last view, so only newer files can spoil this one by changing. */
+  async #chooseCopies(
+    work: Work,
+    isLastAttempt: boolean,
+  ): Promise<{ copySinceMs: number; budgetBytes: number }> {
+    const spare = await spareBytes(work.scratch);
+    if (isLastAttempt && (await bytesToCopy(work)) <= spare)
+      return { copySinceMs: 0, budgetBytes: Number.MAX_SAFE_INTEGER };
+    const [epoch, nowMs] = [await this.#epochs.current(), this.#deps.nowMs()];
+    const times = work.trees.map(({ name }) => {
+      const last = this.#lastViews.get(name);
+      return last?.epoch === epoch ? last.beganMs - settlingMs : nowMs - recentMs;
+    });
+    // The other half is left to the services, and to the files that must be copied.
+    return { copySinceMs: Math.min(...times), budgetBytes: spare / 2 };
+  }
+
+  /** Makes the live passes, and then the frozen one. */
+  async #capture(
+    copier: Copier,
+    { action, trees, maxPauseMs, signal }: Work,
+  ): Promise<Pick<Snapshot, 'takenAtMs' | 'pauseMs'>> {
+    const { runtime, nowMs } = this.#deps;
+    try {
+      const expectedMs = await copyLive(copier, signal);
+      // Short passes are mostly noise, and trying costs little.
+      if (expectedMs > Math.max(frozenSpeedupMax * maxPauseMs, 1_000))
+        throw new EnxameError(
+          'deadline-exceeded',
+          `the pause would take about ${Math.round(expectedMs / 1000)}s, far over its limit of ${formatDuration(maxPauseMs)}`,
+        );
+      const directories = trees.map(({ source }) => source);
+      const { result, pauseMs } = await runtime.freezeWriters({ directories, maxPauseMs }, async (thawed) => {
+        const takenAtMs = nowMs();
+        await copier.pass('frozen', AbortSignal.any([signal, thawed]));
+        return takenAtMs;
       });
-      return { ...times, directory, volumes: copies };
+      return { takenAtMs: result, pauseMs };
     } catch (error) {
       if (signal.aborted || !isEnxameError(error) || error.code !== 'deadline-exceeded') throw error;
       throw new EnxameError(
         'deadline-exceeded',
-        `cannot ${action}: ${error.message}. Allow a longer pause with the label enxame.backup.max-pause, or back up a dump with enxame.backup.command instead`,
+        `cannot ${action}: ${error.message}. Allow a longer pause with the label enxame.backup.max-pause, or ${dumpAdvice}`,
       );
-    } finally {
-      await mirror.close();
-      await this.#discard(scratch);
     }
   }
 
-  async #copy(
-    mirror: TreeMirror,
-    directories: string[],
-    { maxPauseMs, signal }: SnapshotRequest,
-  ): Promise<{ pass: MirrorPass; takenAtMs: number; pauseMs: number }> {
-    const { runtime, nowMs } = this.#deps;
-    const expectedMs = await copyLive(mirror, signal);
-    // Short passes are mostly noise, and trying costs little.
-    if (expectedMs > Math.max(frozenSpeedupMax * maxPauseMs, 1_000))
-      throw new EnxameError(
-        'deadline-exceeded',
-        `the pause would take about ${Math.round(expectedMs / 1000)}s, far over its limit of ${formatDuration(maxPauseMs)}`,
-      );
-    const { result, pauseMs } = await runtime.freezeWriters({ directories, maxPauseMs }, async (thawed) => ({
-      takenAtMs: nowMs(),
-      pass: await mirror.pass('frozen', AbortSignal.any([signal, thawed])),
-    }));
-    return { ...result, pauseMs };
+  async #describe(
+    { action, trees, signal }: Work,
+    times: Pick<Snapshot, 'takenAtMs' | 'pauseMs'>,
+    sizes: readonly TreeSize[],
+  ): Promise<Snapshot> {
+    const volumes = trees.map(async ({ name, copy, identity }, index): Promise<VolumeSnapshot> => {
+      if (this.#sourceOf(name).identity !== identity)
+        throw new EnxameError('conflict', `cannot ${action}: ${name} was replaced meanwhile`);
+      const { uid, gid, mode } = await stat(copy);
+      const root = { uid, gid, mode: mode & 0o7777, attributes: await readTopAttributes(copy, signal) };
+      return { name, directory: copy, ...sizes[index]!, root };
+    });
+    return { ...times, directory: this.#directory, volumes: await Promise.all(volumes) };
   }
 
   #sourceOf(name: string): { source: string; identity: string } {
@@ -159,19 +261,42 @@ export class Snapshots {
     return { source: volume.source, identity: `${stats.ino} ${volume.createdAtMs}` };
   }
 
-  #discard(directory: string): Promise<void> {
-    return removeVolumeTree(directory).catch((error: unknown) =>
-      this.#deps.log('warn', 'cannot remove the temporary copy of a volume', { directory, error }),
-    );
+  async #discard(directories: readonly string[]): Promise<void> {
+    for (const directory of directories)
+      await remove(directory).catch((error: unknown) =>
+        this.#deps.log('warn', 'cannot remove the temporary copy of a volume', { directory, error }),
+      );
   }
 }
 
+const directoriesOf = ({ scratch, trees }: Work): string[] => [scratch, ...trees.map(({ copy }) => copy)];
+
+async function remove(directory: string): Promise<void> {
+  await unmountView(directory);
+  await removeVolumeTree(directory);
+}
+
+async function makeEmpty(directories: readonly string[]): Promise<void> {
+  for (const directory of directories) {
+    await remove(directory);
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+  }
+}
+
+/** The space for complete copies. Reflinks need next to none. */
+async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
+  let bytes = 0;
+  for (const { source } of trees)
+    if (!(await canClone(source, scratch))) bytes += (await measureTree(source, signal)).diskBytes;
+  return bytes;
+}
+
 /** Makes passes while they get clearly shorter, and returns the time of the shortest. */
-async function copyLive(mirror: TreeMirror, signal: AbortSignal): Promise<number> {
-  await mirror.pass('live', signal);
+async function copyLive(copier: Copier, signal: AbortSignal): Promise<number> {
+  await copier.pass('live', signal);
   let lastMs = Infinity;
   for (let count = 1; count < livePassesMax && lastMs > shortPassMs; count++) {
-    const { workMs } = await mirror.pass('live', signal);
+    const { workMs } = await copier.pass('live', signal);
     if (workMs > 0.75 * lastMs) return Math.min(workMs, lastMs);
     lastMs = workMs;
   }

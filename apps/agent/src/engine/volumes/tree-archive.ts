@@ -43,7 +43,9 @@ export async function readTopAttributes(directory: string, signal: AbortSignal):
   const tar = spawn('tar', ['--create', '--format=posix', ...topOnly, `--directory=${directory}`, '.'], {
     env,
   });
-  const [archive] = await Promise.all([buffer(tar.stdout), finished(tar, signal)]);
+  // If tar fails, its own message says why.
+  const output = buffer(tar.stdout).catch(() => Buffer.alloc(0));
+  const [archive] = await Promise.all([output, finished(tar, signal)]);
   return archive.includes(' SCHILY.xattr.') ? gzipSync(archive).toString('base64') : undefined;
 }
 

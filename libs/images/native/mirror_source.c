@@ -1,0 +1,116 @@
+#define _GNU_SOURCE
+#include "mirror.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/vfs.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+/* A service waits for the frozen pass. */
+enum { frozen_niceness = -15 };
+
+atomic_llong flush_ns;
+bool is_frozen;
+
+void begin_pass(int command) {
+  is_frozen = command == 'f';
+  if (is_frozen) setpriority(PRIO_PROCESS, 0, frozen_niceness);
+  flush_ns = 0;
+}
+
+struct fd_path path_of(int fd) {
+  struct fd_path path;
+  snprintf(path.text, sizeof path.text, "/proc/self/fd/%d", fd);
+  return path;
+}
+
+int open_folder(const char *path) {
+  int fd = open(path, O_RDONLY | O_DIRECTORY);
+  if (fd < 0) fail_system("cannot open \"%s\"", path);
+  return fd;
+}
+
+int enter_folder(const struct original *from, dev_t device, int depth) {
+  if (depth > depth_max) fail_archive("directories are nested more than %d levels deep", depth_max);
+  if (from->status.st_dev != device) fail_archive("another file system is mounted at \"%s\"", from->name);
+  int folder = openat(from->fd, ".", O_RDONLY | O_DIRECTORY | O_NOATIME);
+  if (folder < 0) fail_system("cannot open \"%s\"", from->name);
+  return folder;
+}
+
+const char *next_name(struct crew *crew, int folder, struct batch *batch) {
+  for (;;) {
+    if (batch->at == batch->length) {
+      batch->at = 0;
+      batch->length = getdents64(folder, batch->bytes, batch_bytes);
+      /* ENOENT: the directory has been removed meanwhile. */
+      if (batch->length < 0 && errno != ENOENT) fail_system("cannot list a directory");
+      if (batch->length <= 0) return NULL;
+      if (batch->length > batch_bytes * 3 / 4) crew_grow(crew);
+    }
+    struct dirent64 *entry = (struct dirent64 *)(batch->bytes + batch->at);
+    batch->at += entry->d_reclen;
+    if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) return entry->d_name;
+  }
+}
+
+bool find_entry(int folder, const char *name, struct stat *status) {
+  if (fstatat(folder, name, status, AT_SYMLINK_NOFOLLOW) == 0) return true;
+  if (errno != ENOENT) fail_system("cannot read \"%s\"", name);
+  return false;
+}
+
+int64_t disk_share(const struct stat *status) {
+  return status->st_blocks * 512 / (S_ISDIR(status->st_mode) || status->st_nlink == 0 ? 1 : status->st_nlink);
+}
+
+void read_target(int folder, const char *name, char target[PATH_MAX]) {
+  ssize_t length = readlinkat(folder, name, target, PATH_MAX - 1);
+  if (length < 0) fail_system("cannot read a symbolic link");
+  target[length] = 0;
+}
+
+char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name) {
+  ssize_t length = listxattr(path, NULL, 0);
+  if (length > 0) length = listxattr(path, keys, XATTR_LIST_MAX);
+  if (length < 0 && errno != ENOTSUP) fail_system("cannot list the extended attributes of \"%s\"", name);
+  return length < 0 ? keys : keys + length;
+}
+
+enum flush flush_for(int fd) {
+  struct statfs disk;
+  if (fstatfs(fd, &disk) < 0) fail_system("cannot read the type of a file system");
+  /* Writing only the pages spares a flush of the disk's cache for each file, but btrfs may defer it. */
+  if (disk.f_type == BTRFS_SUPER_MAGIC) return flush_file;
+  /* tmpfs, for one, sets no time for writes through mmap. */
+  return disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC ? flush_pages : flush_none;
+}
+
+/*
+ * write() sets the time when it begins, and may then take long. It holds the inode's lock, which ext4 and btrfs take
+ * for SEEK_DATA, and XFS for a read. Beyond the end of the file, neither needs the disk.
+ */
+bool await_writes(int file) {
+  const off_t beyond = 1LL << 62;
+  char byte;
+  return (lseek(file, beyond, SEEK_DATA) >= 0 || errno == ENXIO) && pread(file, &byte, 1, beyond) >= 0;
+}
+
+int open_flushed(const struct original *from, enum flush flush) {
+  int file = open(path_of(from->fd).text, O_RDONLY | O_NOATIME);
+  if (file < 0) fail_system("cannot open \"%s\"", from->name);
+  if (flush == flush_none) return file;
+  int64_t start = clock_ns(CLOCK_MONOTONIC);
+  if (!await_writes(file)) fail_system("cannot read \"%s\"", from->name);
+  /* A write through mmap sets the time only if its page was clean. */
+  int wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+  if ((flush == flush_pages ? sync_file_range(file, 0, 0, wait) : fdatasync(file)) < 0)
+    fail_system("cannot write \"%s\" to the disk", from->name);
+  flush_ns += clock_ns(CLOCK_MONOTONIC) - start;
+  return file;
+}

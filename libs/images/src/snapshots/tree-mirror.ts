@@ -1,0 +1,70 @@
+/** Drives the C program that copies directory trees while they change. `native/mirror.h` has the protocol. */
+import { CopierProcess } from './copier-process.js';
+
+export interface TreeSize {
+  /** Regular files, and the sum of their sizes. Each name of a hard link counts. */
+  files: number;
+  bytes: number;
+  /** The space that a copy needs. */
+  diskBytes: number;
+}
+
+export interface MirrorPass {
+  /** Empty for a view, which counts when it is opened. */
+  trees: TreeSize[];
+  /** Without the time for flushing the sources, which a frozen pass does not do. */
+  workMs: number;
+}
+
+export interface MirrorOptions {
+  /** The start of every error message. */
+  what: string;
+  /** Each `copy` and `scratch` are empty directories on one file system. */
+  trees: readonly { source: string; copy: string }[];
+  /** Remove it before using the copies: it has one more name of each hard link. */
+  scratch: string;
+  /** A pass fails rather than leave less free space than this. */
+  reserveBytes: number;
+}
+
+export class TreeMirror {
+  readonly #process: CopierProcess;
+
+  static start({ what, trees, scratch, reserveBytes }: MirrorOptions): TreeMirror {
+    const paths = trees.flatMap(({ source, copy }) => [source, copy]);
+    return new TreeMirror(what, ['mirror', String(reserveBytes), scratch, ...paths]);
+  }
+
+  static async measure(directory: string, signal?: AbortSignal): Promise<TreeSize> {
+    const program = new TreeMirror(`cannot read ${directory}`, ['measure', directory]);
+    return (await program.pass('live', signal).finally(() => program.close())).trees[0]!;
+  }
+
+  private constructor(what: string, argv: string[]) {
+    this.#process = new CopierProcess(what, argv);
+  }
+
+  /** Brings the copies up to date. A frozen pass is the last, and makes them exact if nothing writes meanwhile. */
+  pass(writers: 'live' | 'frozen', signal?: AbortSignal): Promise<MirrorPass> {
+    return runPass(this.#process, writers.charAt(0), signal);
+  }
+
+  close(): Promise<void> {
+    return this.#process.close();
+  }
+}
+
+export async function runPass(
+  process: CopierProcess,
+  command: string,
+  signal?: AbortSignal,
+): Promise<MirrorPass> {
+  const startMs = performance.now();
+  const answer = await process.ask(command, signal);
+  const trees = Array.from(answer.matchAll(/(\S+) (\S+) (\S+) /g), ([, files, bytes, diskBytes]) => ({
+    files: Number(files),
+    bytes: Number(bytes),
+    diskBytes: Number(diskBytes),
+  }));
+  return { trees, workMs: Math.max(0, performance.now() - startMs - Number(answer.split(' ').at(-1))) };
+}
