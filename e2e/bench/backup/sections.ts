@@ -1,5 +1,6 @@
-/** `npm run bench -- backup` runs all of these sections. The full size needs 25 GB of disk. */
+/** `npm run bench -- backup` runs all of these sections. The full size needs 35 GB of disk. */
 import { benchVolumeMove } from '../volume-move.js';
+import { benchSecondBackup } from './second-backup.js';
 import { benchSnapshots } from './snapshots.js';
 import { benchTargets } from './targets.js';
 import { postgres, sqlite, uploads } from './workloads.js';
@@ -11,6 +12,10 @@ export function backupBenches(isQuick: boolean): Record<string, () => Promise<vo
   const sections = {
     'backup-postgres': () => benchSnapshots(database, busy),
     'backup-sqlite': () => benchSnapshots(sqlite, busy),
+    'backup-postgres-xfs': () => benchSnapshots(database, { ...busy, fileSystem: 'xfs' }),
+    'backup-sqlite-xfs': () => benchSnapshots(sqlite, { ...busy, fileSystem: 'xfs' }),
+    'backup-second': () => benchSecondBackup('ext4', isQuick ? 1_000 : 10_000),
+    'backup-second-xfs': () => benchSecondBackup('xfs', isQuick ? 1_000 : 10_000),
     'backup-files': () =>
       benchSnapshots(uploads({ folders: isQuick ? 10 : 250, filesEach: 400, fileKb: 1 }), unchanged),
     'backup-large': () =>

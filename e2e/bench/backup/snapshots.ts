@@ -1,11 +1,13 @@
-/** Many snapshots of one workload, by the agent's own code and real containers. Each is checked where it lies, without an upload. */
+/** Many snapshots of one workload, by the agent's own code and real containers. Each is checked without an upload. */
 import { eventually } from '#libs/concurrency/testing';
 import { formatBytes } from '#libs/model';
 import { createVolumeStore, type ContainerConfig } from '#libs/runtime';
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { chownSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { Snapshots } from '../../../apps/agent/src/engine/volumes/snapshots.js';
+import { makeLoopDisk, type FileSystem } from '../../../libs/images/src/testing/loop-disk.js';
 import { RuntimeFixture } from '../../../libs/runtime/src/testing/runtime-fixture.js';
 import { machineLoad, spread, summarize } from '../figures.js';
 import { watchPeakMemory } from './peak-memory.js';
@@ -14,17 +16,21 @@ import { workloadImage, workloadUid, type Workload } from './workloads.js';
 interface Plan {
   count: number;
   medianPauseMsMax: number;
+  /** On a loop device. The default is the file system of /var/tmp. */
+  fileSystem?: FileSystem;
 }
 
 export async function benchSnapshots(workload: Workload, plan: Plan): Promise<void> {
+  const disk = plan.fileSystem && makeLoopDisk(plan.fileSystem, 8_000);
   // /tmp may be in memory.
-  const stateDir = mkdtempSync('/var/tmp/enxame-snapshots-');
+  const stateDir = mkdtempSync(join(disk?.directory ?? '/var/tmp', 'enxame-snapshots-'));
   const fixture = await RuntimeFixture.make();
   try {
     await measure(fixture, stateDir, workload, plan);
   } finally {
     await fixture.end();
     rmSync(stateDir, { recursive: true, force: true });
+    disk?.end();
   }
 }
 
@@ -32,7 +38,7 @@ async function measure(
   fixture: RuntimeFixture,
   stateDir: string,
   workload: Workload,
-  { count, medianPauseMsMax }: Plan,
+  { count, medianPauseMsMax, fileSystem }: Plan,
 ): Promise<void> {
   const { runtime } = fixture;
   const [image, layer] = [workloadImage(), join(stateDir, 'image')];
@@ -67,9 +73,9 @@ async function measure(
   const snapshots = new Snapshots({ volumes, runtime, nowMs: Date.now, log: console.error });
   const request = { volumes: ['data'], maxPauseMs: 10_000, signal: new AbortController().signal };
   const stopWatching = watchPeakMemory(process.pid);
-  const pauses: number[] = [];
+  const [pauses, copyPauses]: [number[], number[]] = [[], []];
   let [sound, bytes, writes] = [0, 0, [0, 0]];
-  while (pauses.length < count) {
+  for (let taken = 0; taken < count; taken++) {
     writes = await eventually('more writes', 60_000, async () => {
       const now = (await fixture.exec(server, ['sh', '-c', workload.progress]))
         .replace('\n[0]', '')
@@ -77,23 +83,29 @@ async function measure(
         .map(Number);
       return now.every((each, index) => each > writes[index]!) ? now : undefined;
     });
-    await snapshots.withSnapshot(request, async ({ pauseMs, volumes: [copy] }) => {
+    const writable = join(stateDir, 'writable');
+    const { exitCode, output } = await snapshots.withView(request, async ({ pauseMs, volumes: [view] }) => {
       pauses.push(pauseMs);
-      bytes = copy!.bytes;
-      const { exitCode, output } = await fixture.result(
-        container(`set -- ${writes.join(' ')}; ${workload.check}`, copy!.directory),
-      );
-      if (exitCode === 0) sound++;
-      else console.log(`Snapshot ${pauses.length} failed its check: ${output}`);
+      bytes = view!.bytes;
+      rmSync(writable, { recursive: true, force: true });
+      if (workload.checkWrites) await promisify(execFile)('cp', ['-a', view!.directory, writable]);
+      const directory = workload.checkWrites ? writable : view!.directory;
+      return fixture.result(container(`set -- ${writes.join(' ')}; ${workload.check}`, directory));
     });
+    if (exitCode === 0) sound++;
+    else console.log(`Snapshot ${taken + 1} failed its check: ${output}`);
+    if (taken % 2 === 0)
+      copyPauses.push(await snapshots.withSnapshot(request, async ({ pauseMs }) => pauseMs));
   }
+  await snapshots.stop();
   const errors =
     (await fixture.output(client)) || (isRunning() && isRunning(client) ? '' : 'a writer exited');
   const summary = summarize(pauses);
-  console.log(`\n${workload.title}, ${formatBytes(bytes)} (load ${machineLoad()})
-  sound snapshots  ${sound} of ${count}, over ${writes.join(' + ')} writes
+  console.log(`\n${workload.title}${fileSystem ? ` on ${fileSystem}` : ''}, ${formatBytes(bytes)} (load ${machineLoad()})
+  sound snapshots  ${sound} of ${count}, over ${writes.join(' + ')} writes; ${pauses.length - count} taken again
   client errors    ${errors || 'none'}
   pause in ms      ${spread(summary)}; aim: median under ${medianPauseMsMax}${summary.median < medianPauseMsMax ? '' : ' (not met)'}
+  with full copies ${spread(summarize(copyPauses))}
   copier's memory  ${stopWatching()('enxame-unpack')}`);
   if (sound < count || errors) process.exitCode = 1;
 }
