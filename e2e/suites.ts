@@ -73,6 +73,7 @@ export const releaseFiles = [
   'quorum-alerts',
   'readme',
   'reboot-alerts',
+  'rollout-upgrade',
   'self-test',
   'take-over',
   'telemetry',

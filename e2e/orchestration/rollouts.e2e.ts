@@ -156,7 +156,9 @@ describe('rollouts', function () {
     expect(await cluster.tasks('shop_web')).to.have.length(2);
     expect(await cluster.docker(['secret', 'ls', '--format', '{{.Name}}'])).to.equal('shop_key');
 
-    expect((await enxame('rollout', 'undo', '--json', 'shop_web')).stdout).to.include('"restores": 1');
+    const undone = await enxame('rollout', 'undo', '--json', 'shop_web');
+    expect(undone.stdout).to.include('"restores": 1');
+    expect(undone.code).to.equal(0);
     await reaches('shop_web', 'rolled-back');
     expect(await contents()).to.equal('conf-one key-one');
 
@@ -172,6 +174,35 @@ describe('rollouts', function () {
       30_000,
       async () => (await cluster.ask(1, 'GET', `/secrets/${id}`)).status === 404,
     );
+  });
+
+  it('judge a version by how long its tasks ran, and hold the stable one while its update is paused', async () => {
+    const program = ['sh', '-c', 'sleep $LIFE; exit 1'];
+    const options = '-d --no-resolve-image --stop-signal KILL --restart-delay 0s --update-monitor 1s'.split(
+      ' ',
+    );
+    const create = (name: string, ...more: string[]) =>
+      cluster.tryDocker(['service', 'create', ...options, '--name', name, ...more, busyboxImage, ...program]);
+    const watch = (...args: string[]) => enxame('rollout', 'status', '--watch', ...args);
+    await create('loop', '-e', 'LIFE=0');
+    await create('app', '-e', 'LIFE=9999', '-p', '18432:80');
+    expect((await watch('loop')).code, 'a new service in a crash loop').to.equal(1);
+    const { code, stdout } = await watch('--json', 'app');
+    expect(code).to.equal(0);
+    const first = (JSON.parse(stdout) as { record: { id: string } }).record.id;
+
+    // The crash comes after the monitor time, but within the delay.
+    await update('-d', '--env-add', 'LIFE=2', '--update-delay', '1m', '--publish-rm', '80', 'app');
+    expect((await watch('app')).stdout).to.include('update paused due to failure');
+    expect((await create('rival', '-p', '18432:80')).stderr).to.include(
+      'port 18432 is reserved by service app',
+    );
+    expect((await enxame('run', 'app', '--', 'sh', '-c', 'echo $LIFE')).stdout.trim()).to.equal('9999');
+    await update('-d', 'app');
+    expect((await watch('app')).code, 'a retry').to.equal(1);
+    expect((await watch('--id', first, 'app')).code, 'the first rollout').to.equal(0);
+    expect((await enxame('rollout', 'undo', 'app')).code).to.equal(0);
+    await cluster.docker(['service', 'rm', 'loop', 'app']);
   });
 
   it('wake a sleeping service to try an update, and roll it back', async () => {

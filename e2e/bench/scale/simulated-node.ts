@@ -133,7 +133,8 @@ export class SimulatedNode {
           platform: { os: 'linux', architecture: 'x86_64' },
           resources,
           engine: { version: '0.2.0', labels: {} },
-          features: supportedFeatures,
+          // These tasks do not report how long they have run, so the leader must time them.
+          features: supportedFeatures.filter((feature) => feature !== 'rollout-records'),
         }),
         address,
         enginePort: 2378,

@@ -17,6 +17,7 @@ export { changedListeners, targetFor } from './table/listeners.js';
 export { RouteTable } from './table/route-table.js';
 export {
   claimedAtMs,
+  claimsOf,
   declarationOf,
   originOf,
   routeClaimsAfter,

@@ -32,6 +32,8 @@ export interface TaskItem {
   isOneOff?: true;
   /** Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
+  /** As in `Task`. */
+  reportAfterMs?: number[];
   desiredState: DesiredState;
   /** Set when a task of a service behind the HTTP gateway is told to stop. */
   leftGateway?: {

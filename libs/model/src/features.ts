@@ -42,6 +42,8 @@ export const features = {
   // The labels of private ports. It has no table, but an older leader would open the ports to everybody.
   'private-ports': '0.6.0',
   rollouts: '0.4.0',
+  // The archive of rollout records. On a node it also means that tasks report how long they have run.
+  'rollout-records': '0.7.0',
   // Waiting, streaming and abandoned requests, in the request counts of `rollouts`.
   'unanswered-requests': '0.5.0',
   autoscaling: '0.4.0',

@@ -26,7 +26,7 @@ import type {
 } from './ids.js';
 import type { TaskFailure } from './task-failure.js';
 import type { VolumeFault } from './node-volumes.js';
-import type { Release, RolloutProgress } from './rollout.js';
+import type { Release, Rollout, RolloutProgress } from './rollout.js';
 import type { DesiredState, TaskState } from './task-state.js';
 
 /** Written by the store when it applies a log entry. */
@@ -224,8 +224,9 @@ export interface ScaleDecision {
 
 export interface Service extends ObjectMeta {
   id: ServiceId;
-  /** Writer: user, and the updater when it rolls back (guarded by the version it read). */
+  /** Writer: user, and the updater when it rolls back. Both go through `writeSpec`, guarded by the version they read. */
   spec: ServiceSpec;
+  /** Where a rollback goes: the stable version while `spec` is not proven, and otherwise the spec that was replaced. */
   previousSpec?: ServiceSpec;
   /** The revision that holds `spec.TaskTemplate`; written together with `spec`. */
   revisionId: RevisionId;
@@ -239,7 +240,11 @@ export interface Service extends ObjectMeta {
   routeClaims?: Record<string, number>;
   /** Writer: allocator. Absent until allocated; its ports follow the spec. */
   endpoint?: ServiceEndpoint;
-  /** Writer: updater; removed by the user's next change of the spec. */
+  /** Writer: user and updater. The latest few, oldest first. Older versions leave them out of date, so read them with `latestRollout`. */
+  rollouts?: Rollout[];
+  /** Writer: updater. The last version that was proven. Read it with `stableVersion`. */
+  stableRevisionId?: RevisionId;
+  /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */
   updateStatus?: UpdateStatus;
   /** Writer: updater. While set, the tasks of this revision get this share of the traffic (0 to 100), and all other tasks the rest. */
   traffic?: { revisionId: RevisionId; percent: number };
@@ -279,6 +284,8 @@ export interface TaskStatus {
   atMs: number;
   message: string;
   error?: string;
+  /** How long the task has been `running`, by its node's clock. Reported at the task's `reportAfterMs`, and when it ends. */
+  upMs?: number;
   /** Read it with `failureOf`, because not every failed task has it. */
   failure?: TaskFailure;
   /** Set while the task waits in the state `preparing` for a pinned volume. */
@@ -325,18 +332,19 @@ export interface Task extends ObjectMeta {
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
   /**
-   * Writer: orchestrator, at creation. Why the task exists: rollout failures count only tasks of the rollout, restart
-   * attempts only restarts. `drain` is any move off a node that cannot keep its task: drained, lost or no longer fit.
+   * Writer: orchestrator, at creation. Why the task exists: restart attempts count only
+   * restarts. `drain` is any move off a node that cannot keep its task: drained, lost or no longer fit.
    */
   cause: 'create' | 'scale' | 'restart' | 'update' | 'drain' | 'rebalance';
   /** With the cause `rebalance`: the task of its slot that stops once this one runs. */
   replaces?: TaskId;
   /** Writer: orchestrator, at creation. The number of the scheduled service's run that it belongs to. */
   run?: number;
-  /**
-   * Writer: orchestrator. When the leader first saw this task of a rollout running, by the leader's clock: the
-   * rollout's delay and monitor times count from here, also after a change of leader.
-   */
+  /** Writer: orchestrator. The rollout that this task counts for. */
+  rolloutId?: string;
+  /** Writer: orchestrator. Its node reports `status.upMs` when the task has run for each of these times. */
+  reportAfterMs?: number[];
+  /** Writer: orchestrator. When the leader first saw the task running. Only for tasks whose node does not report `status.upMs`. */
   runningAtMs?: number;
   /** Writer: each state's owner, see `taskStateOwner`. Forward only. */
   status: TaskStatus;

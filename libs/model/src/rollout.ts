@@ -1,5 +1,56 @@
-/** What a service stores about its history and about a canary or blue-green rollout. */
-import type { RevisionId } from './ids.js';
+/** What a service stores about its rollouts, its history, and the steps of a canary or blue-green rollout. */
+import type { RevisionId, TaskId } from './ids.js';
+
+/** Every state but `running` is final. An `untried` rollout had no task to judge: the service is scheduled, or stopped on purpose. */
+export const rolloutStates = [
+  'running',
+  'succeeded',
+  'failed',
+  'rolled-back',
+  'superseded',
+  'untried',
+] as const;
+export type RolloutState = (typeof rolloutStates)[number];
+
+/** `retry` and `check` leave the task template as it is: a `retry` judges a version that is not proven, a `check` one that is. */
+export const rolloutKinds = ['create', 'update', 'retry', 'check', 'rollback'] as const;
+
+/** The response header of Docker's create and update routes that holds the ID of the write's rollout. */
+export const rolloutHeader = 'Enxame-Rollout';
+
+/** One end of a rollout. `number` is the spec's entry in the history. */
+export interface RolloutEnd {
+  number: number;
+  revisionId: RevisionId;
+}
+
+/** One attempt to bring a service to its spec. Its times are for people and for pacing, and never decide the outcome. */
+export interface Rollout {
+  /** `SERVICE_ID.N` */
+  id: string;
+  kind: (typeof rolloutKinds)[number];
+  from?: RolloutEnd;
+  to: RolloutEnd;
+  /** As in `Release`. */
+  author?: string;
+  state: RolloutState;
+  /** Why it did not succeed. */
+  reason?: string;
+  /** The task to blame. An automatic rollback starts with that of the update. */
+  failedTask?: { id: TaskId; error?: string };
+  /** Of a rollback: the ID of the rollout that it takes back, and why. */
+  undoes?: string;
+  cause?: string;
+  startedAtMs: number;
+  endedAtMs?: number;
+  /** What it does to old tasks. A rollout that finds none stays `watching`, and Docker's clients see no `UpdateStatus`. */
+  stage: 'watching' | 'replacing' | 'paused' | 'replaced';
+  replacingSinceMs?: number;
+  /** Docker's message while it replaces tasks. */
+  message?: string;
+  /** Docker's last message of this rollback is to name the cause. */
+  repeatsCause?: true;
+}
 
 /** A spec's entry in the history of its service. */
 export interface Release {

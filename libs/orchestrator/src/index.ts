@@ -3,7 +3,6 @@ export * from './cron/index.js';
 export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput } from './planning.js';
-export { isOnTrial, isRolloutActive } from './rollout-status.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';

@@ -100,6 +100,7 @@ function planOf(given: Given) {
     })),
   });
   return planOrchestration({
+    planRollback: () => expect.fail('no update fails here'),
     view,
     nowMs,
     newId: <Id>() => `new-${++ids}` as Id,

@@ -13,9 +13,10 @@ import type { OrchestrationPlan, Plan, PlanningInput } from './planning.js';
 import { planOrphans, planReaping, planUnusedRevisions } from './reaper.js';
 import { planReplicas } from './replicated.js';
 import { planRestarts } from './restart.js';
-import { planRollout } from './rollout.js';
+import { leaveUntried, planRollout } from './rollouts/lifecycle.js';
 import { wakeForUpdate } from './rollouts/sleeping.js';
 import { planPromoted, planTrial } from './rollouts/trial.js';
+import { withRollouts } from './rollouts/unrecorded.js';
 import { ServiceBoard } from './service-board.js';
 import { findDepartures, type Departure } from './single-writer.js';
 import { planStartGates } from './start-gates.js';
@@ -32,7 +33,7 @@ const servicePlanners: readonly ServicePlanner[] = [
   planPromoted,
 ];
 
-const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts];
+const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts, planRollout];
 
 /**
  * Everything that should change now. An empty plan means that all is as it should be. `services` are the ones to look at,
@@ -71,8 +72,11 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   if (service === undefined) return undefined;
   const tasks = input.view.tasksOfService(id);
   const own = tasks.filter(({ run }) => run === undefined);
-  const board = new ServiceBoard(input, service, own);
-  if (planCron(board, tasks)) return board;
+  const board = new ServiceBoard(input, withRollouts(input.view, service), own);
+  if (planCron(board, tasks)) {
+    leaveUntried(board);
+    return board;
+  }
   wakeForUpdate(board);
   if (planTrial(board)) return board;
   for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);

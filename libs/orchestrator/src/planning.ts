@@ -1,5 +1,6 @@
 /** Input and output of every planner. */
-import type { Change, ClusterView, IdSource, ServiceId, Task } from '#libs/model';
+import type { Change, ClusterView, EnxameError, IdSource, Service, ServiceId, Task } from '#libs/model';
+import type { Failure } from './rollouts/record.js';
 import type { StoppingWriters } from './stopping-writers.js';
 
 export interface PlanningInput {
@@ -16,6 +17,8 @@ export interface PlanningInput {
    * helps its waiting successor only then.
    */
   fitsInPlaceOf(view: ClusterView, tasks: { incoming: Readonly<Task>; outgoing: Readonly<Task> }): boolean;
+  /** The manager's writer of specs: the changes that take a failed update back to the previous spec, unless admission refuses that. */
+  planRollback(service: Readonly<Service>, failure: Failure): { changes: Change[]; refusals: EnxameError[] };
 }
 
 export interface Plan {

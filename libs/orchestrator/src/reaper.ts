@@ -5,13 +5,14 @@
 import { isJob, taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import type { Plan } from './planning.js';
 import { restartRules } from './policy.js';
-import { isRolloutActive } from './rollout-status.js';
 import { pastSpecs } from './rollouts/history.js';
+import { isOfRollout } from './rollouts/proof.js';
+import { latestOf } from './rollouts/record.js';
 import { requestCounts } from './rollouts/request-counts.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { mayWriteUntilMs } from './single-writer.js';
 import { nodeAvailability } from './node-availability.js';
-import { hasEnded, isAssigned, isPast } from './task-predicates.js';
+import { endedByItself, hasEnded, isAssigned, isPast } from './task-predicates.js';
 
 export function planReaping(board: ServiceBoard): void {
   const { view, nowMs } = board.input;
@@ -57,9 +58,7 @@ function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): b
   if (slot.tasks.some((other) => other.startGate?.afterTask === task.id && other.desiredState === 'ready'))
     return true;
   // The failures of a rollout are counted from its tasks.
-  return (
-    task.cause === 'update' && isRolloutActive(board.service) && task.revisionId === board.service.revisionId
-  );
+  return endedByItself(task) && isOfRollout(board, task) && latestOf(board.service).state === 'running';
 }
 
 /** Tasks of a deleted service stop and go; so do its templates and its history. */

@@ -6,7 +6,8 @@
  */
 import { isWanted, type Task } from '#libs/model';
 import { restartVerdict } from './restart-verdict.js';
-import { isRolloutActive } from './rollout-status.js';
+import { isOfRollout } from './rollouts/proof.js';
+import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
 import { endedByItself, hasEnded, isDone, isLive, isLost } from './task-predicates.js';
@@ -78,7 +79,7 @@ function replace(
   if (!lost) {
     const verdict = restartVerdict(board, slot, last, nowMs);
     // Whatever the policy says, an update must not end with a version that its machine kept from being tried.
-    const isUnproven = isInterruptedRollout && last.createdAtMs >= board.service.updateStatus!.startedAtMs;
+    const isUnproven = isInterruptedRollout && isOfRollout(board, last);
     if (verdict.kind === 'leave' && !isUnproven) return;
     if (verdict.kind === 'restart' && !neverStarted(last)) delayMs = verdict.delayMs;
   }

@@ -7,6 +7,7 @@ import {
   isWanted,
   isJob,
   satisfiesConstraints,
+  settingsOf,
   taskStateOrder,
   type Change,
   type DesiredState,
@@ -22,7 +23,8 @@ import {
 import { dependenciesOf } from './dependencies/label.js';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
-import { isOnTrial } from './rollout-status.js';
+import { isProven, latestOf, rolloutRules } from './rollouts/record.js';
+import { isOnTrial } from './rollouts/status.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
@@ -272,7 +274,8 @@ export class ServiceBoard {
     if (revision !== undefined && !mayHaveData(revision)) return false;
     const { spec, updateStatus } = this.#service;
     const isRollback = updateStatus?.state === 'rollback_started';
-    if ((isRollback ? spec.RollbackConfig : spec.UpdateConfig)?.Order === 'start-first') return false;
+    const startsFirst = (isRollback ? spec.RollbackConfig : spec.UpdateConfig)?.Order === 'start-first';
+    if (startsFirst && !settingsOf(spec).volumes.isExclusive) return false;
     return revision === undefined
       ? (this.template.ContainerSpec?.Mounts?.length ?? 0) > 0
       : isWriter(view, task);
@@ -293,6 +296,7 @@ export class ServiceBoard {
     if (made.nodeId !== undefined) draft.nodeId = made.nodeId;
     if (this.run !== undefined) draft.run = this.run.number;
     if (made.startGate !== undefined) draft.startGate = made.startGate;
+    if (this.run === undefined) Object.assign(draft, this.#watchOf(made));
     const inherits = this.slotFor(draft).tasks.some(holdsAnonymousVolumes);
     if (inherits || this.isSingleWriter(draft) || isWriter(this.input.view, draft) || this.hasDependencies)
       draft.desiredState = 'ready';
@@ -300,6 +304,18 @@ export class ServiceBoard {
     const task: Task = extended(draft, { version: 0, createdAtMs: nowMs, updatedAtMs: nowMs });
     this.slotFor(task).tasks.push(task);
     return task;
+  }
+
+  /** Saves `rollouts/uptime.ts` a second write of each new task. */
+  #watchOf({ revisionId, cause }: NewTask): Pick<Task, 'rolloutId' | 'reportAfterMs'> {
+    const { id, state, stage, to } = latestOf(this.#service);
+    const isOpen = state === 'running';
+    if (revisionId !== to.revisionId || (!isOpen && isProven(this.#service))) return {};
+    const { delayMs, monitorMs } = rolloutRules(this.#service);
+    const times = new Set([delayMs, Math.max(delayMs, monitorMs)].filter((ms) => ms > 0));
+    // A rollout that replaces tasks is judged by the first new task of each slot.
+    const counts = isOpen && !(cause === 'restart' && stage === 'replacing');
+    return { ...(counts && { rolloutId: id }), ...(!this.isJob && { reportAfterMs: [...times] }) };
   }
 
   /** Asks for a later state; asking for the same or an earlier one changes nothing. */
@@ -310,7 +326,7 @@ export class ServiceBoard {
 
   patchTask(
     task: Readonly<Task>,
-    fields: Partial<Pick<Task, 'desiredState' | 'runningAtMs' | 'waitsFor'>>,
+    fields: Partial<Pick<Task, 'desiredState' | 'rolloutId' | 'reportAfterMs' | 'runningAtMs' | 'waitsFor'>>,
   ): void {
     this.#taskChanges.push({ op: 'patch', table: 'tasks', id: task.id, fields });
     const { tasks } = this.slotFor(task);
@@ -331,6 +347,15 @@ export class ServiceBoard {
   patchService(fields: ServiceFields): void {
     this.#serviceFields = { ...this.#serviceFields, ...fields };
     this.#service = { ...this.#service, ...fields };
+  }
+
+  /** Takes over a transaction that replaces the service's spec. */
+  writeSpec(changes: readonly Change[]): void {
+    for (const change of changes) {
+      if (change.table === 'services' && change.op === 'patch')
+        this.patchService(change.fields as ServiceFields);
+      else this.write([change]);
+    }
   }
 
   /** For changes that the board does not need to see, such as rows of a feature's table. */

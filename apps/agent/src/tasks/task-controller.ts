@@ -44,6 +44,8 @@ const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'startin
 /** A connection that carried data this lately is in use. */
 const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
+/** Far below the longest time that `setTimeout` takes. */
+const uptimeWaitMsMax = 3_600_000;
 const retryMs = { first: 1000, max: 1000 };
 const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
 
@@ -60,6 +62,7 @@ export class TaskController {
   #removed = false;
   #evicted = false;
   #closed = false;
+  #uptimeTimer: NodeJS.Timeout | undefined;
   /** Set once the client of an `enxame run` has attached. */
   #tellClient: ((last: TaskStatus) => void) | undefined;
   /** Resolves when the kernel has the network program that came with this task, or a newer one; then absent. */
@@ -172,6 +175,7 @@ export class TaskController {
   /** Stops the controller; the container stays as it is. */
   close(): void {
     this.#closed = true;
+    clearTimeout(this.#uptimeTimer);
     this.#tellClient?.(this.#status);
     this.#abort.abort();
     void this.#reconciler.stop();
@@ -309,7 +313,30 @@ export class TaskController {
     }
     if (container.phase === 'exited') return this.#ended(container);
     if (container.health.status === 'unhealthy') return this.#endUnhealthy();
+    this.#reportUptime();
     return 'wait';
+  }
+
+  /** A rollout succeeds only on this report, so it is sent just after the container was seen running. */
+  #reportUptime(): void {
+    clearTimeout(this.#uptimeTimer);
+    const upMs = this.#deps.nowMs() - this.#status.atMs;
+    const open = (this.#task.reportAfterMs ?? []).filter((ms) => ms > (this.#status.upMs ?? 0));
+    if (open.some((ms) => ms <= upMs)) {
+      this.#status = { ...this.#status, upMs };
+      this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
+    }
+    const nextMs = Math.min(...open.filter((ms) => ms > upMs));
+    if (nextMs === Infinity) return;
+    const waitMs = Math.min(nextMs - upMs, uptimeWaitMsMax);
+    this.#uptimeTimer = setTimeout(() => this.kick('uptime'), Math.ceil(waitMs)).unref();
+  }
+
+  /** The agent may notice an exit long after it happened. Where nobody saw the end, only what was reported before counts. */
+  #lifetimeMs(exit: ContainerExit | undefined, failure: TaskStatus['failure']): number {
+    const { atMs, upMs = 0 } = this.#status;
+    const isKnown = exit !== undefined && exit.lostBy === undefined && failure?.kind !== 'unhealthy';
+    return isKnown ? Math.max(upMs, exit.finishedAtMs - atMs) : upMs;
   }
 
   #ended(container: ContainerState): StepOutcome {
@@ -422,6 +449,7 @@ export class TaskController {
       state,
       atMs: this.#deps.nowMs(),
       message,
+      ...(this.#status.state === 'running' && { upMs: this.#lifetimeMs(container?.exit, more.failure) }),
       ...(more.error ? { error: more.error } : {}),
       ...(more.failure && { failure: more.failure }),
       ...(container && taskStateOrder[state] >= taskStateOrder.ready

@@ -212,6 +212,21 @@ describe('tasks of a node', () => {
     );
   });
 
+  it('reports how long a task has run when the leader asks, and up to its exit, however late it hears of that', async () => {
+    let clockMs = 1_000;
+    nowMs = () => clockMs;
+    assign({ ...taskOf('running'), reportAfterMs: [10, 60_000] });
+    await running();
+    expect(last()?.upMs).to.equal(undefined);
+    clockMs += 15;
+    await eventually('the first report', () => last()?.upMs === 15);
+    expect(last()).to.include({ state: 'running', atMs: 1_000 });
+    clockMs += 3_600_000;
+    runtime.end(container, { exitCode: 1, finishedAtMs: 6_000 });
+    await eventually('the exit', () => last()?.state === 'failed');
+    expect(reports.flatMap(({ status }) => status.upMs ?? [])).to.deep.equal([15, 5_000]);
+  });
+
   it('ends its tasks as shut down when the machine stops, and starts no other', async () => {
     assign(taskOf('running'));
     await running();

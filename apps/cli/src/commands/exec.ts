@@ -32,6 +32,7 @@ export function addExecCommands(program: CliCommand): void {
     .argument('[command...]', "Program and arguments (default: the service's command)")
     .option('--entrypoint <program>', 'Replace the entrypoint. An empty value removes it')
     .option('--write', "Allow writing to the service's volumes, even while the service runs", false)
+    .option('--latest', 'Use the latest version even if its rollout has not succeeded')
     .example('enxame run shop_web -- bin/rails console')
     .action(withFullName(run));
 

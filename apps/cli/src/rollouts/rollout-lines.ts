@@ -4,6 +4,7 @@ import { aligned, printable } from '../output.js';
 import { shownTime } from '../tokens/tokens.js';
 
 export type Rollout = Operations['getRollout']['response'];
+export type RolloutRecord = Operations['getRolloutRecord']['response'];
 type Step = Rollout['steps'][number];
 type Entry = Operations['listServiceHistory']['response']['entries'][number];
 
@@ -14,8 +15,19 @@ export function progressLine({ message, updatedTasks, oldTasks }: Rollout): stri
   return printable(`${message} [tasks: ${updatedTasks} updated, ${oldTasks} old]`);
 }
 
+export function outcomeLine({ id, to, state, reason }: RolloutRecord): string {
+  const outcome = state === 'superseded' ? 'replaced by a later change' : state.replace('-', ' ');
+  return printable(`Rollout ${id} (revision ${to}): ${outcome}${reason ? `: ${reason}` : ''}`);
+}
+
 export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   const { service, number, restores, state, message, percent, steps, currentStep, stepEndsAt } = rollout;
+  const { record } = rollout;
+  // `state` has no words for these.
+  const shownState =
+    record?.state === 'untried' || (record?.state === 'failed' && !message.includes('paused due to'))
+      ? record.state
+      : state;
   const left = stepEndsAt && `, ${Math.max(0, Math.ceil((Date.parse(stepEndsAt) - nowMs) / 1000))}s left`;
   const rows = [
     ...steps.map((step) => stepRow(step, verdictWords[step.verdict])),
@@ -30,8 +42,10 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
         'Service:',
         `${service}, revision ${number}${restores === undefined ? '' : ` (same as revision ${restores})`}`,
       ],
-      ['State:', state.replace('-', ' ')],
+      ...(record === undefined ? [] : [['Rollout:', record.id]]),
+      ['State:', shownState.replace('-', ' ')],
       ['Message:', printable(message)],
+      ...(record?.failedTask?.error ? [['Error:', printable(record.failedTask.error)]] : []),
       ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],
       ...(percent === undefined ? [] : [['Traffic:', `${percent}% to the new version`]]),
     ]),
@@ -79,6 +93,7 @@ export function historyLines(entries: readonly Entry[]): string[] {
 function changesOf({ differences, restores, image }: Entry): string[] {
   if (restores !== undefined) return [`back to revision ${restores}`];
   if (differences.length === 0) return image === undefined ? [] : [`Image: ${shortened(image)}`];
+  if (differences.length === 1 && differences[0]!.field === 'ForceUpdate') return ['Restart'];
   const changes = differences.slice(0, changesShownMax).map(({ field, before, after }) => {
     if (before === undefined) return `+ ${field}: ${shortened(after ?? '')}`;
     return after === undefined ? `- ${field}` : `${field}: ${shortened(before)} -> ${shortened(after)}`;

@@ -1,36 +1,44 @@
 /** `enxame rollout`. */
+import { ApiError, type ApiClient } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { warn } from '../output.js';
 import { printJson } from '../print-json.js';
 import { throughOutage } from '../through-outage.js';
-import { historyLines, progressLine, rolloutLines, type Rollout } from './rollout-lines.js';
+import { UserError } from '../user-error.js';
+import {
+  historyLines,
+  outcomeLine,
+  progressLine,
+  rolloutLines,
+  type Rollout,
+  type RolloutRecord,
+} from './rollout-lines.js';
 
 interface Output {
   json: boolean;
 }
 
-const pollMs = 250;
-const exitCodes: Partial<Record<Rollout['state'], number>> = { completed: 0, 'rolled-back': 1, paused: 1 };
+interface Named extends Output {
+  id?: string;
+}
 
-export async function showRollout(
-  service: string,
-  { json, watch }: Output & { watch: boolean },
-): Promise<void> {
+const pollMs = 250;
+
+export async function showRollout(service: string, options: Named & { watch: boolean }): Promise<void> {
   const client = apiClient();
-  const read = (): Promise<Rollout> => client.call('getRollout', { params: { service } });
-  let rollout = await read();
-  if (watch) {
-    for (let shown = ''; exitCodes[rollout.state] === undefined; rollout = await throughOutage(read)) {
-      const line = progressLine(rollout);
-      if (line !== shown && !json) console.log(line);
-      shown = line;
-      await sleep(pollMs);
-    }
-    process.exitCode = exitCodes[rollout.state];
-  }
-  if (json) printJson(rollout);
-  else console.log(rolloutLines(rollout, Date.now()).join('\n'));
+  const { id, json } = options;
+  const rollout = await client.call('getRollout', { params: { service } });
+  const named = id === undefined ? undefined : await namedRecord(client, rollout, id);
+  if (!options.watch) return print(rollout, named, json);
+  await watch(client, rollout, { id: id ?? (await watchedId(client, rollout)), json });
+}
+
+/** If the latest rollout takes back an update that did not succeed, the question is still whether that update worked. */
+async function watchedId(client: ApiClient, { record }: Rollout): Promise<string | undefined> {
+  if (record?.undoes === undefined) return record?.id;
+  const { id, state } = await client.call('getRolloutRecord', { params: { id: record.undoes } });
+  return state === 'rolled-back' || state === 'failed' ? id : record.id;
 }
 
 export async function showHistory(service: string, { json }: Output): Promise<void> {
@@ -39,25 +47,104 @@ export async function showHistory(service: string, { json }: Output): Promise<vo
   else console.log(historyLines(history.entries).join('\n'));
 }
 
-export async function promote(service: string, output: Output): Promise<void> {
-  report('Promoting', await apiClient().call('promoteRollout', { params: { service } }), output);
+export function promote(service: string, options: Named): Promise<void> {
+  return command('promoteRollout', 'Promoting', service, options);
 }
 
-export async function abort(service: string, output: Output): Promise<void> {
-  report('Rolling back', await apiClient().call('abortRollout', { params: { service } }), output);
+export function abort(service: string, options: Named): Promise<void> {
+  return command('abortRollout', 'Rolling back', service, options);
 }
 
-export async function undo(service: string, { to, json }: Output & { to?: number }): Promise<void> {
-  const rollout = await apiClient().call('undoRollout', { params: { service }, body: { to } });
-  report('Rolling back', rollout, { json });
+async function command(
+  operation: 'promoteRollout' | 'abortRollout',
+  action: string,
+  service: string,
+  { id, json }: Named,
+): Promise<void> {
+  const client = apiClient();
+  const params = { service };
+  // An older manager would ignore the ID.
+  if (id !== undefined) await namedRecord(client, await client.call('getRollout', { params }), id);
+  report(action, await client.call(operation, { params, query: { id } }), json);
 }
 
-function report(action: string, rollout: Rollout, { json }: Output): void {
+export async function undo(
+  service: string,
+  { to, json, detach }: Output & { to?: number; detach: boolean },
+): Promise<void> {
+  const client = apiClient();
+  const rollout = await client.call('undoRollout', { params: { service }, body: { to } });
+  if (detach || rollout.record === undefined) return report('Rolling back', rollout, json);
+  for (const warning of rollout.warnings ?? []) warn(warning);
+  if (!json) console.log(headline('Rolling back', rollout));
+  await watch(client, rollout, { id: rollout.record.id, json });
+}
+
+async function namedRecord(client: ApiClient, latest: Rollout, id: string): Promise<RolloutRecord> {
+  if (latest.record === undefined)
+    throw new UserError('--id needs Enxame 0.7.0 or newer on the manager. Run "enxame upgrade"');
+  const record = await client.call('getRolloutRecord', { params: { id } });
+  if (record.service !== latest.service)
+    throw new UserError(`rollout ${id} belongs to service ${record.service}, not to ${latest.service}`);
+  return record;
+}
+
+/** Prints the service's progress until the rollout `id` and its rollback, if any, have ended. Managers before 0.7.0 give no ID. */
+async function watch(client: ApiClient, first: Rollout, { id, json }: Named): Promise<void> {
+  const params = { service: first.service };
+  for (let shown = ''; ; await sleep(pollMs)) {
+    const own =
+      id === undefined
+        ? undefined
+        : await throughOutage(() => client.call('getRolloutRecord', { params: { id } }));
+    const latest = await throughOutage(() => client.call('getRollout', { params })).catch(
+      (error: unknown) => {
+        if (own === undefined || !(error instanceof ApiError) || error.status !== 404) throw error;
+        return undefined;
+      },
+    );
+    const exitCode = own === undefined ? exitCodesOfOlder[latest!.state] : exitCodeOf(own, latest);
+    if (exitCode !== undefined) {
+      process.exitCode = exitCode;
+      return print(latest, own, json);
+    }
+    const line = latest === undefined ? shown : progressLine(latest);
+    if (line !== shown && !json) console.log(line);
+    shown = line;
+  }
+}
+
+const exitCodesOfOlder: Partial<Record<Rollout['state'], number>> = {
+  completed: 0,
+  'rolled-back': 1,
+  paused: 1,
+};
+
+function exitCodeOf({ id, state }: RolloutRecord, latest: Rollout | undefined): number | undefined {
+  const isGoingBack =
+    state === 'rolled-back' && latest?.record?.undoes === id && latest.record.state === 'running';
+  if (state === 'running' || isGoingBack) return undefined;
+  return state === 'succeeded' || state === 'untried' ? 0 : 1;
+}
+
+/** `own` is the rollout that was asked about, which may not be the latest. `latest` is absent if the service was removed. */
+function print(latest: Rollout | undefined, own: RolloutRecord | undefined, json: boolean): void {
+  if (json) return printJson({ ...latest, ...(own && { record: own }) });
+  const lines = latest === undefined ? [] : rolloutLines(latest, Date.now());
+  if (own !== undefined && own.id !== latest?.record?.id)
+    lines.push(...(latest ? [''] : []), outcomeLine(own));
+  console.log(lines.join('\n'));
+}
+
+function report(action: string, rollout: Rollout, json: boolean): void {
   for (const warning of rollout.warnings ?? []) warn(warning);
   if (json) return printJson(rollout);
-  const { service, restores } = rollout;
-  const target = restores === undefined ? '' : ` to revision ${restores}`;
+  const id = rollout.record === undefined ? '' : ` --id ${rollout.record.id}`;
   console.log(
-    `${action} service ${service}${target}. To follow the progress: enxame rollout status --watch ${service}`,
+    `${headline(action, rollout)} To follow the progress: enxame rollout status --watch ${rollout.service}${id}`,
   );
+}
+
+function headline(action: string, { service, restores }: Rollout): string {
+  return `${action} service ${service}${restores === undefined ? '' : ` to revision ${restores}`}.`;
 }

@@ -7,7 +7,7 @@ import { Operation, Permission, Raw, requireInScope, type Access } from '../api/
 import { ServiceWriter } from '../services/service-writer.js';
 import { requireEnterable } from '../tokens/policy/container-access.js';
 import { ExecCommandDto, ForwardPortDto, RunCommandDto } from './commands.dto.js';
-import { runSpecOf } from './run-spec.js';
+import { runSpecOf, versionToRun } from './run-spec.js';
 import { TaskChannels } from './task-channels.js';
 import { WaitingClient } from './waiting-client.js';
 
@@ -49,15 +49,18 @@ export class CommandsController {
   @Permission('deployer', { scoped: true })
   @Operation({ summary: 'Run a command in a new task, over an upgraded connection', body: RunCommandDto })
   async runCommand(request: ApiRequest, response: ApiResponse, access: Access): Promise<void> {
-    const service = this.#permittedService(request, access);
+    const stored = this.#permittedService(request, access);
     const asked = validateBody(RunCommandDto, (await request.json()) ?? {});
     const program = asked.entrypoint || asked.command[0] || 'its own command';
     access.audit.object += `: ${program}${asked.write ? ', with --write' : ''}`;
     const view = this.deps.store.view();
+    const { service, notice } = versionToRun(view, stored, asked);
+    requireEnterable(view, access, service.revisionId);
     const spec = runSpecOf(view, service, asked, this.deps.newId());
     const login = view.revisions.get(service.revisionId)?.registryAuth;
     const { id, warnings } = await this.services.create(access, spec, login);
     await WaitingClient.serve(response, access, (client) => {
+      if (notice !== undefined) client.notify(notice);
       for (const warning of warnings) client.notify(`Warning: ${warning}`);
       return this.channels.toRun(client, id);
     });

@@ -21,6 +21,11 @@ export class RunCommandDto extends ExecCommandDto {
     description: 'Mount volumes as the service does, instead of read-only',
   })
   write?: boolean;
+  @Field('boolean', {
+    optional: true,
+    description: 'Run the current spec even if it is not proven. The default is the last version that worked',
+  })
+  latest?: boolean;
 }
 
 export class ForwardPortDto {

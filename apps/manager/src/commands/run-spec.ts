@@ -19,13 +19,30 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { dataPlacementOf, isPerNode } from '#libs/orchestrator';
+import { dataPlacementOf, heldSpecOf, isPerNode, stableVersion } from '#libs/orchestrator';
 import { expandTemplate } from '#libs/template';
 import type { RunCommandDto } from './commands.dto.js';
 import { chooseTask } from './task-choice.js';
 
 /** Leaves room for the suffix within the 63 characters of a service's name. */
 const namePrefixLengthMax = 52;
+
+/** A console or a migration must not run code against the live data that has failed, or that nobody has released yet. */
+export function versionToRun(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { latest }: Pick<RunCommandDto, 'latest'>,
+): { service: Readonly<Service>; notice?: string } {
+  // Where nothing was proven yet, an unfinished update still has a version that it comes from.
+  const held = heldSpecOf(service);
+  const stable =
+    stableVersion(view, service) ?? (held && { spec: held, revisionId: service.previousRevisionId! });
+  if (latest || stable === undefined || stable.revisionId === service.revisionId) return { service };
+  return {
+    service: { ...service, ...stable },
+    notice: `Using the last version of ${service.spec.Name} that worked, because its latest update is not proven. To run that update, add --latest`,
+  };
+}
 
 export function runSpecOf(
   view: ClusterView,

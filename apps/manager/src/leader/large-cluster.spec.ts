@@ -203,6 +203,7 @@ describe('a replacement in a large cluster whose services all write to one direc
       nowMs: 2,
       newId: () => 'new' as never,
       fitsInPlaceOf: () => false,
+      planRollback: () => expect.fail('no update fails here'),
       stoppingWriters,
     };
     planVolumeLocations(view, services);
@@ -213,7 +214,8 @@ describe('a replacement in a large cluster whose services all write to one direc
       id: 'new',
       fields: { desiredState: 'running' },
     });
-    expect(store.read).to.be.at.most(2 * size.tasksPerService);
+    // For its volumes, its plan, and its rollout, of which these services have no record.
+    expect(store.read).to.be.at.most(3 * size.tasksPerService);
   });
 });
 

@@ -26,6 +26,7 @@ import {
   type StoppingWriters,
 } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
+import { planAutomaticRollback } from '../services/service-changes.js';
 
 export interface LoopInput {
   view: ClusterView;
@@ -63,7 +64,12 @@ export const leaderLoops: readonly Planner[] = [
     name: 'orchestrator',
     plan: ({ scope: { services, stoppingWriters }, ...input }) => {
       const { changes, wakes, waiting } = planOrchestration(
-        { ...input, fitsInPlaceOf: mayTakePlaceOf, stoppingWriters },
+        {
+          ...input,
+          fitsInPlaceOf: mayTakePlaceOf,
+          planRollback: (service, failure) => planAutomaticRollback(input, service, failure),
+          stoppingWriters,
+        },
         services,
       );
       return { changes, wakes, refused: waiting };

@@ -1,6 +1,14 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
-import { dataWarningOf, specHistory, volumeHomes, volumeLocations, volumesFeature } from '#libs/orchestrator';
+import {
+  dataWarningOf,
+  recordsFeature,
+  specHistory,
+  stableVersion,
+  volumeHomes,
+  volumeLocations,
+  volumesFeature,
+} from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../libs/scheduler/src/testing/story-file.js';
 import { planForgetting } from '../volumes/home-changes.js';
@@ -98,6 +106,8 @@ class Stage {
               `${number} ${spec.TaskTemplate.ContainerSpec?.Image} ${outcome}${restores ? `, restores ${restores}` : ''}`,
           )
           .join('\n');
+      case 'rollouts':
+        return this.#rollouts(first as ServiceId);
       case 'quiet':
         this.#isQuiet = first !== 'off';
         break;
@@ -139,7 +149,10 @@ class Stage {
         return world.patchNode(id, { status: { ...node.status, stopping: verb } });
       case 'old-manager':
       case 'new-manager': {
-        const description = { ...node.description, features: verb === 'new-manager' ? [volumesFeature] : [] };
+        const description = {
+          ...node.description,
+          features: verb === 'new-manager' ? [volumesFeature, recordsFeature] : [],
+        };
         const fields = { manager: { raftId: id, address: '' }, description };
         world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
         return world.settle();
@@ -205,6 +218,15 @@ class Stage {
 
   #say(text: string): void {
     this.#lines.push(`${((this.world.nowMs - this.#startMs) / 1000).toFixed(1)}s ${text}`);
+  }
+
+  #rollouts(id: ServiceId): string {
+    const service = this.world.service(id);
+    const lines = service.rollouts!.map(({ id, kind, state, reason }) =>
+      this.#readable(`${id} ${kind} ${state}${reason ? `: ${reason.replace(/ \w{25}$/, '')}` : ''}`),
+    );
+    const stable = stableVersion(this.world.view, service)?.spec.TaskTemplate.ContainerSpec?.Image;
+    return [...lines, `stable: ${stable ?? 'none'}`].join('\n');
   }
 
   #volumes(): string {
@@ -279,7 +301,8 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
     if (value === '') delete spec.Labels[key];
   }
   const memory = option('memory');
-  if (memory !== undefined) spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) } };
+  if (memory !== undefined)
+    spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) * 2 ** 20 } };
   const constraints = options.get('constraint');
   if (constraints !== undefined) spec.TaskTemplate.Placement = { Constraints: constraints };
   const restart = {

@@ -56,7 +56,7 @@ function drawSpec(random: SeededRandom, name: string): ServiceSpec {
         MaxAttempts: random.pick([0, 0, 2]),
       },
       ...(random.chance(0.3)
-        ? { Resources: { Reservations: { MemoryBytes: 100 + random.below(300) } } }
+        ? { Resources: { Reservations: { MemoryBytes: (100 + random.below(300)) * 2 ** 20 } } }
         : {}),
     },
     UpdateConfig: drawUpdateConfig(random),

@@ -6,7 +6,7 @@ export function isUneventful(change: AppliedChange): boolean {
   const { before, after } = change;
   if (before === undefined || after === undefined) return false;
   if (before.desiredState !== after.desiredState || before.nodeId !== after.nodeId) return false;
-  if (before.runningAtMs !== after.runningAtMs) return false;
+  if (before.runningAtMs !== after.runningAtMs || before.status.upMs !== after.status.upMs) return false;
   if (hasVolumeNews(before.status, after.status)) return false;
   const { state } = after.status;
   if (compareTaskStates(before.status.state, state) === 0) return true;

@@ -11,6 +11,7 @@ import {
   type NetworkId,
 } from '#libs/model';
 import { isOnEveryNode, isPublished, networksOfService } from '#libs/network';
+import { heldSpecOf } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { bodyOf } from '../api/edge/body.js';
 import { listAnswer } from '../api/edge/list-answer.js';
@@ -129,6 +130,10 @@ function userOf(view: ClusterView, id: NetworkId): string | undefined {
     if (isNamed || ('networks' in attachments && attachments.networks.some((network) => network.id === id))) {
       return `service ${service.id}`;
     }
+  }
+  for (const service of view.services.all()) {
+    if (heldSpecOf(service)?.TaskTemplate.Networks?.some(({ Target }) => Target === id))
+      return `service ${service.id} until its update has ended`;
   }
   for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {
     if (!('desiredState' in holder)) continue;

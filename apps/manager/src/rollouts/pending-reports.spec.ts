@@ -34,7 +34,7 @@ describe("a canary's errors", () => {
     world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
     for (const name of ['n1', 'n2']) world.addNode(name);
     id = world.createService(specOf('demo:1'));
-    world.runFor(1_000);
+    world.runFor(5_000);
     world.updateService(id, specOf('demo:2'));
     world.runFor(1_000);
     node = nodesOnTrial(world.view, world.service(id))[0]!;
@@ -61,6 +61,6 @@ describe("a canary's errors", () => {
     world.runFor(10_000);
     reportErrors();
     pending.heardFrom(pending.unheardNodes()[0]!);
-    expect(stateAfter(0)).to.equal('rollback_completed');
+    expect(stateAfter(0)).to.equal('rollback_started');
   });
 });

@@ -8,7 +8,7 @@ import {
   type Change,
   type ClusterView,
   type NodeId,
-  type Service,
+  type RevisionId,
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
@@ -16,6 +16,8 @@ import { countRequests, hasJustLostTask, nodesOnTrial } from '#libs/orchestrator
 
 interface Batch {
   sinceMs: number;
+  /** The version that was on trial. */
+  revisionId: RevisionId;
   reports: ServiceTraffic['revisions'][];
   /** The nodes that may explain the batch's errors. Absent until the first error. */
   unheard?: Set<NodeId>;
@@ -35,11 +37,11 @@ export class PendingReports {
     for (const [id, { revisions }] of Object.entries(report.services)) {
       const service = view.services.get(id);
       if (service?.rollout === undefined) continue;
-      const batch = this.#batches.get(id) ?? { sinceMs: nowMs, reports: [] };
+      const { revisionId } = service.rollout;
+      const batch: Batch = this.#batches.get(id) ?? { sinceMs: nowMs, revisionId, reports: [] };
       this.#batches.set(id, batch);
       batch.reports.push(revisions);
-      if (revisions[service.rollout.revisionId]?.errors)
-        batch.unheard ??= new Set(nodesOnTrial(view, service));
+      if (revisions[revisionId]?.errors) batch.unheard ??= new Set(nodesOnTrial(view, service));
     }
   }
 
@@ -55,19 +57,13 @@ export class PendingReports {
   take(view: ClusterView, nowMs: number): Change[] {
     const period = view.cluster?.spec.Dispatcher?.HeartbeatPeriod || heartbeatPeriodDefault;
     const waitMs = (heartbeatsMax * period) / nanosecondsPerMillisecond;
-    return [...this.#batches].flatMap(([id, { sinceMs, reports, unheard }]) => {
+    return [...this.#batches].flatMap(([id, { sinceMs, revisionId, reports, unheard }]) => {
       const service = view.services.get(id);
-      const counts = isSameRollout(service, sinceMs) && !(unheard && hasJustLostTask(view, service, nowMs));
+      const counts =
+        service?.rollout?.revisionId === revisionId && !(unheard && hasJustLostTask(view, service, nowMs));
       if (counts && unheard?.size && nowMs - sinceMs < waitMs) return [];
       this.#batches.delete(id);
       return counts ? countRequests(view, service, reports) : [];
     });
   }
-}
-
-function isSameRollout(
-  service: Readonly<Service> | undefined,
-  sinceMs: number,
-): service is Readonly<Service> {
-  return service?.updateStatus !== undefined && service.updateStatus.startedAtMs <= sinceMs;
 }

@@ -12,12 +12,24 @@ import {
 import {
   isOnTrial,
   lastGoodEntry,
+  latestRollout,
   specHistory,
+  stableVersion,
   withKeptLabelsOf,
   withScaleOf,
   type HistoryEntry,
 } from '#libs/orchestrator';
 import type { Restoration } from '../services/service-changes.js';
+
+/** Somebody who has tested one version must not release or stop another. */
+export function requireLatest(view: ClusterView, service: Readonly<Service>, id: string | undefined): void {
+  const latest = latestRollout(view, service);
+  if (id === undefined || id === latest.id) return;
+  throw new EnxameError(
+    'conflict',
+    `rollout ${id} is not the latest rollout of service ${service.spec.Name}. The latest is ${latest.id}, to revision ${latest.to.number}`,
+  );
+}
 
 export function promotion(service: Readonly<Service>, promotedBy: string): Change {
   const { id, version, rollout, revisionId, spec } = service;
@@ -28,23 +40,29 @@ export function promotion(service: Readonly<Service>, promotedBy: string): Chang
 }
 
 export function abortTarget(view: ClusterView, service: Readonly<Service>): Restoration {
-  const { spec, previousSpec, previousRevisionId, revisionId, updateStatus } = service;
-  const history = specHistory(view, service);
-  const state = updateStatus?.state;
-  const isUnfinished =
-    state === undefined ? history.at(-1)!.outcome === 'in-progress' : ['updating', 'paused'].includes(state);
-  if (!isUnfinished) {
+  const { spec, previousSpec, previousRevisionId, revisionId } = service;
+  const { kind, state, stage } = latestRollout(view, service);
+  const isUnproven = stableVersion(view, service)?.revisionId !== revisionId && state !== 'untried';
+  if (kind === 'rollback' || !(isUnproven || stage === 'replacing' || stage === 'paused')) {
     throw refusal(
       `service ${spec.Name} has no update to abort. To go back to an earlier revision, run "enxame rollout undo ${spec.Name}"`,
     );
   }
-  // Scaling during an ordinary update has overwritten the previous spec.
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
-  return { spec: restored(spec, earlier ?? lastGood(spec.Name, history).spec), action: 'aborted' };
+  return {
+    spec: restored(spec, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec),
+    action: 'aborted',
+  };
 }
 
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
   const name = service.spec.Name;
+  const stable = stableVersion(view, service);
+  // An undo that follows an undo goes further back, even before the first has succeeded.
+  const isUnproven =
+    stable?.revisionId !== service.revisionId && latestRollout(view, service).kind !== 'rollback';
+  if (to === undefined && stable !== undefined && isUnproven)
+    return { spec: restored(service.spec, stable.spec), action: 'undone' };
   const history = specHistory(view, service);
   const entry = to === undefined ? lastGood(name, history) : history.find(({ number }) => number === to);
   if (entry === undefined) {

@@ -1,6 +1,7 @@
 import { findService } from '#libs/docker-api';
 import type { ClusterStore, Service } from '#libs/model';
-import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { findRollout } from '#libs/orchestrator';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { storeToken } from '../api/edge/providers.js';
 import {
@@ -11,10 +12,10 @@ import {
   requireInScope,
   type Access,
 } from '../api/routing/index.js';
-import { ServiceWriter } from '../services/service-writer.js';
-import { abortTarget, promotion, undoTarget } from './rollout-commands.js';
-import { HistoryDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
-import { presentHistory, presentRollout } from './rollouts.presenter.js';
+import { ServiceWriter, type Written } from '../services/service-writer.js';
+import { abortTarget, promotion, requireLatest, undoTarget } from './rollout-commands.js';
+import { HistoryDto, NamedRolloutDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
+import { presentHistory, presentRecord, presentRollout } from './rollouts.presenter.js';
 
 @Controller('enxame/v1/services/:service')
 export class RolloutsController {
@@ -44,8 +45,16 @@ export class RolloutsController {
     summary: 'Promote the new version in a canary or blue-green rollout',
     response: RolloutDto,
   })
-  async promoteRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
-    await proposeInSequence(this.store, () => [promotion(this.#find(access, reference), authorOf(access))]);
+  async promoteRollout(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { id }: NamedRolloutDto,
+  ): Promise<RolloutDto> {
+    await proposeInSequence(this.store, () => {
+      const service = this.#find(access, reference);
+      requireLatest(this.store.view(), service, id);
+      return [promotion(service, authorOf(access))];
+    });
     return this.getRollout(access, reference);
   }
 
@@ -53,9 +62,16 @@ export class RolloutsController {
   @HttpCode(200)
   @Permission('operator', { scoped: true })
   @Operation({ summary: 'Roll back an unfinished update', response: RolloutDto })
-  async abortRollout(@Caller() access: Access, @Param('service') reference: string): Promise<RolloutDto> {
-    const warnings = await this.writer.restore(access, reference, abortTarget);
-    return { ...this.getRollout(access, reference), warnings };
+  async abortRollout(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { id }: NamedRolloutDto,
+  ): Promise<RolloutDto> {
+    const written = await this.writer.restore(access, reference, (view, service) => {
+      requireLatest(view, service, id);
+      return abortTarget(view, service);
+    });
+    return this.#answer(access, reference, written);
   }
 
   @Post('rollout/undo')
@@ -67,10 +83,17 @@ export class RolloutsController {
     @Param('service') reference: string,
     @Body() { to }: UndoRequestDto,
   ): Promise<RolloutDto> {
-    const warnings = await this.writer.restore(access, reference, (view, service) =>
+    const written = await this.writer.restore(access, reference, (view, service) =>
       undoTarget(view, service, to),
     );
-    return { ...this.getRollout(access, reference), warnings };
+    return this.#answer(access, reference, written);
+  }
+
+  /** Another write may have followed already, but the record is the caller's own. */
+  #answer(access: Access, reference: string, { warnings, rolloutId }: Written): RolloutDto {
+    const view = this.store.view();
+    const record = presentRecord(view, findRollout(view, rolloutId)!);
+    return { ...this.getRollout(access, reference), record, warnings };
   }
 
   #find(access: Access, reference: string): Readonly<Service> {

@@ -1,4 +1,4 @@
-import { verdicts, type Verdict } from '#libs/model';
+import { rolloutKinds, rolloutStates, verdicts, type Rollout, type Verdict } from '#libs/model';
 import { outcomes } from '#libs/orchestrator';
 import { Field } from '../api/routing/index.js';
 
@@ -23,6 +23,65 @@ export class RolloutStepDto {
   @Field(VersionFiguresDto) new!: VersionFiguresDto;
 }
 
+export class FailedTaskDto {
+  @Field('string') id!: string;
+  @Field('string', { optional: true }) error?: string;
+}
+
+export class RolloutRecordDto {
+  @Field('string') id!: string;
+  @Field('string') service!: string;
+  @Field('string', {
+    values: rolloutKinds,
+    description:
+      'A write that leaves the task template as it is begins a `check` if the version is proven, and a `retry` if not',
+  })
+  kind!: Rollout['kind'];
+  @Field('string', {
+    values: rolloutStates,
+    description:
+      'Every state but `running` is final. `untried` means that the service is scheduled or has 0 replicas',
+  })
+  state!: Rollout['state'];
+  @Field('string', { optional: true, description: 'Why the rollout did not succeed' }) reason?: string;
+  @Field(FailedTaskDto, { optional: true }) failedTask?: FailedTaskDto;
+  @Field('string', {
+    optional: true,
+    values: ['promotion', 'verdict'],
+    description: 'Set while a canary or blue-green rollout stands still',
+  })
+  waitsFor?: 'promotion' | 'verdict';
+  @Field('integer', { optional: true, description: 'The number of the revision that it replaces' })
+  from?: number;
+  @Field('integer', { description: 'The number of the revision that it rolls out' }) to!: number;
+  @Field('string', { optional: true, description: 'Who began it: `root`, `token NAME` or `enxame`' })
+  author?: string;
+  @Field('string', {
+    optional: true,
+    description: 'For a rollback: the ID of the rollout that it takes back',
+  })
+  undoes?: string;
+  @Field('string', { optional: true, description: 'The ID of the rollback that takes this rollout back' })
+  undoneBy?: string;
+  @Field('string', { description: 'In RFC 3339 format' }) startedAt!: string;
+  @Field('string', { optional: true, description: 'In RFC 3339 format' }) endedAt?: string;
+}
+
+export class RolloutWaitQueryDto {
+  @Field('integer', {
+    optional: true,
+    min: 0,
+    max: 600,
+    description: 'Wait up to this many seconds for the rollout to end',
+  })
+  wait?: number;
+}
+
+export class NamedRolloutDto {
+  @Field('string', { optional: true, description: 'Fail with 409 unless this is the latest rollout' })
+  id?: string;
+}
+
 export class RolloutDto {
   @Field('string') service!: string;
   @Field('integer', { description: 'The number of the current revision' }) number!: number;
@@ -31,7 +90,7 @@ export class RolloutDto {
   @Field('string', {
     values: states,
     description:
-      "The rollout's state. `waiting` means that the rollout is waiting for a manual promotion, or that it is `undecided`",
+      "The rollout's state. `waiting` means that the rollout is waiting for a manual promotion, or that it is `undecided`. Any rollout that failed and was not rolled back is `paused`",
   })
   state!: (typeof states)[number];
   @Field('boolean', {
@@ -41,6 +100,11 @@ export class RolloutDto {
   })
   undecided?: boolean;
   @Field('string') message!: string;
+  @Field(RolloutRecordDto, {
+    optional: true,
+    description: 'The ID and the outcome. Omitted before Enxame 0.7.0',
+  })
+  record?: RolloutRecordDto;
   @Field('string', { optional: true, values: ['canary', 'blue-green'] }) strategy?: string;
   @Field('integer', { optional: true, description: "The new version's share while the traffic is split" })
   percent?: number;

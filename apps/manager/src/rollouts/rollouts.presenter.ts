@@ -1,15 +1,25 @@
 /** A service's rollout and history as the API shows them. Pure. */
-import { isUndecided, isWanted, type ClusterView, type Service, type UpdateState } from '#libs/model';
+import {
+  isUndecided,
+  isWanted,
+  type ClusterView,
+  type Rollout,
+  type Service,
+  type UpdateState,
+} from '#libs/model';
 import {
   comparisonOf,
   judge,
+  latestRollout,
+  rolloutsAround,
   rolloutSettings,
+  rolloutWaitOf,
+  serviceOfRollout,
   specHistory,
   TemplateComparison,
-  type HistoryEntry,
 } from '#libs/orchestrator';
 import type { Access } from '../api/routing/index.js';
-import type { HistoryDto, RolloutDto } from './rollouts.dto.js';
+import type { HistoryDto, RolloutDto, RolloutRecordDto } from './rollouts.dto.js';
 import { specDifferences } from './spec-differences.js';
 
 const stateNames = {
@@ -25,7 +35,8 @@ export function presentRollout(view: ClusterView, service: Readonly<Service>): R
   const { spec, updateStatus, revisionId } = service;
   const history = specHistory(view, service);
   const current = history.at(-1)!;
-  const { state, message } = stateOf(service, current);
+  const latest = latestRollout(view, service);
+  const { state, message } = stateOf(service, latest);
   const failed = state === 'rolling-back' || state === 'rolled-back' ? history.at(-2) : undefined;
   const templates = new TemplateComparison(view);
   const running = view
@@ -38,6 +49,7 @@ export function presentRollout(view: ClusterView, service: Readonly<Service>): R
     restores: current.restores,
     state,
     message,
+    record: presentRecord(view, latest),
     strategy: rolloutSettings(spec).strategy,
     updatedTasks: updated.length,
     oldTasks: running.length - updated.length,
@@ -47,15 +59,39 @@ export function presentRollout(view: ClusterView, service: Readonly<Service>): R
   };
 }
 
-/** Without a status the tasks tell: the leader may not have seen the update yet, or no task had to be replaced. */
+export function presentRecord(view: ClusterView, rollout: Readonly<Rollout>): RolloutRecordDto {
+  const { id, kind, state, reason, failedTask, from, to, author, undoes, startedAtMs, endedAtMs } = rollout;
+  const { owner, rollouts } = rolloutsAround(view, id)!;
+  const open = state === 'running' ? view.services.get(serviceOfRollout(id)) : undefined;
+  return {
+    id,
+    service: owner.Name,
+    kind,
+    state,
+    reason,
+    failedTask,
+    waitsFor: open && rolloutWaitOf(view, open)?.awaits,
+    from: from?.number,
+    to: to.number,
+    author,
+    undoes,
+    undoneBy: rollouts.find((other) => other.undoes === id)?.id,
+    startedAt: new Date(startedAtMs).toISOString(),
+    endedAt: endedAtMs === undefined ? undefined : new Date(endedAtMs).toISOString(),
+  };
+}
+
+/** Older clients wait for ever on a state that they do not know, so every outcome maps to one of theirs. */
 function stateOf(
   { updateStatus, rollout }: Readonly<Service>,
-  { outcome }: HistoryEntry,
+  { state: outcome, stage, reason }: Readonly<Rollout>,
 ): Pick<RolloutDto, 'state' | 'message'> {
+  if (outcome === 'failed' && stage !== 'paused')
+    return { state: 'paused', message: `failed due to ${reason}` };
   if (updateStatus === undefined) {
-    return outcome === 'in-progress'
-      ? { state: 'in-progress', message: 'waiting for new tasks' }
-      : { state: 'completed', message: 'up to date' };
+    if (outcome === 'running')
+      return { state: 'in-progress', message: 'waiting for the tasks to run for the monitor time' };
+    return { state: 'completed', message: reason ?? 'up to date' };
   }
   const { state, message } = updateStatus;
   const isWaiting = state === 'updating' && rollout?.phase === 'waiting' && rollout.promotedBy === undefined;

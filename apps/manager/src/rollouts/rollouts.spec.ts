@@ -3,7 +3,7 @@ import { emptyTraffic, supportedFeatures, type Service, type ServiceSpec } from 
 import { expect } from 'chai';
 import { managerId } from '../api/testing/test-api.js';
 import { TokenApi } from '../tokens/testing/token-api.js';
-import type { HistoryDto, RolloutDto } from './rollouts.dto.js';
+import type { HistoryDto, RolloutDto, RolloutRecordDto } from './rollouts.dto.js';
 
 describe('/enxame/v1/services/:service/rollout and history', function () {
   this.timeout(30_000);
@@ -134,6 +134,36 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     await deploy({ ...specOf('web:1'), Labels: { 'enxame.rollout': 'blue-green' } });
     await rollBack();
     expect(stored().spec.Labels).to.include({ 'enxame.rollout': 'canary' });
+  });
+
+  it("answers a write with its rollout's ID, by which a client waits for its own outcome", async () => {
+    const update = async (spec: ServiceSpec): Promise<string> => {
+      const line = `POST /services/${name}/update?version=${stored().version}`;
+      return String(
+        (await api.open(await api.token('admin'), line, spec)).resume().headers['enxame-rollout'],
+      );
+    };
+    const record = async (id: string, query = '') =>
+      (await api.local.call('GET', `/enxame/v1/rollouts/${id}${query}`)).body as RolloutRecordDto;
+    const first = await update(specOf('web:2'));
+    expect(await update(specOf('web:2', 3)), 'scaling joins the rollout').to.equal(first);
+    expect(await record(first)).to.include({
+      kind: 'update',
+      state: 'running',
+      from: 1,
+      to: 2,
+      service: name,
+    });
+    const waited = record(first, '?wait=60');
+    const next = await update(specOf('web:3'));
+    expect((await waited).state).to.equal('superseded');
+    expect((await command(`abort?id=${first}`)).status).to.equal(409);
+    const aborted = (await command(`abort?id=${next}`)).body as RolloutDto;
+    await api.local.call('DELETE', `/services/${name}`);
+    expect(await record(next)).to.include({ state: 'rolled-back', undoneBy: aborted.record!.id });
+    const outsider = await api.token('operator', { stacks: ['other'] });
+    expect((await api.call(outsider, `GET /enxame/v1/rollouts/${next}`)).status).to.equal(403);
+    expect((await api.local.call('GET', '/enxame/v1/rollouts/nonsense')).status).to.equal(404);
   });
 
   it('streams each step of a rollout as a change', async () => {

@@ -24,6 +24,7 @@ import { bodyOf } from '../api/edge/body.js';
 import { proposeInSequence, requireSpecOf } from '../api/edge/in-sequence.js';
 import { presentMeta } from '../api/edge/present.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
+import { requireNotHeld } from '../services/payload-references.js';
 import { checkPayload, checkPayloadUpdate, type PayloadNoun } from './payload-rules.js';
 import { PayloadSpecDto } from './payload-spec.dto.js';
 import { isNewVersion, isOldVersion, newVersionChanges, type Payload } from './payload-versions.js';
@@ -110,6 +111,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
     @Permission('deployer', { scoped: true })
     @HttpCode(204)
     async remove(@Caller() access: Access, @Param('id') reference: string): Promise<void> {
+      requireNotHeld(this.store.view(), noun, this.#find(access, reference));
       await this.store.propose([
         noun === 'secret'
           ? { op: 'delete', table: 'secrets', id: this.#find(access, reference).id as SecretId }

@@ -10,7 +10,9 @@ import {
   type ContainerSpec,
   type FileTarget,
   type SecretId,
+  type ServiceSpec,
 } from '#libs/model';
+import { heldSpecOf } from '#libs/orchestrator';
 
 interface Reference {
   id: string;
@@ -44,6 +46,21 @@ export function payloadGuards(container: Partial<ContainerSpec> | undefined): Ch
       ({ id }): Change => ({ op: 'patch', table: 'configs', id: id as ConfigId, fields: {} }),
     ),
   ];
+}
+
+/** The store itself refuses to delete what a current spec names. It cannot check more, because older managers must come to the same result. */
+export function requireNotHeld(
+  view: ClusterView,
+  noun: string,
+  { id, spec }: { id: string; spec: { Name: string } },
+): void {
+  const uses = (each?: ServiceSpec): boolean =>
+    payloadIdsOf(each?.TaskTemplate.ContainerSpec ?? {}).includes(id);
+  const holder = [...view.services.all()].find((service) => uses(heldSpecOf(service)) && !uses(service.spec));
+  if (holder === undefined) return;
+  throw invalid(
+    `${noun} '${spec.Name}' is in use by the following service: ${holder.spec.Name}. Its update has not ended, and a rollback would need the ${noun}`,
+  );
 }
 
 export function payloadIdsOf(container: Partial<ContainerSpec>): string[] {

@@ -5,6 +5,7 @@
 import {
   EnxameError,
   isJob,
+  settingsOf,
   shownTaskSpec,
   type Change,
   type ClusterView,
@@ -19,17 +20,22 @@ import {
   type TaskSpec,
 } from '#libs/model';
 import {
-  keepsHistory,
-  recordSpecChange,
+  archiveAll,
+  rolloutCheck,
+  rolloutSettings,
+  specCreation,
   specUpdate,
   splitUpdate,
   withKeptLabelsOf,
+  withScaleOf,
+  type Failure,
+  type SpecChange,
 } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
-import { routeClaimChanges } from '../gateway/cluster-routes.js';
 import { payloadGuards } from './payload-references.js';
-import { authorOf, hasRole, requireInScope, type Access } from '../api/routing/index.js';
+import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../api/routing/access.js';
 import { admit, type Admission } from './admission/admit.js';
+import { claimChanges } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { inheritedLogin } from './registry-login.js';
 
@@ -41,6 +47,7 @@ export interface Restoration {
   spec: ServiceSpec;
   /** For the history: `aborted`. The caller's name is added. */
   action: string;
+  auth?: RegistryAuth;
 }
 
 export interface WriteContext {
@@ -48,11 +55,15 @@ export interface WriteContext {
   access: Access;
   nowMs: number;
   newId: IdSource;
+  /** For the history, if the leader writes for somebody. Absent: the caller. */
+  author?: string;
 }
 
 /** The writer proposes the changes, and the dry run applies them to a copy of the store. A refused spec has none. */
 export interface ServiceWrite extends Admission {
   changes: Change[];
+  /** The rollout that the write began or joined. */
+  rolloutId?: string;
 }
 
 export interface UpdateOptions {
@@ -64,25 +75,25 @@ export interface UpdateOptions {
   isAuthFromPrevious?: boolean;
 }
 
+type Intent = Partial<UpdateOptions> & Pick<SpecChange, 'rollback'>;
+
 export function planCreate(
   context: WriteContext,
   id: ServiceId,
   sent: ServiceSpec,
   auth?: RegistryAuth,
 ): ServiceWrite {
-  const { view, access, nowMs } = context;
+  const { view, access } = context;
   const admission = admit(view, access, undefined, sent);
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   const { spec } = admission;
   const revision = revisionOf(context, { id }, spec, auth);
-  const release = { number: 1, atMs: nowMs, author: authorOf(access) };
-  const service = { id, spec, revisionId: revision.id, ...(keepsHistory(view) && { release }) };
-  const changes: Change[] = [
-    { op: 'put', table: 'services', object: service },
+  const write = specCreation(view, id, { spec, revisionId: revision.id, ...stampOf(context) });
+  write.changes.push(
     { op: 'put', table: 'revisions', object: revision },
     ...payloadGuards(spec.TaskTemplate.ContainerSpec),
-  ];
-  return { ...admission, changes };
+  );
+  return { ...admission, ...write };
 }
 
 export function planUpdate(
@@ -91,39 +102,9 @@ export function planUpdate(
   sent: ServiceSpec,
   options: UpdateOptions,
 ): ServiceWrite {
-  const { view, access, nowMs } = context;
-  const admission = admit(view, access, service, sent);
-  if (admission.refusals.length > 0) return { ...admission, changes: [] };
   // Scaling and restarting must not replace the login.
-  const { auth, isAuthFromPrevious }: Partial<UpdateOptions> = hasRole(access, 'deployer') ? options : {};
-  const isScaling = isScaleCommand(service, sent);
-  admission.warnings.push(...countWarnings(view, service, admission.spec, isScaling));
-  const count = splitUpdate(service, admission.spec, { version: options.version, nowMs, isScaling });
-  if (count.countOnly !== undefined && auth === undefined) return { ...admission, changes: count.countOnly };
-  const { spec } = count;
-  // A job runs again for every update, and its runs are told apart by their revisions.
-  const sameTemplate = !isJob(spec) && isSameTemplate(spec.TaskTemplate, service.spec.TaskTemplate);
-  const sources = [isAuthFromPrevious ? undefined : service.revisionId, service.previousRevisionId];
-  const login = auth ? { auth, warnings: [] } : inheritedLogin(view, spec.TaskTemplate, sources);
-  const revision = sameTemplate ? undefined : revisionOf(context, service, spec, login.auth);
-  const changes = specUpdate(view, service, {
-    spec,
-    revisionId: revision?.id ?? service.revisionId,
-    author: authorOf(access),
-    atMs: nowMs,
-  });
-  if (revision !== undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
-  else if (auth !== undefined) {
-    changes.push({
-      op: 'patch',
-      table: 'revisions',
-      id: service.revisionId,
-      fields: { registryAuth: auth },
-    });
-  }
-  changes.push(...routeClaimChanges(view, service, spec, nowMs));
-  changes.push(...count.countChanges, ...payloadGuards(spec.TaskTemplate.ContainerSpec));
-  return { ...admission, changes, warnings: [...admission.warnings, ...login.warnings] };
+  const intent = hasRole(context.access, 'deployer') ? options : { version: options.version };
+  return writeSpec(context, service, sent, intent);
 }
 
 /** Where `docker service rollback` goes. */
@@ -139,49 +120,109 @@ export function rollbackTarget(
 export function planRestore(
   context: WriteContext,
   service: Readonly<Service>,
-  { spec: chosen, action }: Restoration,
+  { spec, action, auth }: Restoration,
+): ServiceWrite {
+  const reason = `${action} by ${stampOf(context).author}`;
+  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false } });
+}
+
+/** The leader's answer to a failed update. */
+export function planAutomaticRollback(
+  context: Omit<WriteContext, 'access' | 'author'>,
+  service: Readonly<Service>,
+  failure: Failure,
+): ServiceWrite {
+  const { spec } = rollbackTarget(context.view, service);
+  const hasStrategy = rolloutSettings(service.spec).strategy !== undefined;
+  return writeSpec(
+    { ...context, access: rootAccess(), author: 'enxame' },
+    service,
+    hasStrategy ? withScaleOf(service.spec, spec) : spec,
+    { rollback: { ...failure, isAutomatic: true } },
+  );
+}
+
+/** Begins a rollout that judges the service as it is. It writes no spec, so a job does not run again. */
+export function planCheck(context: WriteContext, service: Readonly<Service>): ServiceWrite {
+  const { spec } = service;
+  requireInScope(context.access, 'service', spec);
+  const write = rolloutCheck(context.view, service, stampOf(context));
+  return { spec, settings: settingsOf(spec), refusals: [], warnings: [], ...write };
+}
+
+/** The one writer of a stored service's spec: every update and every kind of rollback ends here, and so passes admission. */
+function writeSpec(
+  context: WriteContext,
+  service: Readonly<Service>,
+  sent: ServiceSpec,
+  intent: Intent,
 ): ServiceWrite {
   const { view, access, nowMs } = context;
-  const admission = admit(view, access, service, chosen, { isRollback: true });
+  const { rollback, version = service.version } = intent;
+  const admission = admit(view, access, service, sent, { isRollback: rollback !== undefined });
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
-  const { spec } = admission;
-  const kept = [service.previousRevisionId, service.revisionId]
-    .flatMap((id) => (id && view.revisions.get(id)) ?? [])
-    .find(({ taskTemplate }) => !isJob(spec) && isSameTemplate(taskTemplate, spec.TaskTemplate));
-  const { auth } = inheritedLogin(view, spec.TaskTemplate, [service.revisionId, service.previousRevisionId]);
-  const revision = kept ?? revisionOf(context, service, spec, auth);
-  const [author, atMs] = [authorOf(access), nowMs];
-  const rollbackReason = `${action} by ${author}`;
-  const { release, rows } = recordSpecChange(view, service, { spec, author, atMs, rollbackReason });
-  const changes: Change[] = [
-    {
-      op: 'patch',
-      table: 'services',
-      id: service.id,
-      ifVersion: service.version,
-      fields: {
-        spec,
-        previousSpec: service.spec,
-        revisionId: revision.id,
-        previousRevisionId: service.revisionId,
-        release,
-        updateStatus: isJob(spec)
-          ? undefined
-          : { state: 'rollback_started', startedAtMs: atMs, message: 'manually requested rollback' },
-      },
-    },
-    ...rows,
-    ...routeClaimChanges(view, service, spec, atMs),
+  let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
+  if (rollback === undefined) {
+    const isScaling = isScaleCommand(service, sent);
+    admission.warnings.push(...countWarnings(view, service, admission.spec, isScaling));
+    count = splitUpdate(service, admission.spec, { version, nowMs, isScaling });
+  }
+  if (count.isCountOnly && intent.auth === undefined) {
+    const { changes, rolloutId } = rolloutCheck(view, service, stampOf(context));
+    return { ...admission, rolloutId, changes: [...changes, ...count.countChanges] };
+  }
+  const { spec } = count;
+  const revision = chooseRevision(context, service, spec, intent);
+  const write = specUpdate(view, service, { spec, revisionId: revision.id, rollback, ...stampOf(context) });
+  write.changes.push(
+    ...revision.changes,
+    ...claimChanges(view, service, spec, nowMs),
+    ...count.countChanges,
+    ...payloadGuards(spec.TaskTemplate.ContainerSpec),
+  );
+  return { ...admission, ...write, warnings: [...admission.warnings, ...revision.warnings] };
+}
+
+/** A rollback returns to the previous revision, so that the tasks which still run it stay. */
+function chooseRevision(
+  context: WriteContext,
+  service: Readonly<Service>,
+  spec: ServiceSpec,
+  { auth, isAuthFromPrevious, rollback }: Intent,
+): { id: RevisionId; changes: Change[]; warnings: string[] } {
+  const { revisionId, previousRevisionId } = service;
+  const sources = [isAuthFromPrevious ? undefined : revisionId, previousRevisionId];
+  const login = auth ? { auth, warnings: [] } : inheritedLogin(context.view, spec.TaskTemplate, sources);
+  const warnings = rollback ? [] : login.warnings;
+  const previous = rollback && context.view.revisions.get(previousRevisionId ?? '');
+  const known = [
+    ...(previous ? [previous] : []),
+    { id: revisionId, taskTemplate: service.spec.TaskTemplate },
   ];
-  if (kept === undefined) changes.push({ op: 'put', table: 'revisions', object: revision });
-  return { ...admission, changes: [...changes, ...payloadGuards(spec.TaskTemplate.ContainerSpec)] };
+  // A job runs again for every update, and its runs are told apart by their revisions.
+  const id = known.find(
+    ({ taskTemplate }) => !isJob(spec) && isSameTemplate(taskTemplate, spec.TaskTemplate),
+  )?.id;
+  if (id === undefined) {
+    const object = revisionOf(context, service, spec, login.auth);
+    return { id: object.id, changes: [{ op: 'put', table: 'revisions', object }], warnings };
+  }
+  const fields = { registryAuth: auth };
+  return { id, changes: auth ? [{ op: 'patch', table: 'revisions', id, fields }] : [], warnings };
+}
+
+function stampOf({ author, access, nowMs }: WriteContext): Pick<SpecChange, 'author' | 'atMs'> {
+  return { author: author ?? authorOf(access), atMs: nowMs };
 }
 
 /** The service is gone at once and its name free; its tasks are told to go in the same transaction. */
-export function planRemoval({ view, access }: WriteContext, service: Readonly<Service>): Change[] {
+export function planRemoval({ view, access, nowMs }: WriteContext, service: Readonly<Service>): Change[] {
   requireInScope(access, 'service', service.spec);
   const tasks = view.tasksOfService(service.id).filter((task) => task.desiredState !== 'remove');
-  const changes: Change[] = [{ op: 'delete', table: 'services', id: service.id }];
+  const changes: Change[] = [
+    { op: 'delete', table: 'services', id: service.id, ifVersion: service.version },
+    ...archiveAll(view, service, nowMs),
+  ];
   for (const task of tasks.slice(0, tasksPerTransactionMax)) {
     changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'remove' } });
   }

@@ -1,4 +1,4 @@
-/** Stores changes of services. Each method throws the first refusal, or returns the warnings for the caller. */
+/** Stores changes of services. Each method throws the first refusal, or returns what the caller is to be told. */
 import { findService } from '#libs/docker-api';
 import {
   EnxameError,
@@ -37,6 +37,11 @@ import {
 
 const nameAttemptsMax = 100;
 
+export interface Written {
+  warnings: string[];
+  rolloutId: string;
+}
+
 @Injectable()
 export class ServiceWriter {
   constructor(
@@ -46,19 +51,15 @@ export class ServiceWriter {
     @Inject(randomToken) private readonly randomBytes: RandomBytes,
   ) {}
 
-  async create(
-    access: Access,
-    sent: ServiceSpec,
-    auth?: RegistryAuth,
-  ): Promise<{ id: ServiceId; warnings: string[] }> {
+  async create(access: Access, sent: ServiceSpec, auth?: RegistryAuth): Promise<Written & { id: ServiceId }> {
     const id = this.newId<ServiceId>();
-    const warnings = await this.#write(access, (context) =>
+    const written = await this.#write(access, (context) =>
       planCreate(context, id, { ...sent, Name: sent.Name || this.#freeName(context.view) }, auth),
     );
-    return { id, warnings };
+    return { id, ...written };
   }
 
-  update(access: Access, reference: string, sent: ServiceSpec, options: UpdateOptions): Promise<string[]> {
+  update(access: Access, reference: string, sent: ServiceSpec, options: UpdateOptions): Promise<Written> {
     return this.#write(access, (context) => {
       const service = findInScope(context, reference);
       requireSpecOf(service, options.version);
@@ -67,7 +68,7 @@ export class ServiceWriter {
   }
 
   /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */
-  rollBack(access: Access, reference: string, version: number): Promise<string[]> {
+  rollBack(access: Access, reference: string, version: number): Promise<Written> {
     return this.restore(access, reference, (view, service) => {
       requireSpecOf(service, version);
       return rollbackTarget(view, service);
@@ -79,7 +80,7 @@ export class ServiceWriter {
     access: Access,
     reference: string,
     choose: (view: ClusterView, service: Readonly<Service>) => Restoration,
-  ): Promise<string[]> {
+  ): Promise<Written> {
     return this.#write(access, (context) => {
       const service = findInScope(context, reference);
       return planRestore(context, service, choose(context.view, service));
@@ -87,11 +88,13 @@ export class ServiceWriter {
   }
 
   async remove(access: Access, reference: string): Promise<void> {
-    const context = this.#context(access);
-    await this.store.propose(planRemoval(context, findService(context.view, reference)));
+    await proposeInSequence(this.store, () => {
+      const context = this.#context(access);
+      return planRemoval(context, findService(context.view, reference));
+    });
   }
 
-  async #write(access: Access, plan: (context: WriteContext) => ServiceWrite): Promise<string[]> {
+  async #write(access: Access, plan: (context: WriteContext) => ServiceWrite): Promise<Written> {
     let write!: ServiceWrite;
     await proposeInSequence(this.store, () => {
       write = plan(this.#context(access));
@@ -99,7 +102,8 @@ export class ServiceWriter {
       return write.changes;
     });
     // Which service wins a route is known only once the spec is stored.
-    return [...write.warnings, ...routeWarnings(write.spec, this.store.view())];
+    const warnings = [...write.warnings, ...routeWarnings(write.spec, this.store.view())];
+    return { warnings, rolloutId: write.rolloutId! };
   }
 
   #context(access: Access): WriteContext {

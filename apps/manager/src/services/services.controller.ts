@@ -8,15 +8,28 @@ import {
   parseObjectVersion,
   queryFlag,
 } from '#libs/docker-api';
-import { EnxameError, type ClusterStore, type Service, type ServiceSpec } from '#libs/model';
-import { Body, Controller, Delete, Get, Headers, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { EnxameError, rolloutHeader, type ClusterStore, type Service, type ServiceSpec } from '#libs/model';
+import {
+  Body,
+  Controller,
+  Delete,
+  Get,
+  Headers,
+  HttpCode,
+  Inject,
+  Param,
+  Post,
+  Query,
+  Res,
+} from '@nestjs/common';
+import type { FastifyReply } from 'fastify';
 import { bodyOf } from '../api/edge/body.js';
 import { listAnswer } from '../api/edge/list-answer.js';
 import { storeToken } from '../api/edge/providers.js';
 import { modeOf } from './admission/defaults.js';
 import { ServiceSpecDto } from './service-spec.dto.js';
 import { hasRuntime } from './runtime-filter.js';
-import { ServiceWriter } from './service-writer.js';
+import { ServiceWriter, type Written } from './service-writer.js';
 import { presentService } from './service.presenter.js';
 import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
 
@@ -58,9 +71,10 @@ export class ServicesController {
     @Caller() access: Access,
     @Headers('x-registry-auth') auth: string | undefined,
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
+    @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<unknown> {
-    const { id, warnings } = await this.#writer.create(access, spec, parseRegistryAuth(auth));
-    return { ID: id, ...presentWarnings(warnings) };
+    const written = await this.#writer.create(access, spec, parseRegistryAuth(auth));
+    return { ID: written.id, ...answer(reply, written) };
   }
 
   @Get(':id')
@@ -88,9 +102,10 @@ export class ServicesController {
     @Query('registryAuthFrom') authFrom: string | undefined,
     @Headers('x-registry-auth') auth: string | undefined,
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
+    @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<unknown> {
     const version = parseObjectVersion(versionText);
-    if (rollback === 'previous') return presentWarnings(await this.#writer.rollBack(access, id, version));
+    if (rollback === 'previous') return answer(reply, await this.#writer.rollBack(access, id, version));
     if (rollback && rollback !== 'none')
       throw new EnxameError('invalid-argument', 'invalid rollback: must be "previous" or "none"');
     const options = {
@@ -98,7 +113,7 @@ export class ServicesController {
       auth: parseRegistryAuth(auth),
       isAuthFromPrevious: authFrom === 'previous-spec',
     };
-    return presentWarnings(await this.#writer.update(access, id, spec, options));
+    return answer(reply, await this.#writer.update(access, id, spec, options));
   }
 
   @Delete(':id')
@@ -109,7 +124,8 @@ export class ServicesController {
   }
 }
 
-/** Docker answers null where there is nothing to say. */
-function presentWarnings(warnings: string[]): { Warnings: string[] | null } {
+/** The body is Docker's, with null where there is nothing to say. */
+function answer(reply: FastifyReply, { warnings, rolloutId }: Written): { Warnings: string[] | null } {
+  void reply.header(rolloutHeader, rolloutId);
   return { Warnings: warnings.length > 0 ? warnings : null };
 }

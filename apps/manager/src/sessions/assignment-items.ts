@@ -302,6 +302,7 @@ export function itemsOfTask(
     // A node that has no record of the task's end, such as a restored one, would start it again.
     desiredState: isWanted(task) && isTerminal(task.status.state) ? 'shutdown' : shown(task),
   };
+  if (task.reportAfterMs) item.reportAfterMs = task.reportAfterMs;
   if (task.genericResources) item.genericResources = task.genericResources;
   const guardedVolumes = guardedVolumesOf(view, task);
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;

@@ -44,7 +44,9 @@ export function acceptReports(
       accepted.unknown.push({ nodeId, taskId });
       continue;
     }
-    const isAmended = status.state === task.status.state && hasVolumeNews(task.status, status);
+    const hasRunLonger = status.state === 'running' && (status.upMs ?? 0) > (task.status.upMs ?? 0);
+    const isAmended =
+      status.state === task.status.state && (hasRunLonger || hasVolumeNews(task.status, status));
     if (!isAmended && !mayFollow(status.state, task.status.state)) continue;
     accepted.changes.push({
       op: 'patch',

@@ -196,6 +196,7 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       atMs: count(status.atMs),
       message: text(status.message),
       ...(status.error ? { error: text(status.error) } : {}),
+      ...(status.upMs === undefined ? {} : { upMs: count(status.upMs) }),
       ...(failure && failureKinds.includes(failure.kind)
         ? {
             failure: {

@@ -396,6 +396,11 @@ export interface Explanation {
   causes: Array<Cause>;
 }
 
+export interface FailedTask {
+  id: string;
+  error?: string;
+}
+
 export interface Feature {
   name: string;
   /** The first version of Enxame that has the feature */
@@ -521,7 +526,7 @@ export interface HistoryEntry {
   time: string;
   /** Who made the change: `root`, `token NAME` or `enxame` */
   author?: string;
-  outcome: 'in-progress' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded';
+  outcome: 'in-progress' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded' | 'untried';
   /** Why the update failed or was rolled back */
   reason?: string;
   /** The number of the revision that this rollback restored */
@@ -912,11 +917,13 @@ export interface Rollout {
   number: number;
   /** The number of the revision that a rollback restored */
   restores?: number;
-  /** The rollout's state. `waiting` means that the rollout is waiting for a manual promotion, or that it is `undecided` */
+  /** The rollout's state. `waiting` means that the rollout is waiting for a manual promotion, or that it is `undecided`. Any rollout that failed and was not rolled back is `paused` */
   state: 'in-progress' | 'waiting' | 'completed' | 'rolling-back' | 'rolled-back' | 'paused';
   /** True while the rollout waits because the new version had errors that neither pass nor fail it */
   undecided?: boolean;
   message: string;
+  /** The ID and the outcome. Omitted before Enxame 0.7.0 */
+  record?: RolloutRecord;
   strategy?: 'canary' | 'blue-green';
   /** The new version's share while the traffic is split */
   percent?: number;
@@ -934,6 +941,34 @@ export interface Rollout {
   currentStep?: RolloutStep;
   /** After an undo or abort: warnings about the restored spec */
   warnings?: Array<string>;
+}
+
+export interface RolloutRecord {
+  id: string;
+  service: string;
+  /** A write that leaves the task template as it is begins a `check` if the version is proven, and a `retry` if not */
+  kind: 'create' | 'update' | 'retry' | 'check' | 'rollback';
+  /** Every state but `running` is final. `untried` means that the service is scheduled or has 0 replicas */
+  state: 'running' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded' | 'untried';
+  /** Why the rollout did not succeed */
+  reason?: string;
+  failedTask?: FailedTask;
+  /** Set while a canary or blue-green rollout stands still */
+  waitsFor?: 'promotion' | 'verdict';
+  /** The number of the revision that it replaces */
+  from?: number;
+  /** The number of the revision that it rolls out */
+  to: number;
+  /** Who began it: `root`, `token NAME` or `enxame` */
+  author?: string;
+  /** For a rollback: the ID of the rollout that it takes back */
+  undoes?: string;
+  /** The ID of the rollback that takes this rollout back */
+  undoneBy?: string;
+  /** In RFC 3339 format */
+  startedAt: string;
+  /** In RFC 3339 format */
+  endedAt?: string;
 }
 
 export interface RolloutStep {
@@ -993,6 +1028,8 @@ export interface RunCommand {
   entrypoint?: string;
   /** Mount volumes as the service does, instead of read-only */
   write?: boolean;
+  /** Run the current spec even if it is not proven. The default is the last version that worked */
+  latest?: boolean;
 }
 
 export interface ScaleDecision {
@@ -1962,6 +1999,19 @@ export interface Operations {
     request: object;
     response: RebalanceStatus;
   };
+  /** Get the outcome of the rollout whose ID a write returned in the header Enxame-Rollout */
+  getRolloutRecord: {
+    request: {
+      params: {
+        id: string;
+      };
+      query?: {
+        /** Wait up to this many seconds for the rollout to end */
+        wait?: number;
+      };
+    };
+    response: RolloutRecord;
+  };
   /** List the gateway's routes with their certificates and errors */
   listRoutes: {
     request: {
@@ -2038,6 +2088,10 @@ export interface Operations {
       params: {
         service: string;
       };
+      query?: {
+        /** Fail with 409 unless this is the latest rollout */
+        id?: string;
+      };
     };
     response: Rollout;
   };
@@ -2046,6 +2100,10 @@ export interface Operations {
     request: {
       params: {
         service: string;
+      };
+      query?: {
+        /** Fail with 409 unless this is the latest rollout */
+        id?: string;
       };
     };
     response: Rollout;
@@ -2422,6 +2480,7 @@ export const routes = {
   planRebalance: ['GET', '/enxame/v1/rebalance/plan'],
   getRebalance: ['GET', '/enxame/v1/rebalance'],
   startRebalance: ['POST', '/enxame/v1/rebalance'],
+  getRolloutRecord: ['GET', '/enxame/v1/rollouts/{id}'],
   listRoutes: ['GET', '/enxame/v1/routes'],
   compareSecret: ['POST', '/enxame/v1/secrets/{name}/compare'],
   execCommand: ['POST', '/enxame/v1/services/{id}/exec'],

@@ -23,6 +23,11 @@ interface Declaration<Value> {
   scope: 'service' | 'revision';
   /** The lowest role that may set, change or remove the label. */
   role: 'deployer' | 'admin';
+  /**
+   * What a rollback does with the current value. Absent: it restores the earlier one. `keep`: the value stays, unless only labels are
+   * rolled back. `keep-new`: a value that was set during the update stays. `keep-limit`: the label stays, so that nothing opens up.
+   */
+  onRollback?: 'keep' | 'keep-new' | 'keep-limit';
   /** The name of another label, without which this one has no effect. */
   needs?: string;
   /** For a label that is newer than its group's `feature`. */

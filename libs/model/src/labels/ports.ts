@@ -17,6 +17,7 @@ export const ports = {
       samples: ['10.0.0.0/8,203.0.113.7', '2001:db8::/32'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep-limit',
       feature: 'private-ports',
     }),
     bindings: label({
@@ -27,6 +28,7 @@ export const ports = {
       samples: ['100.64.0.1:5432', '[fd00::1]:8080,10.8.0.1::53/udp'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep-limit',
       feature: 'private-ports',
     }),
   },

@@ -16,6 +16,7 @@ export const rollout = {
       samples: ['canary', 'blue-green'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep',
     }),
     steps: label({
       name: 'enxame.rollout.steps',
@@ -25,6 +26,7 @@ export const rollout = {
       samples: ['5,25,50', '50', '20,100'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep',
       needs: 'enxame.rollout',
     }),
     stepTimeMs: label({
@@ -36,6 +38,7 @@ export const rollout = {
       samples: ['5m', '2s', '10s'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep',
       needs: 'enxame.rollout',
     }),
     maxErrors: label({
@@ -47,6 +50,7 @@ export const rollout = {
       samples: ['0.5%', '0', '10%'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep',
       needs: 'enxame.rollout',
     }),
     promote: label({
@@ -58,6 +62,7 @@ export const rollout = {
       samples: ['manual', 'auto'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep',
       needs: 'enxame.rollout',
     }),
     deadlineMs: label({
@@ -69,6 +74,7 @@ export const rollout = {
       samples: ['2m', '30s'],
       scope: 'service',
       role: 'deployer',
+      onRollback: 'keep',
     }),
   },
 } satisfies LabelGroup;

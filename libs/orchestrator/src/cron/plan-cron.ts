@@ -45,10 +45,8 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
     board.write(staysStopped ? markRemoval(input.view, service) : forgetRuns(input.view, service.id));
     if (!staysStopped) return false;
   }
-  // Tasks and an update from before the service had a schedule.
+  // Tasks from before the service had a schedule.
   for (const task of board.tasks()) board.desire(task, 'remove');
-  if (service.updateStatus ?? service.rollout ?? service.traffic)
-    board.patchService({ updateStatus: undefined, rollout: undefined, traffic: undefined });
   if (job === undefined || managersWithout(input.view, cronFeature).length > 0) return true;
 
   const history = new RunHistory(input, service, job);

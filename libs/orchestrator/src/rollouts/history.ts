@@ -4,12 +4,9 @@
  */
 import {
   FeatureTable,
-  isJob,
-  isWanted,
   managersWithout,
   shownServiceSpec,
   shownTaskSpec,
-  wantedReplicas,
   type Change,
   type ClusterView,
   type ObjectMeta,
@@ -19,14 +16,20 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { isScheduled } from '../cron/labels.js';
-import { isOnTrial, isRolloutActive } from '../rollout-status.js';
 import { canonical, TemplateComparison } from '../template.js';
+import { isProven, latestOf } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 import { rolloutsFeature } from './settings.js';
-import { isUntried } from './sleeping.js';
+import { withRollouts } from './unrecorded.js';
 
-export const outcomes = ['in-progress', 'succeeded', 'failed', 'rolled-back', 'superseded'] as const;
+export const outcomes = [
+  'in-progress',
+  'succeeded',
+  'failed',
+  'rolled-back',
+  'superseded',
+  'untried',
+] as const;
 export type Outcome = (typeof outcomes)[number];
 
 export interface HistoryEntry extends Release {
@@ -62,35 +65,22 @@ function pastSpecsOf(view: ClusterView, id: ServiceId): Readonly<PastSpec>[] {
   return pastSpecs.where(view, 'service', id).toSorted((a, b) => a.number - b.number);
 }
 
-function currentEntry(view: ClusterView, service: Readonly<Service>): HistoryEntry {
+function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntry {
+  const service = withRollouts(view, stored);
   const { release, spec, revisionId, createdAtMs, updateStatus } = service;
-  const outcome = outcomeOf(view, service);
+  const { state, stage, reason } = latestOf(service);
+  // Scaling a proven version, or checking it again, does not take back its success.
+  const hasSucceeded = isProven(service) && (stage === 'watching' || stage === 'replaced');
+  const outcome = hasSucceeded ? 'succeeded' : state === 'running' ? 'in-progress' : state;
   return {
     ...(release ?? { number: 1, atMs: view.revisions.get(revisionId)?.createdAtMs ?? createdAtMs }),
     spec,
     outcome,
-    ...(outcome === 'failed' && { reason: updateStatus?.message }),
+    ...(outcome === 'failed' && { reason: stage === 'paused' ? updateStatus?.message : reason }),
   };
 }
 
-/** Read from the tasks where the status does not say: a first deployment has none, and scaling removes it. */
-export function outcomeOf(view: ClusterView, service: Readonly<Service>): Outcome {
-  const state = service.updateStatus?.state;
-  if (isJob(service.spec) || state === 'completed' || state === 'rollback_completed') return 'succeeded';
-  if (isScheduled(view, service)) return 'succeeded';
-  if (state === 'paused' || state === 'rollback_paused') return 'failed';
-  const tasks = view.tasksOfService(service.id);
-  if (tasks.length === 0 && (wantedReplicas(service) ?? 0) > 0) return 'in-progress';
-  const wanted = tasks.filter(isWanted);
-  const templates = new TemplateComparison(view);
-  const hasOld = wanted.some((task) => !templates.sameButForConstraints(task.revisionId, service.revisionId));
-  if (hasOld || isOnTrial(service) || isUntried(view, service)) return 'in-progress';
-  const running = wanted.filter(({ status }) => status.state === 'running').length;
-  const needed = isRolloutActive(service) ? wanted.length : Math.min(wanted.length, 1);
-  return running >= needed ? 'succeeded' : 'in-progress';
-}
-
-export interface SpecChange {
+interface SpecChange {
   spec: ServiceSpec;
   author: string;
   atMs: number;
@@ -137,17 +127,19 @@ export function recordSpecChange(
 
 /**
  * Where `undo` goes: the newest spec that succeeded and differs from the current one by more than a restart. After a rollback the search
- * starts below the restored spec, so that repeating `undo` goes further back.
+ * starts below the restored spec, so that repeating `undo` goes further back. If none succeeded, one that never failed will do.
  */
 export function lastGoodEntry(history: readonly HistoryEntry[]): HistoryEntry | undefined {
   const current = history.at(-1)!;
   const essence = essenceOf(current.spec, { ForceUpdate: 0 });
-  return history.findLast(
-    ({ number, outcome, spec }) =>
-      number < (current.restores ?? current.number) &&
-      outcome === 'succeeded' &&
-      essenceOf(spec, { ForceUpdate: 0 }) !== essence,
+  const earlier = history.filter(
+    ({ number, spec }) =>
+      number < (current.restores ?? current.number) && essenceOf(spec, { ForceUpdate: 0 }) !== essence,
   );
+  const lastWith = (...wanted: Outcome[]) => earlier.findLast(({ outcome }) => wanted.includes(outcome));
+  // The specs of a scheduled service are all untried.
+  const good = current.outcome === 'untried' ? lastWith('succeeded', 'untried') : lastWith('succeeded');
+  return good ?? lastWith('untried', 'superseded');
 }
 
 /** The last spec that went with a revision's task template. Its labels describe the program that the revision's tasks run. */

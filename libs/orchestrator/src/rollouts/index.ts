@@ -3,16 +3,27 @@ export {
   lastGoodEntry,
   outcomes,
   pastSpecs,
-  recordSpecChange,
   specHistory,
   specOfRevision,
   type HistoryEntry,
 } from './history.js';
+export { heldSpecOf } from './held-spec.js';
+export {
+  archiveAll,
+  archivedRollouts,
+  findRollout,
+  latestRollout,
+  planArchiveTrim,
+  rolloutsAround,
+  stableVersion,
+} from './lookup.js';
 export { hasJustLostTask, nodesOnTrial } from './lost-nodes.js';
 export { phaseText } from './progress-message.js';
+export { recordsFeature, serviceOfRollout, type Failure } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
-export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export { withKeptLabelsOf, withScaleOf } from './restored-spec.js';
-export { specUpdate } from './spec-update.js';
+export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
+export { rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';
+export { isOnTrial, isRolloutActive } from './status.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';

@@ -10,6 +10,7 @@ import {
   type Change,
   type ClusterView,
   type ObjectMeta,
+  type RevisionId,
   type RevisionTraffic,
   type Service,
   type ServiceId,
@@ -19,6 +20,8 @@ import { oldRequestsMin, type Comparison } from './verdict.js';
 
 interface RequestCounts extends ObjectMeta, Comparison {
   id: ServiceId;
+  /** The version on trial. Absent in rows from before 0.7.0. */
+  revisionId?: RevisionId;
   /** `windowMs` of the rollout when these were counted. */
   windowMs: number;
   /** The old version in earlier windows, back to the last one in which it had enough requests. */
@@ -47,7 +50,7 @@ export function countRequests(
     const { requests, errors, latency } = traffic;
     counts[side] = added(counts[side], keepsUnanswered ? traffic : { requests, errors, latency });
   }
-  const fields = { ...counts, windowMs: rollout.windowMs };
+  const fields = { ...counts, revisionId: rollout.revisionId, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);
   if (row !== undefined) return [requestCounts.patch(row, fields)];
   // The empty patch fails if the service has been removed, which would leave the row behind.
@@ -62,10 +65,12 @@ export function comparisonOf(view: ClusterView, service: Readonly<Service>): Com
 
 function countsOf(view: ClusterView, service: Readonly<Service>): Comparison & { earlier: RevisionTraffic } {
   const row = requestCounts.rows(view).get(service.id);
-  const { rollout, updateStatus } = service;
-  if (row === undefined || row.windowMs < (updateStatus?.startedAtMs ?? Infinity))
-    return { old: none, new: none, earlier: none };
-  if (row.windowMs === rollout?.windowMs) return { old: row.old, new: row.new, earlier: row.earlier };
+  const { rollout } = service;
+  const empty = { old: none, new: none, earlier: none };
+  if (row === undefined || rollout === undefined) return empty;
+  if ((row.revisionId ?? rollout.revisionId) !== rollout.revisionId) return empty;
+  if (row.windowMs === rollout.windowMs) return { old: row.old, new: row.new, earlier: row.earlier };
+  if (row.revisionId === undefined) return empty;
   return {
     old: none,
     new: none,

@@ -1,17 +1,26 @@
-/** What a rollback keeps of the spec that it replaces. */
+/** What a rollback keeps of the spec that it replaces. Labels declare that with `onRollback`. Of the fields, only the number of replicas can stay. */
 import {
+  declaredLabels,
   formatBindings,
-  hasPrivatePorts,
   serviceLabels,
   settingsOf,
   shownTaskSpec,
+  type Label,
   type ServiceSpec,
 } from '#libs/model';
 import { canonical } from '../template.js';
 import { sideBySideRefusal } from './settings.js';
 
-const isRolloutLabel = ([label]: [string, string]): boolean =>
-  Object.values(serviceLabels.rollout).some(({ name }) => name === label);
+/** The spec's labels that declare this rule. */
+function labelsWith(rule: Label['onRollback'], spec: Readonly<ServiceSpec>): [string, string][] {
+  return declaredLabels.flatMap((label): [string, string][] =>
+    label.onRollback === rule && label.isSetOn(spec) ? [[label.name, label.textIn(spec)!]] : [],
+  );
+}
+
+function withLabels(spec: Readonly<ServiceSpec>, labels: [string, string][]): ServiceSpec {
+  return labels.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(labels) } };
+}
 
 /** An earlier spec with today's number of replicas. */
 export function withScaleOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
@@ -24,12 +33,8 @@ export function withNewGuards(
   after: Readonly<ServiceSpec>,
   earlier: Readonly<ServiceSpec>,
 ): ServiceSpec {
-  const { sites, auth, allow } = serviceLabels.http;
-  const guards = Object.entries(after.Labels ?? {}).filter(
-    ([name, text]) => (name === auth.name || name === allow.name) && text !== before.Labels?.[name],
-  );
-  if (guards.length === 0 || !sites.isSetOn(earlier)) return earlier;
-  return { ...earlier, Labels: { ...earlier.Labels, ...Object.fromEntries(guards) } };
+  const guards = labelsWith('keep-new', after).filter(([name, text]) => text !== before.Labels?.[name]);
+  return serviceLabels.http.sites.isSetOn(earlier) ? withLabels(earlier, guards) : earlier;
 }
 
 export function withKeptLabelsOf(
@@ -45,19 +50,13 @@ function hasSameTasks(a: Readonly<ServiceSpec>, b: Readonly<ServiceSpec>): boole
 
 /** A rollback never makes a private port public. Today's limits win over earlier ones, unless the rollback is only about the labels. */
 function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
-  if (!hasPrivatePorts(current)) return earlier;
-  const { allow, bindings } = serviceLabels.ports;
-  const [weaker, stronger] = hasSameTasks(current, earlier) ? [current, earlier] : [earlier, current];
-  const allowed = allow.textIn(stronger) ?? allow.textIn(weaker);
-  const bound = new Map([weaker, stronger].flatMap((spec) => [...(settingsOf(spec).ports.bindings ?? [])]));
-  return {
-    ...earlier,
-    Labels: {
-      ...earlier.Labels,
-      ...(allowed !== undefined && { [allow.name]: allowed }),
-      ...(bound.size > 0 && { [bindings.name]: formatBindings(bound) }),
-    },
-  };
+  if (labelsWith('keep-limit', current).length === 0) return earlier;
+  const specs = hasSameTasks(current, earlier) ? [current, earlier] : [earlier, current];
+  const limits = specs.flatMap((spec) => labelsWith('keep-limit', spec));
+  // This label has a limit for each port.
+  const bound = new Map(specs.flatMap((spec) => [...(settingsOf(spec).ports.bindings ?? [])]));
+  if (bound.size > 0) limits.push([serviceLabels.ports.bindings.name, formatBindings(bound)]);
+  return withLabels(earlier, limits);
 }
 
 /**
@@ -65,18 +64,15 @@ function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<Serv
  * are is about the labels themselves, and restores them.
  */
 function withRolloutLabelsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
-  const kept = Object.entries(current.Labels ?? {}).filter(isRolloutLabel);
-  if (
-    kept.length === 0 ||
-    serviceLabels.cron.schedule.isSetOn(earlier) ||
-    sideBySideRefusal(earlier) !== undefined
-  )
-    return earlier;
-  if (hasSameTasks(current, earlier)) return earlier;
-  return { ...earlier, Labels: { ...earlier.Labels, ...Object.fromEntries(kept) } };
+  const canHaveThem =
+    !serviceLabels.cron.schedule.isSetOn(earlier) && sideBySideRefusal(earlier) === undefined;
+  return canHaveThem && !hasSameTasks(current, earlier)
+    ? withLabels(earlier, labelsWith('keep', current))
+    : earlier;
 }
 
 export function withoutRolloutLabels(spec: Readonly<ServiceSpec>): ServiceSpec {
-  const others = Object.entries(spec.Labels ?? {}).filter((label) => !isRolloutLabel(label));
-  return { ...spec, Labels: Object.fromEntries(others) };
+  const Labels = { ...spec.Labels };
+  for (const [name] of labelsWith('keep', spec)) delete Labels[name];
+  return { ...spec, Labels };
 }

@@ -4,13 +4,17 @@ import {
   remembered,
   serviceLabels,
   settingsOf,
+  shownTaskSpec,
   type Labelled,
   type Objections,
   type RolloutProgress,
   type RuleInput,
   type ServiceSpec,
+  type Task,
 } from '#libs/model';
 import { hasWritableData } from '../task-data.js';
+import { holdsAnonymousVolumes } from '../task-predicates.js';
+import { canonical } from '../template.js';
 
 export const rolloutsFeature = 'rollouts';
 
@@ -54,9 +58,23 @@ export function sideBySideRefusal(spec: Readonly<ServiceSpec>): string | undefin
   return undefined;
 }
 
-export function* rolloutRule({ spec }: RuleInput): Objections {
+/** Only a task's node knows of its image's `VOLUME`, so the tasks count as well as the spec. */
+export function exclusiveRefusal(
+  spec: Readonly<ServiceSpec>,
+  tasks: readonly Readonly<Task>[],
+): string | undefined {
+  if (!settingsOf(spec).volumes.isExclusive) return undefined;
+  if (!hasWritableData(spec.TaskTemplate) && !tasks.some(holdsAnonymousVolumes)) return undefined;
+  const { name } = serviceLabels.volumes.isExclusive;
+  return `the old and the new version would write to the same volume (or the image's VOLUME), which ${name} forbids. Remove the label ${labels.strategy.name}, or set ${name}=false if sharing is safe`;
+}
+
+export function* rolloutRule({ view, spec, before }: RuleInput): Objections {
   const { strategy } = settingsOf(spec).rollout;
-  const refusal = strategy && sideBySideRefusal(spec);
+  const templateOf = ({ TaskTemplate }: ServiceSpec): string => canonical(shownTaskSpec(TaskTemplate));
+  const replaced =
+    strategy && before && templateOf(before.spec) !== templateOf(spec) ? view.tasksOfService(before.id) : [];
+  const refusal = strategy && (sideBySideRefusal(spec) ?? exclusiveRefusal(spec, replaced));
   if (refusal) yield labels.strategy.invalid(spec, refusal);
   if (strategy === 'blue-green' && labels.steps.isSetOn(spec))
     yield `label ${labels.steps.name} has no effect without ${labels.strategy.name}=canary`;

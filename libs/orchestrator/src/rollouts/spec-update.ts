@@ -1,42 +1,157 @@
-/** What a user's update writes to a service besides the spec. The API and the leader's simulation share it. */
-import { canScaleToZero, type Change, type ClusterView, type RevisionId, type Service } from '#libs/model';
-import { isRolloutActive, rolloutStates } from '../rollout-status.js';
-import { outcomeOf, recordSpecChange, type SpecChange } from './history.js';
+/** What goes with a new spec in the store: its rollout, its history entry and the spec to go back to. */
+import {
+  isJob,
+  isWanted,
+  type Change,
+  type ClusterView,
+  type RevisionId,
+  type Rollout,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { keepsHistory, recordSpecChange } from './history.js';
+import { archiveOldest } from './lookup.js';
+import { amended, appended, isProven, latestOf, type Failure, type RecordFields } from './record.js';
 import { withNewGuards, withScaleOf } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
+import { withRollouts } from './unrecorded.js';
 
-export function specUpdate(
-  view: ClusterView,
-  service: Readonly<Service>,
-  change: SpecChange & { revisionId: RevisionId },
-): Change[] {
-  const { spec, revisionId } = change;
-  const { release, rows } = recordSpecChange(view, service, change);
-  const fields = { spec, revisionId, release, ...rolloutFields(view, service, change) };
-  return [{ op: 'patch', table: 'services', id: service.id, ifVersion: service.version, fields }, ...rows];
+export interface SpecChange {
+  spec: ServiceSpec;
+  revisionId: RevisionId;
+  author: string;
+  atMs: number;
+  /** Set if the change is a rollback. */
+  rollback?: Failure & { isAutomatic: boolean };
 }
 
-/**
- * In Swarm every update restarts the rollout and becomes the target of the next rollback, so scaling during a bad update hides its
- * failure. Here, scaling or a new label leaves an update running. With a rollout strategy, and for a service that can sleep, the target
- * also stays the last spec that was fully rolled out.
- */
-function rolloutFields(
+export interface RolloutWrite {
+  changes: Change[];
+  rolloutId: string;
+}
+
+export function specCreation(
+  view: ClusterView,
+  id: Service['id'],
+  { spec, revisionId, author, atMs }: SpecChange,
+): RolloutWrite {
+  const to = { number: 1, revisionId };
+  const { rollouts } = appended({ id }, { kind: 'create', to, author, startedAtMs: atMs });
+  const release = keepsHistory(view) && { release: { number: 1, atMs, author } };
+  const object = { id, spec, revisionId, rollouts, ...release };
+  return { changes: [{ op: 'put', table: 'services', object }], rolloutId: latestOf(object).id };
+}
+
+/** The only change that replaces a stored spec. The caller must have admitted the spec. */
+export function specUpdate(view: ClusterView, stored: Readonly<Service>, change: SpecChange): RolloutWrite {
+  const service = withRollouts(view, stored);
+  const { spec, revisionId, rollback } = change;
+  const history = recordSpecChange(view, service, { ...change, rollbackReason: rollback?.reason });
+  const previous = previousFields(view, service, change);
+  const records = recordFields(service, change, history.release?.number ?? 1);
+  if (![revisionId, previous.previousRevisionId].includes(records.stableRevisionId))
+    records.stableRevisionId = undefined;
+  const fields = { spec, revisionId, release: history.release, ...previous, ...records };
+  // The leader may split its plan into several transactions, so its own writes archive nothing.
+  const { changes, rolloutId } = patchOf(view, service, fields, { archives: !rollback?.isAutomatic });
+  return { changes: [...changes, ...history.rows], rolloutId };
+}
+
+/** Judges the service as it is, without a new spec. A rollout that is open or paused stays the one that counts. */
+export function rolloutCheck(
+  view: ClusterView,
+  stored: Readonly<Service>,
+  by: Pick<SpecChange, 'author' | 'atMs'>,
+): RolloutWrite {
+  const service = withRollouts(view, stored);
+  const { spec, revisionId, release } = service;
+  const fields =
+    latestOf(service).stage === 'paused'
+      ? amended(service, {})
+      : recordFields(service, { ...by, spec, revisionId }, release?.number ?? 1);
+  return patchOf(view, service, fields, { archives: true });
+}
+
+function patchOf(
   view: ClusterView,
   service: Readonly<Service>,
-  { spec, revisionId }: SpecChange & { revisionId: RevisionId },
-): Partial<Service> {
-  const { updateStatus, previousSpec, rollout } = service;
-  const guarded = previousSpec && withNewGuards(service.spec, spec, previousSpec);
-  if (rolloutSettings(spec).strategy !== undefined || rollout !== undefined || canScaleToZero(spec)) {
-    if (revisionId === service.revisionId && isRolloutActive(service)) return { previousSpec: guarded };
-    const isRollback = updateStatus !== undefined && rolloutStates[updateStatus.state].rollingBack;
-    if (previousSpec !== undefined && !isRollback && outcomeOf(view, service) !== 'succeeded')
-      return { updateStatus: undefined };
+  fields: Partial<Service>,
+  { archives }: { archives: boolean },
+): RolloutWrite {
+  const { id, version: ifVersion } = service;
+  const all = fields.rollouts!;
+  const { rollouts, rows } = archives ? archiveOldest(view, service, all) : { rollouts: all, rows: [] };
+  return {
+    changes: [{ op: 'patch', table: 'services', id, ifVersion, fields: { ...fields, rollouts } }, ...rows],
+    rolloutId: all.at(-1)!.id,
+  };
+}
+
+/** In Swarm every update restarts the rollout, so scaling during a bad update hides its failure. Here it joins the open rollout. */
+function recordFields(service: Readonly<Service>, change: SpecChange, number: number): RecordFields {
+  const { spec, revisionId, author, atMs, rollback } = change;
+  const latest = latestOf(service);
+  const from = { number: service.release?.number ?? 1, revisionId: service.revisionId };
+  const start = { from, to: { number, revisionId }, author, startedAtMs: atMs };
+  if (rollback === undefined) {
+    if (revisionId !== service.revisionId) return appended(service, { ...start, kind: 'update' });
+    if (latest.state === 'running') return amended(service, {});
+    return appended(
+      service,
+      isProven(service) ? { ...start, kind: 'check' } : { ...start, kind: 'retry', from: latest.from },
+    );
   }
-  if (revisionId === service.revisionId && updateStatus?.state === 'updating') {
-    const isScaled = spec.Mode?.Replicated?.Replicas !== service.spec.Mode?.Replicated?.Replicas;
-    return { previousSpec: guarded && isScaled ? withScaleOf(spec, guarded) : guarded };
-  }
-  return { previousSpec: service.spec, previousRevisionId: service.revisionId, updateStatus: undefined };
+  const { reason, failedTask, isAutomatic } = rollback;
+  const replacing: Partial<Rollout> = {
+    stage: 'replacing',
+    replacingSinceMs: atMs,
+    message: isAutomatic ? `update rolled back due to ${reason}` : 'manually requested rollback',
+    // Services without the labels keep Swarm's exact messages.
+    ...(isAutomatic && rolloutSettings(service.spec).deadlineMs !== undefined && { repeatsCause: true }),
+  };
+  return appended(
+    service,
+    {
+      ...start,
+      kind: 'rollback',
+      cause: reason,
+      failedTask,
+      undoes: latest.id,
+      ...(!isJob(spec) && replacing),
+    },
+    { state: 'rolled-back', reason, failedTask },
+  );
+}
+
+/** Docker's `PreviousSpec` is the spec that was replaced, except that an unproven version never takes the place of a better one. */
+function previousFields(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { spec, revisionId, rollback }: SpecChange,
+): Pick<Service, 'previousSpec' | 'previousRevisionId'> {
+  const { previousSpec, previousRevisionId } = service;
+  if (rollback?.isAutomatic) return { previousSpec: undefined, previousRevisionId: undefined };
+  const staysPrevious = revisionId !== previousRevisionId && isPreviousBetter(view, service, revisionId);
+  if (previousSpec === undefined || !staysPrevious)
+    return { previousSpec: service.spec, previousRevisionId: service.revisionId };
+  const guarded = withNewGuards(service.spec, spec, previousSpec);
+  const isScaled =
+    revisionId === service.revisionId &&
+    spec.Mode?.Replicated?.Replicas !== service.spec.Mode?.Replicated?.Replicas;
+  return { previousSpec: isScaled ? withScaleOf(spec, guarded) : guarded, previousRevisionId };
+}
+
+function isPreviousBetter(
+  view: ClusterView,
+  service: Readonly<Service>,
+  nextRevisionId: RevisionId,
+): boolean {
+  const { id, revisionId, previousRevisionId, stableRevisionId } = service;
+  if (previousRevisionId === revisionId) return false;
+  if (stableRevisionId !== undefined) return stableRevisionId === previousRevisionId;
+  // Nothing was ever proven. Keep what an unfinished or failed update came from.
+  const { state, kind } = latestOf(service);
+  if (kind === 'rollback' || state === 'untried') return false;
+  if (state === 'failed' || nextRevisionId === revisionId) return true;
+  return view.tasksOfService(id).some((task) => task.revisionId === previousRevisionId && isWanted(task));
 }

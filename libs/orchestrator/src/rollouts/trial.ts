@@ -10,19 +10,20 @@ import {
   type StepResult,
   type Task,
 } from '#libs/model';
-import { isOnTrial, startedStatus, taskFailure } from '../rollout-status.js';
-import { noteRunning } from '../rollout.js';
 import type { ServiceBoard } from '../service-board.js';
 import { endedByItself } from '../task-predicates.js';
 import { TemplateComparison } from '../template.js';
 import { missedDeadline } from './deadline.js';
+import { endSplit, failUpdate, failureOf } from './failure.js';
 import { keepsHistory } from './history.js';
 import { progressMessage } from './progress-message.js';
+import { amended, latestOf, type Failure } from './record.js';
 import { comparisonOf, requestCounts } from './request-counts.js';
-import { endSplit, rollBack } from './roll-back.js';
-import { rolloutSettings, sideBySideRefusal } from './settings.js';
+import { exclusiveRefusal, rolloutSettings, sideBySideRefusal } from './settings.js';
 import { planSides } from './sides.js';
-import { isUntried } from './sleeping.js';
+import { isAsleepWithUpdate } from './sleeping.js';
+import { isOnTrial } from './status.js';
+import { startedAtMsOf } from './uptime.js';
 import { hasOpenErrors, judge, seemsToHang } from './verdict.js';
 
 /** Nobody counts requests without a leader, so a new leader listens to the gateways for this long before it ends a step. */
@@ -38,8 +39,9 @@ export function planTrial(board: ServiceBoard): boolean {
   if (result.verdict === 'fail') return fail(board, result);
   if (!isOnTrial(board.service)) return false;
   const failed = newTasks(board).find((task) => isWanted(task) && endedByItself(task));
-  if (failed !== undefined) return rollBack(board, taskFailure(failed.id));
-  noteRunning(board);
+  if (failed !== undefined) return abandon(board, failureOf(failed));
+  const refusal = exclusiveRefusal(board.service.spec, board.tasks());
+  if (refusal !== undefined) return abandon(board, { reason: `an exclusive volume: ${refusal}` });
   const awaited = planSides(board, rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100);
   const isAbsent =
     wantedReplicas(board.service) !== 0 &&
@@ -72,18 +74,23 @@ export function planPromoted(board: ServiceBoard): void {
 
 /** A trial needs an old version to compare with and to go back to. Without one the ordinary rollout does the work. */
 function begin(board: ServiceBoard): RolloutProgress | undefined {
-  const { spec, updateStatus, revisionId, previousRevisionId } = board.service;
-  if (updateStatus !== undefined || (previousRevisionId ?? revisionId) === revisionId) return undefined;
+  const { spec, revisionId, previousRevisionId } = board.service;
+  const { state, stage } = latestOf(board.service);
+  if (state !== 'running' || stage !== 'watching' || (previousRevisionId ?? revisionId) === revisionId)
+    return undefined;
   const { strategy, steps } = rolloutSettings(spec);
   if (strategy === undefined || sideBySideRefusal(spec) !== undefined) return undefined;
   if (!keepsHistory(board.input.view)) return undefined;
   const wanted = board.tasks().filter(isWanted);
-  if (wanted.length === 0 && !hasOnlyOldTasks(board) && !isUntried(board.input.view, board.service))
+  if (wanted.length === 0 && !hasOnlyOldTasks(board) && !isAsleepWithUpdate(board.input.view, board.service))
     return undefined;
   if (wanted.some((task) => board.isCurrent(task))) return undefined;
   const { nowMs } = board.input;
   const times = { sinceMs: nowMs, windowMs: nowMs };
-  board.patchService({ updateStatus: startedStatus(nowMs), traffic: { revisionId, percent: 0 } });
+  board.patchService({
+    ...amended(board.service, { stage: 'replacing', replacingSinceMs: nowMs }),
+    traffic: { revisionId, percent: 0 },
+  });
   enter(board, { revisionId, strategy, steps, step: 0, phase: 'starting', ...times, results: [] });
   return board.service.rollout;
 }
@@ -166,7 +173,7 @@ function enter(board: ServiceBoard, next: RolloutProgress): void {
   const { promotedBy: _, ...rollout } = next;
   board.patchService({
     rollout: { ...rollout, sinceMs: board.input.nowMs },
-    updateStatus: { ...board.service.updateStatus!, message },
+    ...amended(board.service, { message }),
   });
 }
 
@@ -180,17 +187,23 @@ function judgeStep(board: ServiceBoard, moment: 'during' | 'end'): StepResult {
 function fail(board: ServiceBoard, result: StepResult): boolean {
   const rollout = board.service.rollout!;
   board.patchService({ rollout: { ...rollout, results: [...rollout.results, result] } });
-  return rollBack(board, result.reason);
+  return abandon(board, { reason: result.reason });
+}
+
+/** The usual planners take over in the next pass. */
+function abandon(board: ServiceBoard, failure: Failure): true {
+  failUpdate(board, failure);
+  return true;
 }
 
 function checkDeadline(board: ServiceBoard, { sinceMs }: RolloutProgress, awaited: Readonly<Task>): void {
   // A task that was created later, because of scaling or a lost node, gets the full time.
   const progressAtMs = newTasks(board).reduce(
-    (latest, task) => Math.max(latest, task.runningAtMs ?? task.createdAtMs),
+    (latest, task) => Math.max(latest, board.isRunning(task) ? startedAtMsOf(task) : task.createdAtMs),
     sinceMs,
   );
   const reason = missedDeadline(board, progressAtMs, awaited);
-  if (reason !== undefined) rollBack(board, reason);
+  if (reason !== undefined) abandon(board, { reason });
 }
 
 function newTasks(board: ServiceBoard): Readonly<Task>[] {

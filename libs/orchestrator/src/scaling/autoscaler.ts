@@ -18,7 +18,7 @@ import {
   type TaskLoad,
   type TrafficReport,
 } from '#libs/model';
-import { isRolloutActive } from '../rollout-status.js';
+import { isRolloutActive } from '../rollouts/status.js';
 import { withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
 import { scaleSettingsOf, type ScaleSettings } from './settings.js';

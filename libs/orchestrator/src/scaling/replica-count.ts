@@ -32,8 +32,8 @@ export interface SplitUpdate {
   spec: ServiceSpec;
   /** Sets the count. Not guarded by a version: it goes after the change of the spec, which is. */
   countChanges: Change[];
-  /** If nothing but the count was sent, the whole transaction. The spec, its history and the rollback target stay as they are. */
-  countOnly?: Change[];
+  /** Nothing but the count was sent. The spec, its history and the rollback target stay as they are. */
+  isCountOnly?: boolean;
 }
 
 /**
@@ -72,6 +72,6 @@ export function splitUpdate(
   return {
     spec: isRequest ? sent : rest,
     countChanges: isRequest ? [change] : [],
-    ...(isSame && !resumes && { countOnly: [{ ...change, ifVersion: service.version }] }),
+    isCountOnly: isSame && !resumes,
   };
 }

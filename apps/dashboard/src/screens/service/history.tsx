@@ -16,6 +16,7 @@ const outcomes: Record<HistoryEntry['outcome'], State> = {
   failed: { tone: 'bad', text: 'Failed' },
   'rolled-back': { tone: 'warn', text: 'Rolled back' },
   superseded: { tone: 'idle', text: 'Superseded' },
+  untried: { tone: 'idle', text: 'Untried' },
 };
 
 export function History({ service }: { service: ServiceSummary }) {

@@ -1,4 +1,4 @@
-/** What the caller of a request may see and do. Controllers get it with `@Caller()`. */
+/** What the caller of a request may see and do. Controllers get it with `@Caller()`. The leader loads this file before NestJS. */
 import {
   EnxameError,
   ownerStackOf,
@@ -9,8 +9,6 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
-import type { FastifyRequest } from 'fastify';
 import type { IncomingMessage } from 'node:http';
 
 /** Each role may do all that the ones before it may. */
@@ -134,10 +132,6 @@ export function accessOf(request: IncomingMessage): Access {
     );
   return access;
 }
-
-export const Caller = createParamDecorator((_data: unknown, context: ExecutionContext) =>
-  accessOf(context.switchToHttp().getRequest<FastifyRequest>().raw),
-);
 
 /** The stacks that a query covers: those it asks for, else the caller's. Undefined: all. For queries that the leader answers without the token. */
 export function stacksWithin(access: Access, asked: string[] | undefined): string[] | undefined {

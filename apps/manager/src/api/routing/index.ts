@@ -1,5 +1,6 @@
 /** What a feature's controllers and DTOs import. */
 export * from './access.js';
+export { Caller } from './caller.js';
 export { Operation, Permission, Raw } from './decorators.js';
 export { Field, parseQuery } from './field.js';
 export { seesOutput, seesValues, shownTo } from './hidden-values.js';

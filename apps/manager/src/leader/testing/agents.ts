@@ -1,6 +1,7 @@
 /** Nodes that run tasks in virtual time, with the rules of real agents: forward only, and only what they are told. */
 import {
   isTerminal,
+  isWanted,
   machineRestarted,
   type ClusterView,
   type NodeId,
@@ -32,6 +33,7 @@ export interface Report {
   taskId: TaskId;
   state: TaskState;
   error?: string;
+  upMs?: number;
 }
 
 export class Agents {
@@ -41,8 +43,16 @@ export class Agents {
   /** Containers that a node lost when it died. */
   readonly #lost = new Set<TaskId>();
 
+  /** When each container began to run, and when it will end by itself. */
+  readonly #lives = new Map<TaskId, { sinceMs: number; untilMs: number }>();
+
   constructor(times: AgentTimes) {
     this.#times = times;
+  }
+
+  upMsOf(id: TaskId, nowMs: number): number | undefined {
+    const life = this.#lives.get(id);
+    return life && Math.min(nowMs, life.untilMs) - life.sinceMs;
   }
 
   isDead(id: NodeId): boolean {
@@ -77,9 +87,9 @@ export class Agents {
       const { state } = task.status;
       if (task.nodeId === undefined || state === 'new' || state === 'pending' || isTerminal(state)) continue;
       if (this.#dead.has(task.nodeId)) continue;
-      const from = `${state} ${task.desiredState}`;
+      const from = `${state} ${task.desiredState} ${state === 'running' && isWanted(task) ? [task.status.upMs, task.reportAfterMs] : ''}`;
       if (this.#steps.get(task.id)?.from === from) continue;
-      const step = this.#nextStep(view, task);
+      const step = this.#nextStep(view, task, nowMs);
       if (step === undefined) this.#steps.delete(task.id);
       else this.#steps.set(task.id, { from, atMs: nowMs + step.afterMs, to: step.to });
     }
@@ -98,13 +108,18 @@ export class Agents {
       if (step.atMs > nowMs) continue;
       const wasLost = step.to === 'failed' && this.#lost.has(taskId);
       const error = step.to === 'rejected' ? 'No such image' : wasLost ? machineRestarted : undefined;
-      reports.push({ taskId, state: step.to, error });
+      const upMs = this.#lost.has(taskId) ? undefined : this.upMsOf(taskId, nowMs);
+      reports.push({ taskId, state: step.to, error, upMs });
       this.#steps.delete(taskId);
     }
     return reports;
   }
 
-  #nextStep(view: ClusterView, task: Readonly<Task>): { afterMs: number; to: TaskState } | undefined {
+  #nextStep(
+    view: ClusterView,
+    task: Readonly<Task>,
+    nowMs: number,
+  ): { afterMs: number; to: TaskState } | undefined {
     const { state } = task.status;
     const behaviour = behaviourOf(view, task);
     const stops = task.desiredState === 'shutdown' || task.desiredState === 'remove';
@@ -128,17 +143,44 @@ export class Agents {
       case 'starting':
         return { afterMs: this.#times.startMs(), to: behaviour === 'crash' ? 'failed' : 'running' };
       case 'running':
-        if (behaviour === 'flaky') return { afterMs: this.#times.lifeMs(), to: 'failed' };
-        return behaviour === 'done' ? { afterMs: this.#times.lifeMs(), to: 'complete' } : undefined;
+        return this.#nextOfRunning(view, task, nowMs);
       default:
         return undefined;
     }
   }
+
+  /** The container's end, or the next report of its uptime. */
+  #nextOfRunning(view: ClusterView, task: Readonly<Task>, nowMs: number) {
+    const behaviour = behaviourOf(view, task);
+    if (!this.#lives.has(task.id)) {
+      const ends = behaviour === 'flaky' || behaviour === 'done';
+      const lifeMs = fixedLifeMsOf(imageOf(view, task)) ?? (ends ? this.#times.lifeMs() : Infinity);
+      this.#lives.set(task.id, { sinceMs: nowMs, untilMs: nowMs + lifeMs });
+    }
+    const { sinceMs, untilMs } = this.#lives.get(task.id)!;
+    const open = (task.reportAfterMs ?? []).filter((ms) => ms > (task.status.upMs ?? 0));
+    const reportAtMs = Math.max(nowMs, sinceMs + Math.min(...open));
+    if (reportAtMs < untilMs) return { afterMs: reportAtMs - nowMs, to: 'running' as const };
+    if (untilMs === Infinity) return undefined;
+    return {
+      afterMs: Math.max(0, untilMs - nowMs),
+      to: behaviour === 'done' ? ('complete' as const) : ('failed' as const),
+    };
+  }
+}
+
+/** `demo:lives7s` crashes after 7 seconds, every time. */
+export function fixedLifeMsOf(image: string): number | undefined {
+  const seconds = /:lives([\d.]+)s/.exec(image)?.[1];
+  return seconds === undefined ? undefined : Number(seconds) * 1000;
+}
+
+function imageOf(view: ClusterView, task: Readonly<Task>): string {
+  return view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Image ?? '';
 }
 
 function behaviourOf(view: ClusterView, task: Readonly<Task>): Behaviour {
-  const image = view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Image ?? '';
-  const tag = image.split(':')[1] ?? '';
+  const tag = imageOf(view, task).split(':')[1] ?? '';
   const known: readonly Behaviour[] = ['bad', 'crash', 'flaky', 'done', 'slow'];
   return known.find((behaviour) => tag.startsWith(behaviour)) ?? 'fine';
 }

@@ -3,6 +3,7 @@ import {
   isTerminal,
   isWanted,
   satisfiesConstraints,
+  settingsOf,
   taskStateOrder,
   wantedReplicas,
   type Change,
@@ -123,7 +124,9 @@ export const neverTwoWriters: Checker = (before, after) => {
     if (!isReleased(task) || isReleased(before.tasks.get(task.id))) continue;
     const service = after.services.get(task.serviceId);
     const isRollback = service?.updateStatus?.state === 'rollback_started';
-    const mayOverlap = service?.spec[isRollback ? 'RollbackConfig' : 'UpdateConfig']?.Order === 'start-first';
+    const mayOverlap =
+      service?.spec[isRollback ? 'RollbackConfig' : 'UpdateConfig']?.Order === 'start-first' &&
+      !settingsOf(service.spec).volumes.isExclusive;
     for (const other of tasks) {
       if (mayOverlap && other.serviceId === task.serviceId) continue;
       if (other === task || !holdsPlace(other) || other.desiredState === 'ready' || !share(task, other))

@@ -17,7 +17,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { specUpdate } from '#libs/orchestrator';
+import { recordsFeature, specCreation, specUpdate } from '#libs/orchestrator';
 import { applyChanges } from '#libs/store';
 import { planRebalance, type RebalancePlan } from '../../placement/plan-rebalance.js';
 import { Agenda } from '../agenda.js';
@@ -44,6 +44,8 @@ export class World {
   #rebalancing: RebalancePlan = { changes: [] };
   #ids = 0;
   #ledSinceMs = 0;
+  /** How far the leader's clock is ahead of `nowMs`. */
+  #skewMs = 0;
 
   constructor(times: AgentTimes) {
     this.agents = new Agents(times);
@@ -58,10 +60,15 @@ export class World {
     return objectIdFromBytes(bytes);
   };
 
-  commit(changes: readonly Change[]): void {
+  get #leaderMs(): number {
+    return this.nowMs + this.#skewMs;
+  }
+
+  /** `atMs` is the clock of the manager that proposes the changes. */
+  commit(changes: readonly Change[], atMs = this.#leaderMs): void {
     if (changes.length === 0) return;
     const before = this.view;
-    const { state, applied } = applyChanges(before, changes, { index: before.index + 1, atMs: this.nowMs });
+    const { state, applied } = applyChanges(before, changes, { index: before.index + 1, atMs });
     this.view = state;
     this.#agenda.follow(state, applied);
     for (const check of this.checkers) check(before, this.view, changes);
@@ -71,11 +78,12 @@ export class World {
   settle(): void {
     let last: readonly Change[] = [];
     for (let pass = 0; pass < passesMax; pass++) {
-      const scope = this.#agenda.due(this.view, this.nowMs, this.tasksPerPassMax);
+      const scope = this.#agenda.due(this.view, this.#leaderMs, this.tasksPerPassMax);
       const plan = this.#plan(scope);
       if (plan.changes.length === 0) {
         if (this.#agenda.isBehind || this.#rebalance()) continue;
-        if ((this.#agenda.wakeAtMs ?? Infinity) <= this.nowMs) throw new Error('the loops wake for nothing');
+        if ((this.#agenda.wakeAtMs ?? Infinity) <= this.#leaderMs)
+          throw new Error('the loops wake for nothing');
         this.agents.observe(this.view, this.nowMs);
         return;
       }
@@ -89,16 +97,17 @@ export class World {
 
   /** True if it changed something. */
   #rebalance(): boolean {
-    const { view, nowMs, newId } = this;
+    const [{ view, newId }, nowMs] = [this, this.#leaderMs];
     this.#rebalancing = planRebalance({ view, nowMs, newId, restUntilMs: this.#rebalancing.restUntilMs });
     this.commit(this.#rebalancing.changes);
     return this.#rebalancing.changes.length > 0;
   }
 
-  /** The cluster has no leader for a while. Then a new one starts from the store alone. */
-  changeLeader(afterMs: number): void {
+  /** The cluster has no leader for a while. Then a new one starts from the store alone, with a clock of its own. */
+  changeLeader(afterMs: number, skewMs = 0): void {
     this.nowMs += afterMs;
-    this.#ledSinceMs = this.nowMs;
+    this.#skewMs = skewMs;
+    this.#ledSinceMs = this.#leaderMs;
     this.#agenda = Agenda.of(this.view);
     this.#rebalancing = { changes: [] };
     this.settle();
@@ -113,7 +122,7 @@ export class World {
     }
     const firstId = this.#ids;
     const everything = Agenda.of(this.view);
-    const all = everything.due(this.view, this.nowMs);
+    const all = everything.due(this.view, this.#leaderMs);
     const whole = this.#planScope(all);
     everything.planned(all, whole);
     this.#ids = firstId;
@@ -128,7 +137,7 @@ export class World {
   }
 
   #planScope(scope: Scope): PassPlan {
-    const { view, nowMs, newId } = this;
+    const [{ view, newId }, nowMs] = [this, this.#leaderMs];
     return planPass(
       leaderLoops,
       { view, nowMs, ledSinceMs: this.#ledSinceMs, newId, scope },
@@ -142,18 +151,27 @@ export class World {
   advance(untilMs: number): boolean {
     const next = Math.min(
       this.agents.nextAtMs() ?? Infinity,
-      this.#agenda.wakeAtMs ?? Infinity,
-      this.#rebalancing.wakeAtMs ?? Infinity,
+      (this.#agenda.wakeAtMs ?? Infinity) - this.#skewMs,
+      (this.#rebalancing.wakeAtMs ?? Infinity) - this.#skewMs,
     );
     if (next > untilMs) {
       this.nowMs = untilMs;
       return false;
     }
     this.nowMs = Math.max(this.nowMs, next);
-    const changes = this.agents.due(this.nowMs).flatMap(({ taskId, state, error }): Change[] => {
+    const changes = this.agents.due(this.nowMs).flatMap(({ taskId, state, error, upMs }): Change[] => {
       const task = this.view.tasks.get(taskId);
-      if (task === undefined || taskStateOrder[state] <= taskStateOrder[task.status.state]) return [];
-      const status = { state, atMs: this.nowMs, message: state, ...(error === undefined ? {} : { error }) };
+      if (task === undefined) return [];
+      if (state === 'running' && task.status.state === 'running')
+        return [{ op: 'patch', table: 'tasks', id: taskId, fields: { status: { ...task.status, upMs } } }];
+      if (taskStateOrder[state] <= taskStateOrder[task.status.state]) return [];
+      const status = {
+        state,
+        atMs: this.nowMs,
+        message: state,
+        ...(error && { error }),
+        ...(upMs !== undefined && { upMs }),
+      };
       return [{ op: 'patch', table: 'tasks', id: taskId, fields: { status } }];
     });
     this.commit(changes);
@@ -179,8 +197,9 @@ export class World {
           description: {
             hostname: name,
             platform: { os: 'linux', architecture: 'x86_64' },
-            resources: { nanoCpus: 4e9, memoryBytes: fields.memoryBytes ?? 1000 },
+            resources: { nanoCpus: 4e9, memoryBytes: fields.memoryBytes ?? 1000 * 2 ** 20 },
             engine: { version: '', labels: {} },
+            features: [recordsFeature],
           },
           status: { state: 'ready', message: '', address: `10.99.0.${this.view.nodes.size + 1}` },
         },
@@ -217,7 +236,7 @@ export class World {
     const revisionId = this.newId<RevisionId>();
     this.commit([
       revision(revisionId, serviceId, spec),
-      { op: 'put', table: 'services', object: { id: serviceId, spec, revisionId } },
+      ...specCreation(this.view, serviceId, { spec, revisionId, author: 'root', atMs: this.nowMs }).changes,
     ]);
     this.settle();
     return serviceId;
@@ -236,7 +255,7 @@ export class World {
     const revisionId = sameTemplate ? service.revisionId : this.newId<RevisionId>();
     this.commit([
       ...(sameTemplate ? [] : [revision(revisionId, id, spec)]),
-      ...specUpdate(this.view, service, { spec, revisionId, author: 'root', atMs: this.nowMs }),
+      ...specUpdate(this.view, service, { spec, revisionId, author: 'root', atMs: this.nowMs }).changes,
     ]);
     this.settle();
   }
@@ -257,7 +276,13 @@ export class World {
   /** A running container ends by itself. */
   failTask(task: Readonly<Task>): void {
     if (isTerminal(task.status.state)) return;
-    const status = { state: 'failed', atMs: this.nowMs, message: 'failed', error: 'exit code 137' } as const;
+    const status = {
+      state: 'failed',
+      atMs: this.nowMs,
+      message: 'failed',
+      error: 'exit code 137',
+      upMs: this.agents.upMsOf(task.id, this.nowMs),
+    } as const;
     this.commit([{ op: 'patch', table: 'tasks', id: task.id, fields: { status } }]);
     this.settle();
   }

@@ -10,7 +10,7 @@ import {
   type ServiceSettings,
   type ServiceSpec,
 } from '#libs/model';
-import { requireInScope, type Access } from '../../api/routing/index.js';
+import { requireInScope, type Access } from '../../api/routing/access.js';
 import { withOrderOf } from '../reference-order.js';
 import { checkServiceSpec } from '../service-rules.js';
 import { completed, modeOf } from './defaults.js';

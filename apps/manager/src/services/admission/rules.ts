@@ -10,6 +10,7 @@ import { certificateRule } from '../../certificates/own-certificate.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../gateway/site-rules.js';
 import { backupRule } from '../../volume-backups/backup-rule.js';
+import { heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 import { privatePortRule } from './port-rule.js';
 
@@ -30,4 +31,9 @@ export const specRules: readonly ServiceRule[] = [
 ];
 
 /** About what services share, such as ports, host names and volumes. These also refuse a rollback, because the cluster has changed since. */
-export const claimRules: readonly ServiceRule[] = [labelFeatureRule, dependencyRule, volumeRule];
+export const claimRules: readonly ServiceRule[] = [
+  labelFeatureRule,
+  heldClaimRule,
+  dependencyRule,
+  volumeRule,
+];

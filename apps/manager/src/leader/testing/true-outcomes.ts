@@ -1,0 +1,64 @@
+/** Knows from the image's name which versions are bad, and compares that with what the rollouts' records say. */
+import { nanosecondsPerMillisecond, type ClusterView, type Rollout, type ServiceSpec } from '#libs/model';
+import { findRollout, latestRollout, stableVersion } from '#libs/orchestrator';
+import { fixedLifeMsOf } from './agents.js';
+
+/** How long a task of this spec runs. */
+function lifeMsOf({ TaskTemplate }: ServiceSpec): number {
+  const image = TaskTemplate.ContainerSpec!.Image;
+  return /:(?:bad|crash)/.test(image) ? 0 : (fixedLifeMsOf(image) ?? Infinity);
+}
+
+/** The simulation gives updates and rollbacks the same monitor time and delay. */
+function isBad(spec: ServiceSpec, { countsDelay }: { countsDelay: boolean }): boolean {
+  const { Monitor = 0, Delay = 0 } = spec.UpdateConfig!;
+  return lifeMsOf(spec) * nanosecondsPerMillisecond < Math.max(Monitor, countsDelay ? Delay : 0);
+}
+
+export class TrueOutcomes {
+  /** Every rollout so far, with the spec that it began with and its outcome. */
+  readonly #known = new Map<string, { spec: ServiceSpec; outcome?: Rollout['state'] }>();
+  readonly #hasSucceeded = new Set<string>();
+
+  get outcomes(): (Rollout['state'] | undefined)[] {
+    return Array.from(this.#known.values(), ({ outcome }) => outcome);
+  }
+
+  /** Call after every change of the store. */
+  check(view: ClusterView): void {
+    for (const service of view.services.all()) {
+      const latest = latestRollout(view, service);
+      if (!this.#known.has(latest.id)) this.#known.set(latest.id, { spec: service.spec });
+      const stable = stableVersion(view, service);
+      if (stable !== undefined && isBad(stable.spec, { countsDelay: false }))
+        broken('a bad version is stable', latest);
+      const isAutomatic = latest.kind === 'rollback' && latest.author === 'enxame';
+      if (isAutomatic && this.#hasSucceeded.has(service.id) && stable?.revisionId !== service.revisionId)
+        broken('an automatic rollback passed over the stable version', latest);
+    }
+    for (const [id, known] of this.#known) {
+      const rollout = findRollout(view, id) ?? broken('a rollout was forgotten', id);
+      if (known.outcome !== undefined && known.outcome !== rollout.state)
+        broken('an outcome changed', rollout);
+      if (known.outcome !== undefined || rollout.state === 'running') continue;
+      known.outcome = rollout.state;
+      this.#judge(rollout, known.spec);
+    }
+  }
+
+  #judge(rollout: Readonly<Rollout>, spec: ServiceSpec): void {
+    const { id, state, stage, reason = '' } = rollout;
+    if (reason.includes('Cannot roll back')) broken('a rollback lost what it needs', rollout);
+    if (state === 'succeeded') {
+      if (isBad(spec, { countsDelay: stage === 'replaced' })) broken('a bad version succeeded', rollout);
+      this.#hasSucceeded.add(id.split('.')[0]!);
+    }
+    const isByUser = / by root$|^scaling to 0/.test(reason);
+    if ((state === 'failed' || state === 'rolled-back') && !isByUser && lifeMsOf(spec) === Infinity)
+      broken('a good version failed', rollout);
+  }
+}
+
+function broken(sentence: string, what: unknown): never {
+  throw new Error(`${sentence}: ${JSON.stringify(what)}`);
+}

@@ -1,0 +1,60 @@
+/** How a rollout ends, and what the leader does about an update that has failed. */
+import { isWanted, type Rollout, type Task } from '#libs/model';
+import type { ServiceBoard } from '../service-board.js';
+import { amended, latestOf, rolloutRules, type Failure } from './record.js';
+import { isOnTrial, taskFailure } from './status.js';
+
+export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
+  const { service, input } = board;
+  board.patchService(amended(service, { ...ending, endedAtMs: input.nowMs }));
+  if (ending.state === 'succeeded') board.patchService({ stableRevisionId: service.revisionId });
+}
+
+export function failureOf({ id, status }: Readonly<Task>): Failure {
+  const error = status.error ?? (status.state === 'complete' ? 'exited with code 0' : undefined);
+  return { reason: taskFailure(id), failedTask: { id, error } };
+}
+
+/** Rolls back if the service asks for that and the cluster admits the old spec. Otherwise it pauses. */
+export function failUpdate(board: ServiceBoard, failure: Failure): void {
+  const { service, input } = board;
+  // A rollback is never rolled back, and a first version has nothing to go back to.
+  const goesBack =
+    latestOf(service).kind !== 'rollback' &&
+    service.previousSpec !== undefined &&
+    (isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
+  const rollback = goesBack ? input.planRollback(service, failure) : undefined;
+  if (rollback?.refusals.length === 0) board.writeSpec(rollback.changes);
+  else {
+    const refusal = rollback === undefined ? '' : `. Cannot roll back: ${rollback.refusals[0]!.message}`;
+    end(board, { ...failure, state: 'failed', stage: 'paused', reason: failure.reason + refusal });
+    withdrawUnproven(board);
+  }
+  endSplit(board);
+}
+
+/**
+ * A pause leaves every slot with what serves in it: successors that do not run yet go, where the old task still does.
+ * Else a version the user has stopped would be tried again and again, and would take over once it is prepared.
+ */
+function withdrawUnproven(board: ServiceBoard): void {
+  for (const slot of board.sortedSlots()) {
+    const wanted = slot.tasks.filter(isWanted);
+    const unproven = wanted.filter((task) => board.isCurrent(task) && !board.isRunning(task));
+    const oldServes = wanted.some((task) => !board.isCurrent(task) && board.isRunning(task));
+    const newServes = wanted.some((task) => board.isCurrent(task) && board.isRunning(task));
+    if (oldServes && !newServes) for (const task of unproven) board.desire(task, 'shutdown');
+  }
+}
+
+/** Ends the split of the traffic. A version that was still being tested and is no longer wanted stops at once. */
+export function endSplit(board: ServiceBoard): void {
+  const { service } = board;
+  const { rollout } = service;
+  if (rollout === undefined) return;
+  board.patchService({ rollout: undefined, traffic: undefined });
+  const isStillWanted = rollout.revisionId === service.revisionId && latestOf(service).stage !== 'paused';
+  if (!isOnTrial(service) || isStillWanted) return;
+  for (const task of board.tasks())
+    if (task.revisionId === rollout.revisionId && isWanted(task)) board.desire(task, 'shutdown');
+}

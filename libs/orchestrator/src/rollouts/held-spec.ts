@@ -1,0 +1,17 @@
+/** The old end of an unfinished update. Its ports, host names, secrets, configs and networks stay reserved, so that going back works. */
+import { isJob, type Service, type ServiceSpec } from '#libs/model';
+
+export function heldSpecOf(service: Readonly<Service>): ServiceSpec | undefined {
+  const { previousSpec, updateStatus, revisionId } = service;
+  const latest = service.rollouts?.at(-1);
+  // The leader sets the status a moment after the update is stored.
+  const isNew =
+    latest?.state === 'running' &&
+    latest.to.revisionId === revisionId &&
+    latest.kind !== 'rollback' &&
+    service.previousRevisionId !== revisionId &&
+    !isJob(service.spec);
+  const isUnfinished =
+    updateStatus === undefined ? isNew : ['updating', 'paused'].includes(updateStatus.state);
+  return isUnfinished ? previousSpec : undefined;
+}

@@ -1,0 +1,140 @@
+/**
+ * Takes the latest rollout from its start to its outcome. Every pass reads from the store how far it is, so any leader can continue.
+ *
+ *   watching  ──► replacing ──► replaced     (succeeded, or failed with the failure action "continue")
+ *      │              └───────► paused       (failed), or a rollback, which is a rollout of its own
+ *      └── ends here if there was nothing to replace: a new service, a job, scaling
+ */
+import { isWanted, wantedReplicas, type Rollout, type Task } from '#libs/model';
+import type { ServiceBoard, Slot } from '../service-board.js';
+import { isLive } from '../task-predicates.js';
+import { missedDeadline } from './deadline.js';
+import { end, failUpdate, failureOf } from './failure.js';
+import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
+import { amended, appended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
+import { dirtySlots, replaceSlots } from './replace.js';
+import { rolloutSettings } from './settings.js';
+import { isAsleepWithUpdate } from './sleeping.js';
+import { isRecorded } from './unrecorded.js';
+import { proofMsOf, startedAtMsOf } from './uptime.js';
+
+export function planRollout(board: ServiceBoard): void {
+  if (!board.isJob) beginReplacing(board);
+  const { state, stage } = latestOf(board.service);
+  if (state === 'running' && stage === 'replacing') return planReplacing(board);
+  const { view } = board.input;
+  if (!isRecorded(view, view.services.get(board.service.id)!)) return;
+  if (state === 'running') planWatching(board);
+  else if (!isProven(board.service)) noteLateProof(board);
+}
+
+/** A scheduled service has tasks only during its runs, so nothing proves its version. */
+export function leaveUntried(board: ServiceBoard): void {
+  const { view } = board.input;
+  const { id, updateStatus, rollout, traffic } = board.service;
+  if (latestOf(board.service).state === 'running' && isRecorded(view, view.services.get(id)!)) {
+    end(board, { state: 'untried', stage: 'watching', reason: 'the service runs only on a schedule' });
+    board.patchService({ stableRevisionId: undefined });
+  }
+  if (updateStatus ?? rollout ?? traffic)
+    board.patchService({ updateStatus: undefined, rollout: undefined, traffic: undefined });
+}
+
+function beginReplacing(board: ServiceBoard): void {
+  const { service, input } = board;
+  const { state, stage, kind, to } = latestOf(service);
+  // A paused rollout waits for the user's next change of the spec.
+  if (stage === 'replacing' || stage === 'paused' || (stage === 'replaced' && !board.isGlobal)) return;
+  const dirty = dirtySlots(board);
+  const replacing = { stage: 'replacing', replacingSinceMs: input.nowMs } as const;
+  if (state === 'running') {
+    const wakes = kind === 'update' && isAsleepWithUpdate(input.view, service);
+    if (dirty.length > 0 || wakes || repeatsFailedUpdate(board))
+      board.patchService(amended(service, replacing));
+    return;
+  }
+  // Nodes that were paused or away during the rollout of a global service get their turn when they are back.
+  const wasLeftOut = ({ tasks }: Slot) => !tasks.some(({ revisionId }) => revisionId === to.revisionId);
+  if (!dirty.some((slot) => stage === 'watching' || wasLeftOut(slot))) return;
+  const rest = { kind: 'retry', to, author: 'enxame', startedAtMs: input.nowMs } as const;
+  board.patchService(appended(service, { ...rest, ...replacing }));
+}
+
+/** A retry is judged like the first try, even if that one has replaced every task. */
+function repeatsFailedUpdate({ service }: ServiceBoard): boolean {
+  const before = service.rollouts!.at(-2);
+  const hadFailed = before?.state === 'failed' && before.replacingSinceMs !== undefined;
+  return hadFailed && latestOf(service).kind === 'retry' && wantedReplicas(service) !== 0;
+}
+
+function planReplacing(board: ServiceBoard): void {
+  if (wantedReplicas(board.service) === 0) return end(board, endingWithoutReplicas(latestOf(board.service)));
+  adoptTasks(board);
+  const rules = rolloutRules(board.service);
+  const evidence = gatherEvidence(board);
+  // A replica that had died before the rollout makes it fail in the end, but must not stop it.
+  const crashed = evidence.failed.filter((task) => hasFailedEarly(board, task, proofMsOf(rules)));
+  const total = evidence.proven + evidence.waiting + evidence.failed.length;
+  const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
+  const failure = stops ? failureOf(crashed.at(-1)!) : checkDeadline(board);
+  if (failure !== undefined) {
+    failUpdate(board, failure);
+    // The rollback starts in this pass, before the restart planner brings the failed version back.
+    if (latestOf(board.service).state === 'running') planReplacing(board);
+    return;
+  }
+  replaceSlots(board, rules);
+  if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
+  if (evidence.hasFailed)
+    end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
+  else if (isComplete(evidence)) end(board, { state: 'succeeded', stage: 'replaced' });
+}
+
+function endingWithoutReplicas({ kind }: Readonly<Rollout>): Partial<Rollout> {
+  return kind === 'rollback'
+    ? { state: 'untried', stage: 'replaced', reason: 'the service has 0 replicas' }
+    : { state: 'failed', stage: 'watching', reason: 'scaling to 0 before the new version was proven' };
+}
+
+/** There are no old tasks to keep or to go back to, so a failure changes only the record. */
+function planWatching(board: ServiceBoard): void {
+  const { service } = board;
+  if ((wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.TotalCompletions) === 0)
+    return end(board, { state: 'untried', reason: 'the service has 0 replicas' });
+  if (!board.isJob) adoptTasks(board);
+  const evidence = gatherEvidence(board);
+  const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkDeadline(board);
+  if (failure !== undefined) end(board, { state: 'failed', ...failure });
+  else if (isComplete(evidence)) end(board, { state: 'succeeded' });
+}
+
+/** A version that was untried, or failed while its database was down, becomes the stable one once all its replicas hold up. */
+function noteLateProof(board: ServiceBoard): void {
+  const evidence = gatherEvidence(board);
+  if (isComplete(evidence) && evidence.failed.length === 0)
+    board.patchService({ stableRevisionId: board.service.revisionId });
+}
+
+function isComplete({ proven, waiting }: Evidence): boolean {
+  return proven > 0 && waiting === 0;
+}
+
+/** Progress is a new task that runs. The delay between slots and the monitor time do not count as waiting. A lost node restarts the clock. */
+function checkDeadline(board: ServiceBoard): Failure | undefined {
+  const { service } = board;
+  if (board.isJob || rolloutSettings(service.spec).deadlineMs === undefined) return undefined;
+  const tasks = board.tasks().filter((task) => board.isCurrent(task));
+  const isStarting = (task: Readonly<Task>) => isLive(task) && task.status.state !== 'running';
+  const awaited = tasks.find((task) => isOfRollout(board, task) && isStarting(task));
+  if (awaited === undefined && dirtySlots(board).length === 0) return undefined;
+  const { delayMs } = rolloutRules(service);
+  const { replacingSinceMs } = latestOf(service);
+  let progressAtMs = service.rollout?.sinceMs ?? replacingSinceMs ?? awaited?.createdAtMs ?? 0;
+  for (const task of tasks.filter((each) => isOfRollout(board, each))) {
+    if (task.cause === 'drain') progressAtMs = Math.max(progressAtMs, task.createdAtMs);
+    const hasRun = (isWanted(task) && task.status.state === 'running') || task.status.upMs !== undefined;
+    if (hasRun) progressAtMs = Math.max(progressAtMs, startedAtMsOf(task) + delayMs);
+  }
+  const reason = missedDeadline(board, progressAtMs, awaited);
+  return reason === undefined ? undefined : { reason };
+}

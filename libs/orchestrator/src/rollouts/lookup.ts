@@ -1,0 +1,105 @@
+/** Reads rollouts, and keeps the records that no longer fit on their service. */
+import {
+  FeatureTable,
+  isCommandRun,
+  managersWithout,
+  stackLabel,
+  type Change,
+  type ClusterView,
+  type ObjectMeta,
+  type RevisionId,
+  type Rollout,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
+import { amended, latestOf, recordsFeature, serviceOfRollout } from './record.js';
+import { withRollouts } from './unrecorded.js';
+
+type Owner = Pick<ServiceSpec, 'Name' | 'Labels'>;
+
+/** Ended rollouts of one service. Rows never change. */
+interface ArchivedRollouts extends ObjectMeta {
+  /** The ID of its last rollout. */
+  id: string;
+  serviceId: ServiceId;
+  /** The service's name and stack, which decide who may read the row after the service is gone. */
+  owner: Owner;
+  rollouts: Rollout[];
+}
+
+export const archivedRollouts = new FeatureTable<ArchivedRollouts, never, 'service'>({
+  name: 'rollout-records/batch',
+  indexes: { service: ({ serviceId }) => serviceId },
+});
+
+const archiveAtCount = 8;
+/** The planners read the latest record and the one before it. */
+const keptCount = 2;
+const archive = { ageMsMax: 7 * 24 * 3_600_000, rowsMax: 5_000 };
+
+export function latestRollout(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> {
+  return latestOf(withRollouts(view, service));
+}
+
+/** The rollouts of the service that the rollout `id` belongs to, which may have been removed. */
+export function rolloutsAround(
+  view: ClusterView,
+  id: string,
+): { owner: Owner; rollouts: readonly Rollout[] } | undefined {
+  const service = view.services.get(serviceOfRollout(id));
+  const rows = archivedRollouts.where(view, 'service', serviceOfRollout(id));
+  const owner = service?.spec ?? rows[0]?.owner;
+  const latest = (service && withRollouts(view, service).rollouts) ?? [];
+  return owner && { owner, rollouts: [...rows.flatMap(({ rollouts }) => rollouts), ...latest] };
+}
+
+export function findRollout(view: ClusterView, id: string): Readonly<Rollout> | undefined {
+  return rolloutsAround(view, id)?.rollouts.find((rollout) => rollout.id === id);
+}
+
+/** The last version that was proven. `spec-update.ts` sees to it that this is the service's spec or its previous one. */
+export function stableVersion(
+  view: ClusterView,
+  service: Readonly<Service>,
+): { spec: ServiceSpec; revisionId: RevisionId } | undefined {
+  const { spec, revisionId, previousSpec, previousRevisionId, stableRevisionId } = withRollouts(
+    view,
+    service,
+  );
+  if (stableRevisionId === revisionId) return { spec, revisionId };
+  const isPrevious =
+    previousSpec && stableRevisionId !== undefined && stableRevisionId === previousRevisionId;
+  return isPrevious ? { spec: previousSpec, revisionId: stableRevisionId } : undefined;
+}
+
+/** Splits a long list of records into those that stay on the service and a row for the rest. Both must go into one transaction. */
+export function archiveOldest(
+  view: ClusterView,
+  service: Readonly<Service>,
+  rollouts: Rollout[],
+): { rollouts: Rollout[]; rows: Change[] } {
+  const rows = rollouts.length < archiveAtCount ? [] : rowOf(view, service, rollouts.slice(0, -keptCount));
+  return { rollouts: rows.length === 0 ? rollouts : rollouts.slice(-keptCount), rows };
+}
+
+/** Goes into the transaction that removes the service. */
+export function archiveAll(view: ClusterView, service: Readonly<Service>, nowMs: number): Change[] {
+  if (service.rollouts === undefined || isCommandRun(service.spec)) return [];
+  const ending = { state: 'superseded', reason: 'the service was removed', endedAtMs: nowMs } as const;
+  return rowOf(view, service, amended(withRollouts(view, service), ending).rollouts!);
+}
+
+function rowOf(view: ClusterView, { id: serviceId, spec }: Readonly<Service>, rollouts: Rollout[]): Change[] {
+  if (managersWithout(view, recordsFeature).length > 0) return [];
+  const stack = spec.Labels?.[stackLabel];
+  const owner = { Name: spec.Name, ...(stack !== undefined && { Labels: { [stackLabel]: stack } }) };
+  return [archivedRollouts.put({ id: rollouts.at(-1)!.id, serviceId, owner, rollouts })];
+}
+
+export function planArchiveTrim(view: ClusterView, nowMs: number): Change[] {
+  return [...archivedRollouts.rows(view).all()]
+    .sort((a, b) => b.version - a.version)
+    .filter(({ createdAtMs }, at) => at >= archive.rowsMax || nowMs - createdAtMs > archive.ageMsMax)
+    .map(({ id }) => archivedRollouts.delete(id));
+}

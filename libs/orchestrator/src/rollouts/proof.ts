@@ -1,0 +1,123 @@
+/** What the tasks of each slot prove about the service's current version. No task is no proof. */
+import { isWanted, type Task } from '#libs/model';
+import { restartRules } from '../policy.js';
+import type { ServiceBoard, Slot } from '../service-board.js';
+import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
+import { latestOf, rolloutRules } from './record.js';
+import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
+
+/** A task stands for `failed`. An `empty` slot needs no task now, such as that of a drained node. */
+type SlotVerdict = 'proven' | 'waiting' | 'empty' | Readonly<Task>;
+
+export interface Evidence {
+  proven: number;
+  waiting: number;
+  /** One task of each slot that has failed. */
+  failed: Readonly<Task>[];
+  /** The failures are more than the service's `MaxFailureRatio` allows. */
+  hasFailed: boolean;
+}
+
+/** Where nothing is replaced, a slot gets several tries: a new service often crashes until its database is up. */
+const triesMax = 3;
+/** A program that exits with 0 and is restarted this much later is meant to exit. */
+const periodicDelayMsMin = 60_000;
+/** A task that crashes after a longer life is not in a crash loop. */
+const crashLoopLifeMsMax = 150_000;
+
+export function gatherEvidence(board: ServiceBoard): Evidence {
+  const rules = rolloutRules(board.service);
+  const isReplacing = latestOf(board.service).stage === 'replacing';
+  const judge = board.isJob ? judgeJobSlot : isReplacing ? judgeReplacedSlot : judgeWatchedSlot;
+  const evidence: Evidence = { proven: 0, waiting: 0, failed: [], hasFailed: false };
+  for (const slot of board.sortedSlots()) {
+    const verdict = judge(board, slot, proofMsOf(rules));
+    if (typeof verdict === 'object') evidence.failed.push(verdict);
+    else if (verdict !== 'empty') evidence[verdict]++;
+  }
+  const { proven, waiting, failed } = evidence;
+  const isHopeless = failed.length > 0 && proven + waiting === 0;
+  evidence.hasFailed =
+    isHopeless || failed.length / (proven + waiting + failed.length) > rules.maxFailureRatio;
+  return evidence;
+}
+
+export function isOfRollout({ service }: ServiceBoard, { rolloutId }: Readonly<Task>): boolean {
+  return rolloutId === latestOf(service).id;
+}
+
+/** True for a task of the rollout that ended before it had proven anything. */
+export function hasFailedEarly(board: ServiceBoard, task: Readonly<Task>, proofMs: number): boolean {
+  return isOfRollout(board, task) && endedByItself(task) && !hasRunFor(board, task, proofMs);
+}
+
+/** As in Swarm, the first new task decides, and its restarts do not count. */
+function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
+  const failed = slot.tasks.findLast((task) => hasFailedEarly(board, task, proofMs));
+  if (failed !== undefined) return failed;
+  if (slot.tasks.some((task) => isOfRollout(board, task) && endedByItself(task))) return 'proven';
+  const wanted = wantedTasks(board, slot);
+  if (hasProvenTask(board, wanted, proofMs)) return 'proven';
+  // A replica that the cluster has no room for says nothing about the version, unless the rollout itself needs the room.
+  const isRollback = latestOf(board.service).kind === 'rollback';
+  const isSurplus = (task: Readonly<Task>): boolean =>
+    isUnplaceable(task) && (task.cause === 'scale' || (isRollback && !isOfRollout(board, task)));
+  return wanted.length > 0 && wanted.every(isSurplus) ? 'empty' : judgeUnproven(board, slot);
+}
+
+function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
+  const ended = slot.tasks.filter((task) => endedByItself(task) && board.isCurrent(task));
+  const last = ended.at(-1);
+  const { condition, delayMs } = restartRules(board.template);
+  const mayExit = condition !== 'any' || delayMs >= periodicDelayMsMin;
+  if (mayExit && last?.status.state === 'complete') return 'proven';
+  // In a crash loop, the task of the moment must clearly outlive the one before it.
+  const lifeMs = (ended.length > 1 && lifetimeMsOf(last!)) || 0;
+  const neededMs = lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
+  if (hasProvenTask(board, wantedTasks(board, slot), neededMs)) return 'proven';
+  const tries = ended.filter((task) => isOfRollout(board, task));
+  return tries.length >= triesMax ? last! : judgeUnproven(board, slot);
+}
+
+function judgeUnproven(board: ServiceBoard, slot: Slot): SlotVerdict {
+  if (wantedTasks(board, slot).length > 0) return 'waiting';
+  if (board.isGlobal && !board.canReplaceGlobalTask(slot.key)) return 'empty';
+  if (slot.tasks.some(isWanted)) return 'waiting';
+  if (!board.isFinished(slot)) return 'empty';
+  const last = board.lastTask(slot)!;
+  if (!board.isCurrent(last)) return 'waiting';
+  return last.status.state === 'complete' ? 'proven' : last;
+}
+
+function judgeJobSlot(board: ServiceBoard, slot: Slot): SlotVerdict {
+  const run = slot.tasks.filter(({ revisionId }) => revisionId === board.service.revisionId);
+  if (run.some(({ status }) => status.state === 'complete')) return 'proven';
+  const failed = run.filter(({ status }) => status.state === 'failed' || status.state === 'rejected');
+  if (run.some(isWanted) && failed.length < triesMax) return 'waiting';
+  return failed.at(-1) ?? 'empty';
+}
+
+function wantedTasks(board: ServiceBoard, { tasks }: Slot): Readonly<Task>[] {
+  return tasks.filter((task) => isWanted(task) && board.isCurrent(task));
+}
+
+function hasProvenTask(board: ServiceBoard, tasks: readonly Readonly<Task>[], ms: number): boolean {
+  return tasks.some((task) => board.isRunning(task) && hasRunFor(board, task, ms));
+}
+
+/**
+ * A rollout also watches the unproven tasks of its version that it did not create, such as those of the failed rollout that it repeats.
+ * One that has no node is left until it has one, because it must not hold up a rollback.
+ */
+export function adoptTasks(board: ServiceBoard): void {
+  const { id } = latestOf(board.service);
+  const proofMs = proofMsOf(rolloutRules(board.service));
+  for (const { tasks } of board.sortedSlots()) {
+    if (tasks.some((task) => isOfRollout(board, task) && (isLive(task) || endedByItself(task)))) continue;
+    for (const task of tasks) {
+      const isUnproven = isLive(task) && (task.status.upMs ?? 0) < proofMs;
+      if (isUnproven && !isUnplaceable(task) && board.isCurrent(task))
+        board.patchTask(task, { rolloutId: id });
+    }
+  }
+}

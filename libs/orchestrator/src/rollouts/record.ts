@@ -1,0 +1,72 @@
+/**
+ * The steps of a rollout's record. A service holds its latest records, so a spec and its rollout are always written in one change.
+ * The functions here expect a service that has passed through `withRollouts`.
+ */
+import { canScaleToZero, type Rollout, type Service, type ServiceId, type UpdateConfig } from '#libs/model';
+import { updateRules, type UpdateRules } from '../policy.js';
+import { rolloutSettings } from './settings.js';
+import { dockerStatusOf } from './status.js';
+
+export const recordsFeature = 'rollout-records';
+
+/** Reached only while older records cannot be archived. */
+const recordsMax = 30;
+
+export type RecordFields = Pick<Service, 'rollouts' | 'updateStatus' | 'stableRevisionId'>;
+export type Recorded = Readonly<Pick<Service, 'id' | 'rollouts' | 'stableRevisionId'>>;
+export type NewRollout = Omit<Rollout, 'id' | 'state' | 'stage'> & Partial<Pick<Rollout, 'state' | 'stage'>>;
+
+/** Why a rollout did not succeed. `reason` follows "due to". */
+export type Failure = Pick<Rollout, 'failedTask'> & { reason: string };
+
+export function latestOf({ rollouts }: Recorded): Readonly<Rollout> {
+  return rollouts!.at(-1)!;
+}
+
+export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): boolean {
+  return revisionId === stableRevisionId;
+}
+
+export function serviceOfRollout(id: string): ServiceId {
+  return id.slice(0, Math.max(0, id.lastIndexOf('.'))) as ServiceId;
+}
+
+/** Changes the latest record. One that has ended stays as it is. */
+export function amended(service: Recorded, fields: Partial<Rollout>): RecordFields {
+  const latest = latestOf(service);
+  const next = latest.state === 'running' ? { ...latest, ...fields } : latest;
+  return fieldsOf(service, [...service.rollouts!.slice(0, -1), next]);
+}
+
+/** Adds a record. If the one before it is still open, it ends with `ending`. */
+export function appended(
+  service: Recorded,
+  rollout: NewRollout,
+  ending: Partial<Rollout> = { state: 'superseded' },
+): RecordFields {
+  const earlier =
+    service.rollouts && amended(service, { ...ending, endedAtMs: rollout.startedAtMs }).rollouts;
+  const count = Number(earlier?.at(-1)?.id.split('.').at(-1) ?? 0);
+  const next: Rollout = { state: 'running', stage: 'watching', ...rollout, id: `${service.id}.${count + 1}` };
+  return fieldsOf(service, [...(earlier ?? []), next].slice(-recordsMax));
+}
+
+function fieldsOf({ stableRevisionId }: Recorded, rollouts: Rollout[]): RecordFields {
+  return { rollouts, updateStatus: dockerStatusOf(rollouts.at(-1)!), stableRevisionId };
+}
+
+/** The settings that the latest rollout goes by. */
+export function rolloutRules(service: Readonly<Service>): UpdateRules {
+  const { spec } = service;
+  const { kind, replacingSinceMs } = latestOf(service);
+  if (kind === 'rollback') return updateRules(spec.RollbackConfig);
+  const config: UpdateConfig = { ...spec.UpdateConfig };
+  // The delay is the time between two replacements.
+  if (replacingSinceMs === undefined) config.Delay = 0;
+  const rules = updateRules(config);
+  // A pause relies on the old tasks, and a service that sleeps has none: it would wake with the version that failed.
+  const cannotPause = rules.failureAction === 'pause' && canScaleToZero(spec);
+  return rolloutSettings(spec).strategy !== undefined || cannotPause
+    ? { ...rules, failureAction: 'rollback' }
+    : rules;
+}

@@ -1,0 +1,108 @@
+/**
+ * Replaces a service's old tasks, some slots at a time. A slot is *dirty* while nothing of the current spec is in it, and *busy* from
+ * the moment its new task is created until the delay has passed. Source: SwarmKit `orchestrator/update/updater.go`.
+ */
+import { isWanted, type Task } from '#libs/model';
+import type { UpdateRules } from '../policy.js';
+import type { ServiceBoard, Slot } from '../service-board.js';
+import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
+import { holdsExclusiveVolumes } from '../volumes/pins.js';
+import { isOfRollout } from './proof.js';
+import { latestOf } from './record.js';
+import { mayHaveSlept } from './sleeping.js';
+import { hasRunFor, startedAtMsOf } from './uptime.js';
+
+export function dirtySlots(board: ServiceBoard): Slot[] {
+  return board.sortedSlots().filter((slot) => isDirty(board, slot));
+}
+
+function isDirty(board: ServiceBoard, slot: Slot): boolean {
+  if (board.isGlobal && !board.canReplaceGlobalTask(slot.key)) return false;
+  const wanted = slot.tasks.filter(isWanted);
+  if (wanted.length > 0) return !wanted.some((task) => board.isCurrent(task)) && !hasHadItsTurn(board, slot);
+  // A slot that finished under the old spec gets a task of the new one.
+  const newest = slot.tasks.at(-1);
+  return newest !== undefined && board.isFinished(slot) && !board.isCurrent(newest);
+}
+
+/**
+ * True when the new version failed in the slot and its restart policy has given up, while the old task still serves:
+ * whether to try again is then the policy's to say, not the rollout's.
+ */
+function hasHadItsTurn(board: ServiceBoard, slot: Slot): boolean {
+  return slot.tasks.some((task) => isOfRollout(board, task) && !isWanted(task) && endedByItself(task));
+}
+
+/** True for the tasks that count against the parallelism. Replicas that are added during a rollout do not. */
+function takesTurn(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (!isOfRollout(board, task)) return false;
+  const { cause, slot } = task;
+  if (cause === 'update' || cause === 'drain') return true;
+  if (cause === 'restart') return latestOf(board.service).kind === 'retry';
+  return board.isGlobal || (slot === 1 && mayHaveSlept(board.service));
+}
+
+function isBusy(board: ServiceBoard, task: Readonly<Task>, { delayMs }: UpdateRules): boolean {
+  if (!takesTurn(board, task)) return board.isCurrent(task) && isUnderWay(board, task);
+  if (!endedByItself(task)) return isWanted(task) && !hasRunFor(board, task, delayMs);
+  // A crash does not cut the delay short, or a bad version would spread faster than a good one.
+  const endMs = startedAtMsOf(task) + delayMs;
+  if (delayMs === 0 || endMs <= board.input.nowMs) return false;
+  board.wakeAt(endMs);
+  return true;
+}
+
+/** A replacement that does not run yet. A rollout inherits those of the update or rollback that it interrupts. */
+function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (task.cause !== 'update' && task.cause !== 'drain') return false;
+  // One that finds no node must not hold up a rollback.
+  return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
+}
+
+export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
+  const dirty = dirtySlots(board);
+  if (dirty.length === 0) return;
+  const busy = board.tasks().filter((task) => isBusy(board, task, rules));
+  // Slots without a running task go first: replacing them costs nothing and may fix them. Next are those about to lose theirs.
+  const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
+  const isBegun = (slot: Slot) =>
+    slot.tasks.some((task) => task.cause === 'update' && isUnderWay(board, task));
+  const ordered = [
+    ...new Set([...dirty.filter((slot) => !serves(slot)), ...dirty.filter(isBegun), ...dirty]),
+  ];
+  const room = Math.max(0, rules.parallelism - busy.length);
+  const sparesLast =
+    rules.order === 'stop-first' &&
+    board.sortedSlots().filter(serves).length === 1 &&
+    board.tasks().some((task) => isStartingReplica(board, task));
+  for (const slot of ordered.slice(0, room)) if (!sparesLast || !serves(slot)) beginSlot(board, slot, rules);
+}
+
+/** An added replica that waits for nothing. Once it runs, the only task that serves can be replaced without an outage. */
+function isStartingReplica(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (task.cause !== 'scale' || task.desiredState !== 'running') return false;
+  return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
+}
+
+function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): void {
+  const { view } = board.input;
+  const outgoing = slot.tasks.filter(isWanted);
+  const example = slot.tasks.at(-1);
+  if (example === undefined) return;
+  const serving = outgoing.findLast((task) => board.isRunning(task));
+  // Even a task that does not serve must be out of its node before its successor starts there.
+  const stopping = slot.tasks.findLast((task) => isAssigned(task) && !hasEnded(task) && !isLost(view, task));
+  const stopsFirst =
+    order === 'stop-first' || (serving !== undefined && holdsExclusiveVolumes(board.service.spec, serving));
+  const awaited = serving === undefined ? stopping : stopsFirst ? serving : undefined;
+  board.create({
+    slot: example.slot,
+    ...(board.isGlobal && example.nodeId !== undefined ? { nodeId: example.nodeId } : {}),
+    cause: 'update',
+    revisionId: board.service.revisionId,
+    ...(awaited === undefined ? {} : { startGate: { afterTask: awaited.id } }),
+  });
+  for (const task of outgoing) {
+    if (task !== serving) board.desire(task, 'shutdown');
+  }
+}

@@ -1,0 +1,51 @@
+/**
+ * How long a task has run. Its node measures that and reports it at the times that the leader asks for, so neither a late report nor a
+ * silent node can pass for a task that survived.
+ */
+import type { Task } from '#libs/model';
+import type { UpdateRules } from '../policy.js';
+import type { ServiceBoard } from '../service-board.js';
+import { hasEnded } from '../task-predicates.js';
+import { recordsFeature } from './record.js';
+
+/** How long a new task must run to prove its version. */
+export function proofMsOf({ monitorMs, delayMs }: UpdateRules): number {
+  return Math.max(monitorMs, delayMs);
+}
+
+/** True once the task has run for `ms`. Until then, it sees to it that the service is planned again at that moment. */
+export function hasRunFor(board: ServiceBoard, { id, slot, nodeId }: Readonly<Task>, ms: number): boolean {
+  // An earlier call may have changed the task.
+  const task = board.task(id, board.slotFor({ slot, nodeId }))!;
+  if (hasEnded(task)) return (lifetimeMsOf(task) ?? -1) >= ms;
+  if (task.status.state !== 'running') return false;
+  if ((task.status.upMs ?? 0) >= ms) return true;
+  if (!isTimedByNode(board, task)) return hasRunByLeadersClock(board, task, ms);
+  const { reportAfterMs = [] } = task;
+  if (!reportAfterMs.includes(ms)) board.patchTask(task, { reportAfterMs: [...reportAfterMs, ms] });
+  return false;
+}
+
+/** Of a task that has ended. Undefined if it never ran. */
+export function lifetimeMsOf({ status, runningAtMs, updatedAtMs }: Readonly<Task>): number | undefined {
+  return status.upMs ?? (runningAtMs === undefined ? undefined : updatedAtMs - runningAtMs);
+}
+
+/** Roughly when the task began to run, or failed to, by the leader's clock. Good for pacing and deadlines, but no proof. */
+export function startedAtMsOf({ status, runningAtMs, updatedAtMs }: Readonly<Task>): number {
+  return runningAtMs ?? updatedAtMs - (status.upMs ?? 0);
+}
+
+function isTimedByNode(board: ServiceBoard, { nodeId }: Readonly<Task>): boolean {
+  const features = board.input.view.nodes.get(nodeId ?? '')?.description.features;
+  return features?.includes(recordsFeature) === true && board.template.ContainerSpec !== undefined;
+}
+
+/** For plugins, and for agents before 0.7.0. A new leader counts again from its own start. */
+function hasRunByLeadersClock(board: ServiceBoard, task: Readonly<Task>, ms: number): boolean {
+  const { nowMs, ledSinceMs = 0 } = board.input;
+  if (task.runningAtMs === undefined) board.patchTask(task, { runningAtMs: nowMs });
+  const endMs = Math.max(task.runningAtMs ?? nowMs, ledSinceMs) + ms;
+  if (endMs > nowMs) board.wakeAt(endMs);
+  return endMs <= nowMs;
+}
