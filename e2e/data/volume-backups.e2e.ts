@@ -154,6 +154,17 @@ describe('backups of a volume', function () {
       expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
     });
 
+    it('gives one file out of a backup, and keeps a backup for good', async () => {
+      const saved = join(db.directory, 'orders');
+      expect(await db.refused(`volume get notes orders -o ${saved}`)).to.contain(
+        'has no file or directory /orders',
+      );
+      expect(existsSync(saved)).to.equal(false);
+      goodId = /Its ID is now (\w+)/.exec(await db.enxame(`volume keep notes ${goodId}`))![1]!;
+      await db.enxame(`volume get notes orders --id ${goodId} -o ${saved}`);
+      expect(readFileSync(saved).equals(orders)).to.equal(true);
+    });
+
     it('gets its data back by the ID, which settles the problem', async () => {
       await db.enxame(`volume restore notes --id ${goodId} --yes`);
       expect(readFileSync(await file('orders')).equals(orders)).to.equal(true);

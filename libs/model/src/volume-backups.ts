@@ -140,3 +140,16 @@ export interface DrillResult {
   /** Why the drill failed or started nothing. */
   detail?: string;
 }
+
+export interface FileJob<Access> {
+  repository: Access;
+  backupId: string;
+  /** From the top of the volume, with a leading slash. */
+  path: string;
+}
+
+export interface KeepJob<Access> {
+  repository: Access;
+  backup: Pick<VolumeBackup, 'id' | 'atMs' | 'line'>;
+  isKept: boolean;
+}

@@ -38,6 +38,7 @@ import { Snapshots } from './volumes/snapshots.js';
 import { dfRoute } from './usage/df-route.js';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import type { NodeCounts } from '../node/node-status.js';
+import { singleBackupRoutes } from './volume-backups/single-backup-routes.js';
 import { undoRoutes } from './volumes/undo-routes.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
 import { archiveRoutes } from './volumes/archive-routes.js';
@@ -244,6 +245,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...liveMoveRoutes({ ...options, staging }),
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
+      ...singleBackupRoutes(),
       ...undoRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
         lowerWeight: (pid) =>

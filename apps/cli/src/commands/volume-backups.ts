@@ -5,6 +5,7 @@ import { lazy } from './lazy.js';
 const { backUpVolume, drillVolume, listBackups, restoreVolumes } = lazy(
   () => import('../volumes/volume-backups.js'),
 );
+const { getFromBackup, keepBackup } = lazy(() => import('../volumes/single-backup.js'));
 
 export function addVolumeBackupCommands(volume: CliCommand): void {
   volume
@@ -56,4 +57,24 @@ export function addVolumeBackupCommands(volume: CliCommand): void {
     .example('enxame volume restore shop_db --at 2026-03-29T14:00 --as shop_db-before')
     .example('enxame volume restore shop_db --undo')
     .action(restoreVolumes);
+
+  volume
+    .command('get')
+    .description('Get a file out of a backup, or a directory as a tar archive')
+    .argument('<volume>', 'Volume name')
+    .argument('<path>', 'Path from the top of the volume')
+    .option('-o, --output <file>', 'File to write (default: stdout)')
+    .option('--id <id>', 'Use the backup with this ID (default: the latest)')
+    .option('--at <time>', 'Use the latest backup up to this time, or at least this old, such as 2h')
+    .example('enxame volume get shop_uploads 2026/logo.png -o logo.png')
+    .action(getFromBackup);
+
+  volume
+    .command('keep')
+    .description('Keep a backup for good, whatever the retention says')
+    .argument('<volume>', 'Volume name')
+    .argument('<id>', 'ID of the backup, from "enxame volume backups"')
+    .option('--release', 'Let the backup expire again', false)
+    .example('enxame volume keep shop_db 4f2a9c1e')
+    .action(keepBackup);
 }

@@ -103,6 +103,16 @@ export async function exportVolume(
   const { body } = await apiClient(currentEndpoint(), snapshotWaitMs)
     .open('POST', pathOf('exportVolume', { params: { name }, query: { node } }))
     .catch(explainOldCluster);
+  await download(body, output, `could not export volume ${name}`);
+  if (output !== '-') console.error(`Exported volume ${name} to ${output}.`);
+}
+
+/** `output` is a file, or `-` for stdout. `failure` begins the error. */
+export async function download(
+  body: AsyncIterable<Uint8Array>,
+  output: string,
+  failure: string,
+): Promise<void> {
   const archive = withProgress(body, 'Received');
   try {
     await (output === '-' ? pipeline(archive, process.stdout) : save(archive, output));
@@ -111,11 +121,8 @@ export async function exportVolume(
       (error as NodeJS.ErrnoException).code === 'ECONNRESET'
         ? 'the transfer was cut off'
         : describeError(error);
-    throw new UserError(
-      `could not export volume ${name}: ${reason}${output === '-' ? '. The output is incomplete' : ''}`,
-    );
+    throw new UserError(`${failure}: ${reason}${output === '-' ? '. The output is incomplete' : ''}`);
   }
-  if (output !== '-') console.error(`Exported volume ${name} to ${output}.`);
 }
 
 /** An earlier file of that name stays until the new one is complete. */
@@ -144,10 +151,11 @@ async function* withProgress(chunks: AsyncIterable<Uint8Array>, verb: string): A
   }
 }
 
-export function explainOldCluster(error: unknown): never {
+export function explainOldCluster(
+  error: unknown,
+  need = '0.6.0 or newer to import and export volumes',
+): never {
   const isUnknownRoute =
     error instanceof ApiError && error.status === 404 && error.message === 'page not found';
-  throw isUnknownRoute
-    ? new UserError('the cluster needs Enxame 0.6.0 or newer to import and export volumes')
-    : error;
+  throw isUnknownRoute ? new UserError(`the cluster needs Enxame ${need}`) : error;
 }

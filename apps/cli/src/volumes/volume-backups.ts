@@ -91,11 +91,11 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
   const state = states.volumes.find(({ volume }) => volume === name);
   const { backups } = await client.call('listVolumeBackups', { params: { name } });
   if (json) return printJson({ volume: name, ...state, backups });
-  const rows = backups.map(({ id, at, kind, sizeBytes, addedBytes, pauseMs, line }) => [
+  const rows = backups.map(({ id, at, isKept, kind, sizeBytes, addedBytes, pauseMs, line }) => [
     id.slice(0, 8),
     time(at),
     age(at, Date.now()),
-    kind,
+    isKept ? `${kind}, kept` : kind,
     formatBytes(sizeBytes),
     formatBytes(addedBytes),
     kind === 'files' ? formatDuration(pauseMs) : '-',

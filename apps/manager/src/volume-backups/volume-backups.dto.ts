@@ -17,6 +17,7 @@ export class VolumeBackupDto extends BackupSummaryDto {
   @Field('string', { description: "restic's ID of the snapshot" }) id!: string;
   @Field('string') volume!: string;
   @Field('string', { optional: true }) image?: string;
+  @Field('boolean', { optional: true, description: 'Retention does not remove it' }) isKept?: boolean;
   @Field('string', {
     description: 'Retention works inside one line. It begins with the ID of the cluster that wrote it',
   })

@@ -7,6 +7,7 @@ import { backupFindings } from './backup-findings.js';
 import { BackupScheduler } from './backup-scheduler.js';
 import { NodeJobs } from './node-jobs.js';
 import { OperationRunner } from './operation-runner.js';
+import { SingleBackupController } from './single-backup.controller.js';
 import { TargetSurvey } from './target-survey.js';
 import { VolumeBackupsController } from './volume-backups.controller.js';
 import { VolumeBackupsService } from './volume-backups.service.js';
@@ -14,7 +15,7 @@ import { VolumeDataService } from './volume-data.service.js';
 
 @Module({
   imports: [HealthModule, VolumesModule],
-  controllers: [VolumeBackupsController],
+  controllers: [SingleBackupController, VolumeBackupsController],
   providers: [
     BackupScheduler,
     NodeJobs,

@@ -54,6 +54,7 @@ export function presentBackup(volume: string, backup: VolumeBackup): VolumeBacku
     image: backup.image?.reference,
     line: lineOf(backup),
     host: backup.writer?.host,
+    isKept: backup.isKept,
   };
 }
 

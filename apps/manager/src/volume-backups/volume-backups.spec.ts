@@ -449,6 +449,8 @@ describe('volume backups with API tokens', () => {
       [403, 'POST volumes/blog_data/drill'],
       [403, 'GET volumes/blog_data/backups'],
       [403, 'GET volumes/blog_data/data'],
+      [403, 'POST volumes/blog_data/backup-file?path=a'],
+      [403, 'PUT volumes/blog_data/backups/abcd/keep', { isKept: false }],
       [403, 'POST volume-restores', { volumes: ['blog_data'], undo: true }],
       [409, 'POST volume-restores', { volumes: ['shop_data'], undo: true }],
       [403, 'DELETE volumes/blog_data/operations'],

@@ -582,6 +582,11 @@ export interface ImportedCertificate {
   warnings: Array<string>;
 }
 
+export interface KeepRequest {
+  /** False lets the backup expire again */
+  isKept: boolean;
+}
+
 export interface LogSearchBatch {
   /** Oldest first. Empty in keep-alive lines */
   lines: Array<ServiceLogLine>;
@@ -1445,6 +1450,8 @@ export interface VolumeBackup {
   id: string;
   volume: string;
   image?: string;
+  /** Retention does not remove it */
+  isKept?: boolean;
   /** Retention works inside one line. It begins with the ID of the cluster that wrote it */
   line: string;
   /** The machine that made the backup */
@@ -2287,6 +2294,23 @@ export interface Operations {
     };
     response: VolumeOperation;
   };
+  /** Get a file out of a backup, or a directory as a tar archive. If reading fails, the connection is cut */
+  getBackupFile: {
+    request: {
+      params: {
+        name: string;
+      };
+      query: {
+        /** From the top of the volume */
+        path: string;
+        /** The ID of the backup, which may be shortened. By default, the latest */
+        id?: string;
+        /** Use the latest backup up to this time (ISO 8601), or at least this old (`2h`) */
+        at?: string;
+      };
+    };
+    response: void;
+  };
   /** Start a backup of a volume and of its service's other volumes */
   backUpVolume: {
     request: {
@@ -2299,6 +2323,17 @@ export interface Operations {
       };
     };
     response: VolumeOperation;
+  };
+  /** Keep a backup for good, or let it expire again. Either gives it a new ID */
+  keepVolumeBackup: {
+    request: {
+      params: {
+        name: string;
+        id: string;
+      };
+      body: KeepRequest;
+    };
+    response: VolumeBackup;
   };
   /** Read a volume's backups from the backup target */
   listVolumeBackups: {
@@ -2509,7 +2544,9 @@ export const routes = {
   getVolumeOperation: ['GET', '/enxame/v1/volume-operations/{id}'],
   planVolumeRestore: ['POST', '/enxame/v1/volume-restores/plan'],
   restoreVolumes: ['POST', '/enxame/v1/volume-restores'],
+  getBackupFile: ['POST', '/enxame/v1/volumes/{name}/backup-file'],
   backUpVolume: ['POST', '/enxame/v1/volumes/{name}/backup'],
+  keepVolumeBackup: ['PUT', '/enxame/v1/volumes/{name}/backups/{id}/keep'],
   listVolumeBackups: ['GET', '/enxame/v1/volumes/{name}/backups'],
   getVolumeData: ['GET', '/enxame/v1/volumes/{name}/data'],
   drillVolume: ['POST', '/enxame/v1/volumes/{name}/drill'],

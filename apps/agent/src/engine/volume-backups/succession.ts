@@ -46,7 +46,7 @@ export function planSuccession(situation: Situation): Succession {
   if (hasBackups && !backups.some((backup) => family.includes(backup.writer?.id ?? writer.id)))
     return {
       place,
-      objection: `the backups of volume ${volume.name} have vanished from the target. Find out why, and put them back if you can. To start again without them, run "enxame volume backup ${volume.name}"`,
+      objection: `the backups of volume ${volume.name} have vanished from the target. Find out why, and put them back if you can. To start again without them, run "enxame volume backup ${volume.name} --accept"`,
       notice: 'its earlier backups have vanished from the target',
     };
   const before = latest ?? restoreCandidates(backups, { writer }).at(-1);
@@ -73,7 +73,7 @@ function whyNotNext(
 ): string | undefined {
   // Moves, imports and restores bring their data with them. A service that lost its data starts on a new volume.
   if (volumeCreatedAtMs === createdAtMs || moveId !== undefined) return undefined;
-  const choices = `Restore it with "enxame volume restore ${name}", or accept the present data with "enxame volume backup ${name}"`;
+  const choices = `Restore it with "enxame volume restore ${name}", or accept the present data with "enxame volume backup ${name} --accept"`;
   if (createdAtMs > atMs)
     return `volume ${name} was created after its latest backup, so it may lack the data. ${choices}`;
   const isOfFamily = writer === undefined ? volumeCreatedAtMs !== undefined : family.includes(writer.id);
