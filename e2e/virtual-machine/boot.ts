@@ -9,6 +9,7 @@ export interface MachineOptions {
   kernel: string;
   initramfs: string;
   memoryMegabytes: number;
+  kernelOptions?: string;
   consoleFile: string;
   timeoutMs: number;
   onLine: (line: string) => void;
@@ -30,7 +31,10 @@ export function bootMachine(options: MachineOptions): Promise<void> {
     ['kernel', options.kernel],
     ['initrd', options.initramfs],
     // The emulator translates code again for every address that it is loaded at, hence `norandmaps`.
-    ['append', 'console=ttyS0 panic=-1 quiet mitigations=off tsc=unstable norandmaps init_on_alloc=0'],
+    [
+      'append',
+      `console=ttyS0 panic=-1 quiet mitigations=off tsc=unstable norandmaps init_on_alloc=0 ${options.kernelOptions ?? ''}`,
+    ],
     ['serial', `file:${options.consoleFile}`],
     ['serial', 'stdio'],
   ];

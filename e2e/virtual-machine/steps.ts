@@ -10,10 +10,12 @@ import { npmPackageFiles, packInitramfs } from './initramfs.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const kernelLink = join(root, 'build/tools/bin/vmlinuz-cloud');
+const appArmorParser = join(root, 'build/tools/bin/apparmor_parser');
 const bootTimeoutMs = 1_500_000;
 const nativePrograms = [
   'libs/images/native/build/enxame-unpack',
   'libs/network/native/build/enxame-ports',
+  'libs/network/native/build/enxame-probe',
   'libs/runtime/native/build/enxame-launcher',
 ];
 
@@ -39,7 +41,12 @@ ${asked.join('\n')}
 }
 
 /** Adds one test for each step to the suite. The steps run in order, after the shell command `setUp`. */
-export function testInMachine(suite: Mocha.Suite, steps: readonly Step[], setUp = ''): void {
+export function testInMachine(
+  suite: Mocha.Suite,
+  steps: readonly Step[],
+  setUp = '',
+  { kernelOptions = '', hasAppArmor = false } = {},
+): void {
   suite.timeout(bootTimeoutMs + 10_000);
   const answers = new Map<string, string>();
   const others: string[] = [];
@@ -54,7 +61,8 @@ export function testInMachine(suite: Mocha.Suite, steps: readonly Step[], setUp 
     const kernel = realpathSync(kernelLink);
     const version = basename(kernel).slice('vmlinuz-'.length);
     const modules = join(dirname(kernel), '../lib/modules', version);
-    const programs = ['ip', 'bridge', 'nft', 'conntrack', 'sysctl', 'nsenter', 'ss', 'wg'].map(pathOf);
+    const programs = ['ip', 'bridge', 'nft', 'conntrack', 'sysctl', 'nsenter', 'ss', 'wg', 'tar'].map(pathOf);
+    if (hasAppArmor) programs.push(appArmorParser);
     const initramfs = packInitramfs({
       folder,
       programs: [process.execPath, ...programs, ...nativePrograms.map((path) => join(root, path))],
@@ -62,6 +70,7 @@ export function testInMachine(suite: Mocha.Suite, steps: readonly Step[], setUp 
       files: [
         { from: modules, to: join('/lib/modules', version) },
         { from: realpathSync(pathOf('docker')), to: '/usr/bin/docker' },
+        ...(hasAppArmor ? [{ from: realpathSync(appArmorParser), to: '/usr/sbin/apparmor_parser' }] : []),
         ...npmPackageFiles(root, ['mocha', 'chai', 'dns-packet']),
         ...['package.json', 'dist/libs', 'dist/programs', 'build/demo', ...nativePrograms].map((path) => ({
           from: join(root, path),
@@ -74,6 +83,7 @@ export function testInMachine(suite: Mocha.Suite, steps: readonly Step[], setUp 
       kernel,
       initramfs,
       memoryMegabytes: 4096,
+      kernelOptions,
       consoleFile: join(folder, 'console.log'),
       timeoutMs: bootTimeoutMs,
       onLine: (line) => {

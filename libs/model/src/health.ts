@@ -175,5 +175,6 @@ export interface TaskTrouble {
 /** Docker's /info has warnings only as text, so these endings identify them. Older nodes send them too: never change one. */
 export const warningEndings = {
   blockedLink: 'see "enxame check"',
+  noMemoryLimits: 'memory limits are ignored, and memory use is shown as 0',
   noWireGuard: 'no WireGuard (install wireguard-tools and the kernel module)',
 } as const;

@@ -18,7 +18,7 @@ import { WriteGate } from './container/write-gate.js';
 import { findUser } from './container/launch-inputs.js';
 import type { RootView, UseRoot } from './container/held-root.js';
 import { withUsers, type UsersOfNode } from './container/choose-users.js';
-import { withAppArmor } from './sandbox/app-armor.js';
+import { refreshAppArmor, withAppArmor } from './sandbox/app-armor.js';
 import { defaultUserPool } from './sandbox/own-users.js';
 import type { ContainerWorld } from './container/container-world.js';
 import { EndedNetworks } from './container/network-hold.js';
@@ -100,6 +100,8 @@ class ShimRuntime implements ContainerRuntime {
     await this.#disk.prepare();
     const node = await readNode();
     this.#node = node;
+    if (node.facts.appArmor)
+      refreshAppArmor((error) => this.#log(error, 'cannot update the AppArmor profile'));
     await prepareParent(node.cgroups, this.#options.cgroupParent);
     await this.#launcher.connect();
     const records: ContainerRecord[] = [];

@@ -8,6 +8,7 @@ export { createVolumeStore, type VolumeStore } from './volumes/volume-store.js';
 export type { LocalVolume } from './volumes/volume-options.js';
 export { joinBackupCgroup } from './cgroup/backup-cgroup.js';
 export { BuildCgroup } from './cgroup/build-cgroup.js';
+export { hasMemoryController, memoryControllerAdvice } from './cgroup/memory-controller.js';
 export type { BlockCount } from './cgroup/usage.js';
 export { mountedPaths } from './volumes/mounted-paths.js';
 export { folderSize } from './files/folder-size.js';

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { killAll, readCpuset, removeCgroups, removeIdleCgroups } from '../cgroup/cgroup-files.js';
 import { planCgroup, type CgroupPlan } from '../cgroup/cgroup-plan.js';
+import { hasMemoryController, withoutMemoryLimits } from '../cgroup/memory-controller.js';
 import { readUsageSample } from '../cgroup/usage-sample.js';
 import { readUsageCounters } from '../cgroup/usage-counters.js';
 import { readUsage, type CgroupUsage } from '../cgroup/usage.js';
@@ -26,7 +27,7 @@ export function containerCgroup(world: ContainerWorld, config: ContainerConfig):
     layout,
     parent,
     id: config.id,
-    resources: config.resources,
+    resources: hasMemoryController() ? config.resources : withoutMemoryLimits(config.resources),
     privileged: config.security.privileged,
     deviceRules: deviceRulesOf(config),
     everywhere,

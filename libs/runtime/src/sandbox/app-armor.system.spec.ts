@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { externalRuntimes } from '../external-runtimes.js';
 import type { ContainerConfig } from '../contract.js';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
-import { defaultProfile, hasAppArmor, withAppArmor } from './app-armor.js';
+import { defaultProfile, hasAppArmor, mayReplaceProfile, withAppArmor } from './app-armor.js';
 
 const current = 'cat /proc/1/attr/apparmor/current /proc/self/attr/apparmor/current';
 const byDefault = 'docker-default (enforce)\n';
@@ -90,6 +90,22 @@ describe('the default AppArmor profile', () => {
         stdio: 'pipe',
       });
     }
+  });
+
+  it("replaces an earlier version's, never the administrator's, and dockerd's only where it breaks containers", () => {
+    const alone = { hasOwnFile: false, hasDockerd: false, stacksLabels: false };
+    const machines = [
+      {},
+      { hasOwnFile: true, stacksLabels: true },
+      { hasDockerd: true },
+      { hasDockerd: true, stacksLabels: true },
+    ];
+    expect(machines.map((facts) => mayReplaceProfile({ ...alone, ...facts }))).to.deep.equal([
+      true,
+      false,
+      false,
+      true,
+    ]);
   });
 });
 

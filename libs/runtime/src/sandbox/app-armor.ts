@@ -11,6 +11,7 @@ export const unconfined = 'unconfined';
 
 const enabledFile = '/sys/module/apparmor/parameters/enabled';
 const profilesFile = '/sys/kernel/security/apparmor/profiles';
+const stackingFile = '/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined';
 const parserPaths = ['/sbin/apparmor_parser', '/usr/sbin/apparmor_parser'];
 const loadMsMax = 120_000;
 
@@ -37,7 +38,11 @@ export function withAppArmor(config: ContainerConfig, isThere: boolean): Contain
  * node, and lets containers trace and signal only processes with the same profile.
  *
  * `abstractions/base` uses variables that `tunables/global` declares. From AppArmor 4 on (Ubuntu 24.04, Debian 13), runc and
- * crun run under profiles of these names, and must still be able to stop their containers.
+ * crun run under profiles of these names, and must still be able to stop their containers. So must the dockerd
+ * of Docker's snap, whose containers share this profile.
+ *
+ * With `kernel.apparmor_restrict_unprivileged_unconfined=1` (Ubuntu 26.04), a process that has dropped its capabilities gets
+ * the profile stacked on its previous label. Without rules for that peer, it could not even signal its own children.
  */
 const defaultRules = `
 include if exists <tunables/global>
@@ -54,8 +59,11 @@ profile ${defaultAppArmorProfile} flags=(attach_disconnected,mediate_deleted) {
   signal (receive) peer=/usr/bin/*,
   signal (receive) peer=runc,
   signal (receive) peer=crun,
+  signal (receive) peer=snap.docker.dockerd,
   signal (send, receive) peer=${defaultAppArmorProfile},
   ptrace (trace, read, tracedby, readby) peer=${defaultAppArmorProfile},
+  signal (send, receive) peer="${defaultAppArmorProfile}//&unconfined",
+  ptrace (trace, read, tracedby, readby) peer="${defaultAppArmorProfile}//&unconfined",
 
   deny mount,
 
@@ -79,15 +87,55 @@ export function defaultProfile(policyDirectory = '/etc/apparmor.d'): string {
   return (existsSync(`${policyDirectory}/abi/3.0`) ? 'abi <abi/3.0>,' : '') + defaultRules;
 }
 
+export interface ProfileOwners {
+  /** The administrator keeps a profile of this name in /etc/apparmor.d. */
+  hasOwnFile: boolean;
+  hasDockerd: boolean;
+  /** The kernel gives containers the label `docker-default//&unconfined`. */
+  stacksLabels: boolean;
+}
+
+/**
+ * Whether to replace a default profile that is already loaded. It may be that of an earlier Enxame, which an upgrade must
+ * correct. dockerd's is replaced only where it would keep our containers from sending signals.
+ */
+export function mayReplaceProfile({ hasOwnFile, hasDockerd, stacksLabels }: ProfileOwners): boolean {
+  return !hasOwnFile && (!hasDockerd || stacksLabels);
+}
+
+function readProfileOwners(): ProfileOwners {
+  return {
+    hasOwnFile: ['docker', defaultAppArmorProfile].some((name) => existsSync(`/etc/apparmor.d/${name}`)),
+    hasDockerd: ['/run/docker.pid', '/run/snap.docker'].some((path) => existsSync(path)),
+    stacksLabels: existsSync(stackingFile) && readFileSync(stackingFile, 'utf8').startsWith('1'),
+  };
+}
+
 let loading: Promise<void> | undefined;
+let refreshing: Promise<void> | undefined;
+
+/**
+ * Replaces the default profile that an earlier run has loaded, once per process. This also corrects the containers that are
+ * running. If it fails, they and new ones keep the loaded profile.
+ */
+export function refreshAppArmor(onError: (error: unknown) => void): void {
+  refreshing ??= isLoaded()
+    .then((isThere) => (isThere && mayReplaceProfile(readProfileOwners()) ? load() : undefined))
+    .catch(onError);
+}
 
 /** Loads the default profile unless the kernel has it: an administrator's tools may take it away at any time. */
 export async function prepareAppArmor({ security }: ContainerConfig): Promise<void> {
   if (security.appArmorProfile !== defaultAppArmorProfile) return;
-  const loaded = await readFile(profilesFile, 'utf8');
-  if (loaded.split('\n').some((line) => line.startsWith(`${defaultAppArmorProfile} (`))) return;
+  await refreshing;
+  if (await isLoaded()) return;
   loading ??= load().finally(() => (loading = undefined));
   await loading;
+}
+
+async function isLoaded(): Promise<boolean> {
+  const loaded = await readFile(profilesFile, 'utf8');
+  return loaded.split('\n').some((line) => line.startsWith(`${defaultAppArmorProfile} (`));
 }
 
 function load(): Promise<void> {

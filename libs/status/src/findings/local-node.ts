@@ -3,6 +3,7 @@ import { warningEndings } from '#libs/model';
 import type { NodeAloneFacts, NodeFacts, NoNodeFacts } from '../facts.js';
 import {
   about,
+  advice,
   because,
   listed,
   onNode,
@@ -72,8 +73,9 @@ export function warnings(facts: { warnings: string[]; nodes?: NodeFacts[] }): Id
       nodesByText.set(text, [...(nodesByText.get(text) ?? []), name]);
   return Array.from(nodesByText, ([text, nodes]) => {
     const what = text.replace(/^WARNING: /, '');
+    const finding = text.endsWith(warningEndings.noMemoryLimits) ? advice : problem;
     const where = nodes.length === 0 ? {} : { nodes, details: [`Reported by ${listed(nodes)}.`] };
-    return about('warning', theCluster, { ...problem(what), ...where }, partOf(what));
+    return about('warning', theCluster, { ...finding(what), ...where }, partOf(what));
   });
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { engineIdOf } from './engine-id.js';
 import { presentInfo, type InfoSource } from './info.js';
 
-function infoWith(config: Partial<NodeConfig>): Record<string, unknown> {
+function infoWith(config: Partial<NodeConfig>, hasMemoryController = true): Record<string, unknown> {
   const source: InfoSource = {
     engineId: 'id',
     config: {
@@ -17,7 +17,7 @@ function infoWith(config: Partial<NodeConfig>): Record<string, unknown> {
       logLevel: 'info',
       ...config,
     } as NodeConfig,
-    machine: { cgroupVersion: '2' } as InfoSource['machine'],
+    machine: { cgroupVersion: '2', hasMemoryController } as InfoSource['machine'],
     status: () => ({ state: 'inactive', managers: [] }) as unknown as ReturnType<InfoSource['status']>,
     counts: () => ({ containers: 0, running: 0, paused: 0, stopped: 0, images: 0 }),
     warnings: () => [],
@@ -30,6 +30,13 @@ function infoWith(config: Partial<NodeConfig>): Record<string, unknown> {
 }
 
 describe('docker info', () => {
+  it('warns and names the boot option when the kernel has no memory controller', () => {
+    expect(infoWith({})).to.include({ MemoryLimit: true, SwapLimit: true, Warnings: null });
+    const info = infoWith({}, false);
+    expect(info).to.include({ MemoryLimit: false, SwapLimit: false });
+    expect(String(info['Warnings'])).to.match(/^WARNING: No memory limit support.*cgroup_enable=memory/);
+  });
+
   it('shows the proxies without their passwords', () => {
     const proxies = { httpProxy: 'http://ana:secret@proxy:3128', httpsProxy: 'proxy:3128', noProxy: '.corp' };
     expect(infoWith({ proxies })).to.include({

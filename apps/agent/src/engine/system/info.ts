@@ -1,9 +1,15 @@
 /** Docker's `GET /info`: this node, and what its manager says of the cluster. */
 import { proxySettings, withoutCredentials } from '#libs/http';
 import { insecureEntry, loopbackRanges } from '#libs/images';
-import { drivers, parseGenericResources, shownGenericResources, type NodeConfig } from '#libs/model';
-import { externalRuntimes, hasAppArmor } from '#libs/runtime';
-import type { Machine } from './machine.js';
+import {
+  drivers,
+  parseGenericResources,
+  shownGenericResources,
+  warningEndings,
+  type NodeConfig,
+} from '#libs/model';
+import { externalRuntimes, hasAppArmor, memoryControllerAdvice } from '#libs/runtime';
+import { fileSystemOf, type Machine } from './machine.js';
 import type { NodeCounts, NodeStatus } from '../../node/node-status.js';
 import { dockerVersion } from '#libs/configuration';
 
@@ -33,10 +39,13 @@ export interface InfoSource {
   nowMs(): number;
 }
 
+/** Begins with Docker's words. */
+const noMemoryLimits = `WARNING: No memory limit support. Until you ${memoryControllerAdvice}, ${warningEndings.noMemoryLimits}`;
+
 export function presentInfo(source: InfoSource): Record<string, unknown> {
   const { config, machine } = source;
   const counts = source.counts();
-  const warnings = source.warnings();
+  const warnings = [...source.warnings(), ...(machine.hasMemoryController ? [] : [noMemoryLimits])];
   const encrypted = source.encrypted();
   const proxies = proxySettings(config.proxies, process.env);
   const security = (config.containerDefaults?.['SecurityOpt'] as string[] | undefined) ?? [];
@@ -49,7 +58,7 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
     Images: counts.images,
     Driver: 'overlay2',
     DriverStatus: [
-      ['Backing Filesystem', 'extfs'],
+      ['Backing Filesystem', fileSystemOf(config.stateDir)],
       ['Supports d_type', 'true'],
       ['Using metacopy', 'false'],
       ['Native Overlay Diff', 'true'],
@@ -61,8 +70,8 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
       Volume: [...drivers.Volume, ...source.pluginsFor('volumedriver')],
       Authorization: null,
     },
-    MemoryLimit: true,
-    SwapLimit: true,
+    MemoryLimit: machine.hasMemoryController,
+    SwapLimit: machine.hasMemoryController,
     CpuCfsPeriod: true,
     CpuCfsQuota: true,
     CPUShares: true,

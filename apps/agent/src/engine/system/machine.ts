@@ -1,6 +1,7 @@
 /** Facts of the machine that Docker's `/info` and `/version` show. None changes while the process runs. */
 import type { NodeConfig } from '#libs/model';
-import { existsSync, readFileSync } from 'node:fs';
+import { hasMemoryController } from '#libs/runtime';
+import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import os from 'node:os';
 
 export interface Machine {
@@ -14,6 +15,7 @@ export interface Machine {
   cpus: number;
   memoryBytes: number;
   cgroupVersion: '1' | '2';
+  hasMemoryController: boolean;
 }
 
 export function readMachine(): Machine {
@@ -29,6 +31,7 @@ export function readMachine(): Machine {
     memoryBytes: os.totalmem(),
     // The controllers file at the top is there only when version 2 rules the whole hierarchy.
     cgroupVersion: existsSync('/sys/fs/cgroup/cgroup.controllers') ? '2' : '1',
+    hasMemoryController: hasMemoryController(),
   };
 }
 
@@ -39,6 +42,20 @@ export function readMachine(): Machine {
 export function withMachineDefaults(config: NodeConfig, machine: Pick<Machine, 'cgroupVersion'>): NodeConfig {
   const CgroupnsMode = machine.cgroupVersion === '1' ? 'host' : 'private';
   return { ...config, containerDefaults: { CgroupnsMode, ...config.containerDefaults } };
+}
+
+/** Docker's names by the kernel's magic numbers. */
+const fileSystemNames: Readonly<Record<number, string>> = {
+  0xef53: 'extfs',
+  0x58465342: 'xfs',
+  0x9123683e: 'btrfs',
+  0x2fc12fc1: 'zfs',
+  0x01021994: 'tmpfs',
+  0x794c7630: 'overlayfs',
+};
+
+export function fileSystemOf(directory: string): string {
+  return (existsSync(directory) ? fileSystemNames[statfsSync(directory).type] : undefined) ?? '<unknown>';
 }
 
 const goNames: Record<string, string> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm', i686: '386' };

@@ -1,6 +1,11 @@
 /** Limits of `docker run` and `docker update`: Docker's rules, in Docker's words. */
 import { EnxameError, invalidArgument } from '#libs/model';
-import type { ContainerResources, DeviceRate } from '#libs/runtime';
+import {
+  hasMemoryController,
+  memoryControllerAdvice,
+  type ContainerResources,
+  type DeviceRate,
+} from '#libs/runtime';
 import { statSync } from 'node:fs';
 import type { ResourcesDto } from './create-body.dto.js';
 
@@ -57,6 +62,11 @@ export function resourcesOf(host: ResourcesDto, machine: MachineFacts): Containe
 
 export function warningsOf(host: ResourcesDto): string[] {
   const warnings: string[] = [];
+  if ((host.Memory || host.MemoryReservation) && !hasMemoryController()) {
+    warnings.push(
+      `Your kernel does not support memory limit capabilities or the cgroup is not mounted. Limitation discarded. To enforce it, ${memoryControllerAdvice}.`,
+    );
+  }
   if (host.OomKillDisable && !host.Memory) {
     warnings.push(
       'OOM killer is disabled for the container, but no memory limit is set, this can result in the system running out of resources.',
