@@ -1,4 +1,4 @@
-/** A node's self-test: it runs a real container and tests that container's network. */
+/** A node's self-test: it runs real containers, and tests their sandbox and network. */
 
 /** POST on a node: runs the local steps and answers with a `NodeSelfTest`. With `?keep=1` the container stays for other nodes. */
 export const selfTestStart = '/_enxame/self-test';
@@ -10,7 +10,24 @@ export const selfTestFinish = '/_enxame/self-test/finish';
 export const clusterSelfTest = '/_enxame/cluster-self-test';
 
 /** In the order in which they run. */
-export type SelfTestStep = 'image' | 'network' | 'start' | 'exec' | 'dns' | 'outgoing' | 'published-port';
+export const selfTestSteps = [
+  'image',
+  'network',
+  'start',
+  'exec',
+  'user',
+  'signal',
+  'shared-memory',
+  'memory-limit',
+  'dns',
+  'outgoing',
+  'published-port',
+] as const;
+export type SelfTestStep = (typeof selfTestSteps)[number];
+
+export type SelfTestResult =
+  | { step: SelfTestStep; result: 'passed' | 'failed' }
+  | { step: SelfTestStep; result: 'not-tested'; reason: string };
 
 export interface SelfTestFailure {
   step: SelfTestStep;
@@ -22,6 +39,8 @@ export interface SelfTestFailure {
 export interface NodeSelfTest {
   /** Empty if the node passed. */
   failures: SelfTestFailure[];
+  /** One for each step. Absent before 0.7.0. */
+  steps?: SelfTestResult[];
   /** With `?keep=1`, if the node passed. The container answers with `id` on this published port. */
   kept?: { id: string; port: number };
 }
@@ -47,6 +66,8 @@ export interface TestedNode {
   name: string;
   address: string;
   failures: SelfTestFailure[];
+  /** Absent if the node or the manager is older than 0.7.0. */
+  steps?: SelfTestResult[];
   /** The node runs a version without a self-test. */
   isTooOld?: true;
   /** Why the node sent no result. */

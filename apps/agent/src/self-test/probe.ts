@@ -3,7 +3,7 @@ import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { promisify } from 'node:util';
+import { getSystemErrorMap, promisify } from 'node:util';
 
 export const probePort = 8080;
 /** The probe exits by itself after this, whatever happens to the agent. */
@@ -14,11 +14,19 @@ const outcomes: Readonly<Record<number, string>> = {
   11: 'connection refused',
   12: 'no route to host',
   13: 'unexpected response',
+  14: 'it had no effect',
 };
+/** The probe exits with this plus the errno of a system call that failed. */
+const firstErrno = 32;
+/** Exit codes from here on mean a signal. */
+const firstSignal = 128;
 
 /** Throws unless the probe's exit code means success. */
 export function checkProbeExit(code: number | null): void {
-  if (code !== 0) throw new Error(outcomes[code ?? -1] ?? `the self-test program exited with code ${code}`);
+  if (code === 0) return;
+  const isErrno = code !== null && code > firstErrno && code < firstSignal;
+  const words = isErrno ? getSystemErrorMap().get(firstErrno - code)?.[1] : outcomes[code ?? -1];
+  throw new Error(words ?? `the self-test program exited with code ${code}`);
 }
 
 export async function runProbe(command: string, args: readonly string[]): Promise<void> {

@@ -1,23 +1,26 @@
-/** The node proves that it works: it runs a container with the default sandbox and tests that container's network. */
+/** The node proves that it works: it runs containers with the default sandbox, and tests what they can do and reach. */
 import {
   describeError,
   EnxameError,
+  selfTestSteps,
   type NodeConfig,
   type NodeSelfTest,
   type SelfTestFailure,
   type SelfTestReach,
+  type SelfTestResult,
   type SelfTestStep,
   type SelfTestTarget,
 } from '#libs/model';
 import type { Log } from '#libs/log';
 import { containerPrefix } from '#libs/network';
+import { hasMemoryController, memoryControllerAdvice } from '#libs/runtime';
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { Neighbour, probePort, runProbe } from './probe.js';
-import { readNetworkSettings, suspectsOf } from './suspects.js';
-import { TestContainer } from './test-container.js';
+import { readSettings, suspectsOf } from './suspects.js';
+import { startSteps, TestContainer } from './test-container.js';
 
 export interface SelfTestOptions {
   config: Pick<NodeConfig, 'stateDir' | 'apiSocket' | 'network' | 'publishAddress'>;
@@ -31,6 +34,7 @@ interface Run {
   /** How long a connection may take on this machine. */
   patienceSeconds: number;
   failures: SelfTestFailure[];
+  results: Map<SelfTestStep, SelfTestResult>;
   expiry?: NodeJS.Timeout;
 }
 
@@ -65,14 +69,23 @@ export class SelfTest {
       container: this.#container(id),
       patienceSeconds: patienceSecondsMin,
       failures: [],
+      results: new Map(),
     };
     this.#runs.set(id, run);
     try {
       const port = await this.#startContainer(run);
-      if (port !== undefined) await this.#testNetwork(run, port);
-      if (port === undefined || !keep || run.failures.length > 0) return { failures: run.failures };
+      if (port !== undefined) {
+        await this.#testStart(run);
+        await this.#testNetwork(run, port);
+      }
+      const { failures, results } = run;
+      const steps = selfTestSteps.map(
+        (step): SelfTestResult =>
+          results.get(step) ?? { step, result: 'not-tested', reason: 'an earlier step failed' },
+      );
+      if (port === undefined || !keep || failures.length > 0) return { failures, steps };
       run.expiry = setTimeout(() => void this.finish(id), keepMs).unref();
-      return { failures: [], kept: { id, port } };
+      return { failures, steps, kept: { id, port } };
     } finally {
       if (run.expiry === undefined) await this.finish(id);
     }
@@ -122,6 +135,15 @@ export class SelfTest {
     return port;
   }
 
+  async #testStart(run: Run): Promise<void> {
+    for (const step of startSteps) {
+      if (step === 'memory-limit' && !hasMemoryController()) {
+        const reason = `the kernel has no memory controller, so limits are ignored; ${memoryControllerAdvice}`;
+        run.results.set(step, { step, result: 'not-tested', reason });
+      } else await this.#attempt(run, step, () => run.container.runStep(step, patienceSecondsMax));
+    }
+  }
+
   async #testNetwork(run: Run, port: number): Promise<void> {
     const { id, container, patienceSeconds } = run;
     const neighbour = new Neighbour(this.#options.probePath);
@@ -142,10 +164,12 @@ export class SelfTest {
   async #attempt(run: Run, step: SelfTestStep, work: () => Promise<unknown>): Promise<boolean> {
     try {
       await work();
+      run.results.set(step, { step, result: 'passed' });
       return true;
     } catch (cause) {
+      run.results.set(step, { step, result: 'failed' });
       const error = describeError(cause);
-      const settings = await readNetworkSettings(containerPrefix(this.#options.config.network.tag));
+      const settings = await readSettings(containerPrefix(this.#options.config.network.tag));
       run.failures.push({ step, error, suspects: suspectsOf(step, error, settings) });
       return false;
     }

@@ -1,11 +1,11 @@
 import type { SelfTestStep } from '#libs/model';
 import { expect } from 'chai';
-import { firewallsIn, suspectsOf, type NetworkSettings } from './suspects.js';
+import { firewallsIn, suspectsOf, type MachineSettings } from './suspects.js';
 
 describe('the likely cause of a failed self-test', () => {
-  const healthy: NetworkSettings = { isForwarding: true, filteredDevices: [], firewalls: [] };
+  const healthy: MachineSettings = { isForwarding: true, filteredDevices: [], firewalls: [] };
   const firewalls = ['input', 'forward'].map((hook) => ({ table: 'ip filter', hook }));
-  const cases: [step: SelfTestStep, error: string, settings: Partial<NetworkSettings>, reasons: RegExp[]][] =
+  const cases: [step: SelfTestStep, error: string, settings: Partial<MachineSettings>, reasons: RegExp[]][] =
     [
       [
         'start',
@@ -14,6 +14,8 @@ describe('the likely cause of a failed self-test', () => {
         [/^AppArmor/],
       ],
       ['image', 'ENOSPC: no space left on device', {}, [/disk is full/]],
+      ['signal', 'permission denied', { securityModule: 'apparmor' }, [/AppArmor profile docker-default/]],
+      ['start', 'permission denied', { securityModule: 'selinux' }, [/setenforce 0/]],
       ['exec', 'something new', {}, [/node's log/]],
       ['outgoing', 'timed out', { filteredDevices: ['e1-a'] }, [/rp_filter must be 0 on e1-a/]],
       [

@@ -1,9 +1,11 @@
 /** Finds the settings that most likely made a step of the self-test fail. */
 import type { SelfTestFailure, SelfTestStep } from '#libs/model';
+import { hasAppArmor } from '#libs/runtime';
 import { readdir, readFile } from 'node:fs/promises';
 import { run } from './probe.js';
 
-export interface NetworkSettings {
+export interface MachineSettings {
+  securityModule?: 'apparmor' | 'selinux';
   isForwarding: boolean;
   /** `all`, and the node's own interfaces, where rp_filter is on. */
   filteredDevices: string[];
@@ -26,13 +28,25 @@ const byMessage: readonly [RegExp, reason: string, command: string][] = [
 ];
 
 /** Pure. */
-export function suspectsOf(step: SelfTestStep, error: string, settings: NetworkSettings): Suspects {
+export function suspectsOf(step: SelfTestStep, error: string, settings: MachineSettings): Suspects {
   const isTraffic = step === 'dns' || step === 'outgoing' || step === 'published-port';
   const suspects = isTraffic
     ? trafficSuspects(step === 'dns' ? ['input', 'output'] : ['forward'], settings)
     : byMessage
         .filter(([pattern]) => pattern.test(error))
         .map(([, reason, command]) => ({ reason, command }));
+  if (settings.securityModule === 'selinux')
+    suspects.push({
+      reason:
+        'SELinux is enforcing. If it logged a denial, run "setenforce 0" and set SELINUX=permissive in /etc/selinux/config',
+      command: "journalctl -b -g 'avc: +denied'",
+    });
+  if (settings.securityModule === 'apparmor' && suspects.length === 0 && /permission denied/i.test(error))
+    suspects.push({
+      reason:
+        'the loaded AppArmor profile docker-default forbids it. Enxame does not replace one from /etc/apparmor.d',
+      command: 'journalctl -b -k -g DENIED',
+    });
   if (suspects.length > 0) return suspects;
   return isTraffic
     ? [{ reason: 'a forwarding rule or a routing rule drops the packets', command: 'iptables-legacy-save' }]
@@ -41,7 +55,7 @@ export function suspectsOf(step: SelfTestStep, error: string, settings: NetworkS
 
 function trafficSuspects(
   hooks: string[],
-  { isForwarding, filteredDevices, firewalls }: NetworkSettings,
+  { isForwarding, filteredDevices, firewalls }: MachineSettings,
 ): Suspects {
   const suspects: Suspects = [];
   if (!isForwarding && hooks.includes('forward')) {
@@ -63,7 +77,7 @@ function trafficSuspects(
 }
 
 /** Call while the container runs. `devicePrefix`: of the node's interfaces for containers. */
-export async function readNetworkSettings(devicePrefix: string): Promise<NetworkSettings> {
+export async function readSettings(devicePrefix: string): Promise<MachineSettings> {
   const isOn = async (name: string): Promise<boolean> =>
     (await readFile(`/proc/sys/net/ipv4/${name}`, 'utf8').catch(() => '0')).trim() !== '0';
   const filteredDevices: string[] = [];
@@ -72,7 +86,10 @@ export async function readNetworkSettings(devicePrefix: string): Promise<Network
     if (matters && (await isOn(`conf/${device}/rp_filter`))) filteredDevices.push(device);
   }
   const ruleset = await run('nft', '--json', '--terse', 'list', 'ruleset').catch(() => '{"nftables":[]}');
+  const isSelinuxEnforcing = (await readFile('/sys/fs/selinux/enforce', 'utf8').catch(() => '')) === '1';
   return {
+    ...(hasAppArmor() && { securityModule: 'apparmor' }),
+    ...(isSelinuxEnforcing && { securityModule: 'selinux' }),
     isForwarding: await isOn('ip_forward'),
     filteredDevices: filteredDevices.slice(0, 3),
     firewalls: firewallsIn(ruleset),
@@ -85,7 +102,7 @@ interface NftObject {
 }
 
 /** Pure. `ruleset`: the output of `nft --json list ruleset`. */
-export function firewallsIn(ruleset: string): NetworkSettings['firewalls'] {
+export function firewallsIn(ruleset: string): MachineSettings['firewalls'] {
   const { nftables } = JSON.parse(ruleset) as { nftables: NftObject[] };
   const rules = new Map<string, string>();
   for (const { rule } of nftables) {

@@ -1,4 +1,4 @@
-/** The image, network and container of one self-test. They are created through the node's own API, exactly like a user's. */
+/** The image, network and containers of one self-test. They are created through the node's own API, exactly like a user's. */
 import { send } from '#libs/http';
 import { execFile } from 'node:child_process';
 import { basename, dirname } from 'node:path';
@@ -11,6 +11,11 @@ const repository = 'enxame-self-test';
 /** Only a hung node takes this long. */
 const callTimeoutMs = 300_000;
 const pollPauseMs = 50;
+const memoryLimitMiB = 32;
+const killedExitCode = 137;
+
+/** What real images do when they start. The probe has a command of each name. */
+export const startSteps = ['user', 'signal', 'shared-memory', 'memory-limit'] as const;
 
 export class TestContainer {
   readonly name: string;
@@ -92,8 +97,32 @@ export class TestContainer {
     throw new Error(`the self-test program did not exit within ${callTimeoutMs / 1000} s`);
   }
 
+  /** Runs a step as the main process of a container of its own; throws if it fails. */
+  async runStep(step: (typeof startSteps)[number], timeoutSeconds: number): Promise<void> {
+    const isLimited = step === 'memory-limit';
+    const Memory = isLimited ? memoryLimitMiB * 1024 ** 2 : 0;
+    const path = `/containers/${this.#stepName}`;
+    await this.#call('POST', `/containers/create?name=${this.#stepName}`, {
+      Image: `${repository}:${this.#id}`,
+      Cmd: [this.#program, step, ...(isLimited ? [`${memoryLimitMiB}`] : []), `${timeoutSeconds}`],
+      HostConfig: { NetworkMode: 'none', LogConfig: { Type: 'none' }, Memory, MemorySwap: Memory },
+    });
+    try {
+      await this.#call('POST', `${path}/start`);
+      const { StatusCode } = JSON.parse(await this.#call('POST', `${path}/wait`)) as { StatusCode: number };
+      if (!isLimited || StatusCode !== killedExitCode) checkProbeExit(StatusCode);
+    } finally {
+      await this.#removeIfPresent(path, '?force=1');
+    }
+  }
+
+  get #stepName(): string {
+    return `${this.name}-step`;
+  }
+
   /** Removes whatever exists of it. */
   async remove(): Promise<void> {
+    await this.#removeIfPresent(`/containers/${this.#stepName}`, '?force=1');
     await this.#removeIfPresent(`/containers/${this.name}`, '?force=1');
     await this.#removeIfPresent(`/networks/${this.name}`);
     await this.#removeIfPresent(`/images/${repository}:${this.#id}`);

@@ -2,7 +2,25 @@ import { expect } from 'chai';
 import { reportOf } from './self-test.js';
 
 describe('the report of a cluster self-test', () => {
-  const node = (number: number) => ({ name: `m${number}`, address: `10.0.1.1${number}`, failures: [] });
+  const node = (number: number) => ({
+    name: `m${number}`,
+    address: `10.0.1.1${number}`,
+    failures: [],
+    steps: [],
+  });
+
+  it('says which steps were not tested, and why', () => {
+    const steps = [
+      { step: 'signal', result: 'passed' },
+      { step: 'memory-limit', result: 'not-tested', reason: 'no controller' },
+    ] as const;
+    const older = { name: 'old', address: '10.0.1.20', failures: [] };
+    const nodes = [node(1), { ...node(2), steps: [...steps] }, { ...node(3), steps: [...steps] }, older];
+    expect(reportOf({ nodes, nodesReady: 4 }, 'root').summary.slice(1)).to.deep.equal([
+      'Not tested on m2 and m3: memory limits (no controller).',
+      'Not tested on old: changing user, signals, shared memory, memory limits (this needs Enxame 0.7.0 on the node and the manager).',
+    ]);
+  });
 
   it('counts what passed, and names the step, the cause and the node of a failure', () => {
     const suspects = [{ reason: 'IP forwarding is off', command: 'sysctl -w net.ipv4.ip_forward=1' }];

@@ -29,19 +29,60 @@ const failedSteps = {
   network: 'cannot create a network',
   start: 'cannot start a container',
   exec: 'cannot run a command in a container',
+  user: 'does not let a container change its user',
+  signal: "does not let a container's processes signal each other",
+  'shared-memory': 'does not let a container use shared memory',
+  'memory-limit': 'does not enforce memory limits',
   dns: 'has no working DNS in containers',
   outgoing: 'does not forward outgoing traffic of containers',
   'published-port': 'does not answer on published ports',
 } as const satisfies Record<SelfTestStep, string>;
 
+const stepNames = {
+  image: 'storing an image',
+  network: 'creating a network',
+  start: 'container startup',
+  exec: 'exec',
+  user: 'changing user',
+  signal: 'signals',
+  'shared-memory': 'shared memory',
+  'memory-limit': 'memory limits',
+  dns: 'DNS',
+  outgoing: 'outgoing traffic',
+  'published-port': 'published ports',
+} as const satisfies Record<SelfTestStep, string>;
+
+/** Versions before 0.7.0 lack these steps, and report only failures. */
+const newerSteps = ['user', 'signal', 'shared-memory', 'memory-limit'] as const;
+
+/** One line for each reason why steps did not run. */
+function untestedLines(nodes: readonly Pick<TestedNode, 'name' | 'steps'>[]): string[] {
+  const byReason = new Map<string, { names: Set<string>; steps: Set<string> }>();
+  const reason = 'this needs Enxame 0.7.0 on the node and the manager';
+  for (const { name, steps } of nodes) {
+    for (const one of steps ?? newerSteps.map((step) => ({ step, result: 'not-tested', reason }) as const)) {
+      if (one.result !== 'not-tested') continue;
+      const group = byReason.get(one.reason) ?? { names: new Set(), steps: new Set() };
+      byReason.set(one.reason, group);
+      group.names.add(name);
+      group.steps.add(stepNames[one.step] ?? one.step);
+    }
+  }
+  return [...byReason].map(
+    ([why, { names, steps }]) => `Not tested on ${listed([...names])}: ${[...steps].join(', ')} (${why}).`,
+  );
+}
+
 export async function testNode(endpoint: Endpoint, name: string): Promise<SelfTestReport> {
   const result = await post<NodeSelfTest>(endpoint, selfTestStart);
   if (result === undefined) return { summary: [tooOld], findings: [], nodesPassed: 0 };
   const found = result.failures.map((failure) => failureFinding(name, failure, (command) => command));
+  const untested = untestedLines([{ name, ...result }]);
   if (found.length > 0)
-    return { summary: ['Self-test failed.'], findings: forLogin(found, 'root'), nodesPassed: 0 };
+    return { summary: ['Self-test failed.', ...untested], findings: forLogin(found, 'root'), nodesPassed: 0 };
   const summary = [
     'Self-test passed: a test container started, resolved a name, sent outgoing traffic and answered on a published port.',
+    ...untested,
   ];
   return { summary, findings: [], nodesPassed: 1 };
 }
@@ -61,6 +102,7 @@ export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string):
   const sample = nodes.length < nodesReady ? ` (sampled at random from ${nodesReady} ready nodes)` : '';
   const summary = [
     `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}. The test covers container startup, DNS, outgoing traffic and published ports.`,
+    ...untestedLines(nodes.filter(({ error, isTooOld }) => !error && !isTooOld)),
     ...(reached.length > 0
       ? [`The published test port on ${counted(reached.length, 'node')} was reachable from another node.`]
       : []),

@@ -50,7 +50,8 @@ async function start(node: Readonly<Node>, client: Client): Promise<Started> {
   try {
     const answer = await post<NodeSelfTest>(client, node, `${selfTestStart}?keep=1`, {});
     if (answer === undefined) return { node, result: { ...result, isTooOld: true } };
-    return { node, result: { ...result, failures: answer.failures }, kept: answer.kept };
+    const { failures, steps, kept } = answer;
+    return { node, result: { ...result, failures, ...(steps && { steps }) }, kept };
   } catch (error) {
     return { node, result: { ...result, error: describeError(error) } };
   }
