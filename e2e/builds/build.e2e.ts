@@ -364,19 +364,27 @@ describe('docker build', function () {
     await built(path, '-t', 'mounts:2');
     expect(await sh('mounts:2', 'cat /seen')).to.equal(seen(2));
     const { BuildCache } = (
-      await cluster.api<{ BuildCache: { ID: string; Description: string; Size: number }[] }>(
+      await cluster.api<{ BuildCache: { ID: string; Type: string; Description: string; Size: number }[] }>(
         'GET',
         '/system/df',
       )
     ).body;
-    expect(BuildCache.map(({ Description, Size }) => [Description, Size])).to.deep.equal([
+    const mounts = BuildCache.filter(({ Type }) => Type === 'exec.cachemount');
+    expect(mounts.map(({ Description, Size }) => [Description, Size])).to.deep.equal([
       ['cache mount e2e', 4],
     ]);
     // The cache has no labels: who prunes by them means none of it.
     const kept = await cluster.docker(['system', 'prune', '--force', '--filter', 'label=none=such']);
     expect(kept).to.contain('Total reclaimed space: 0B');
-    const pruned = await cluster.api<{ CachesDeleted: string[] }>('POST', '/build/prune');
-    expect(pruned.body.CachesDeleted).to.include(BuildCache[0]?.ID);
+    const pruned = await cluster.api<{ CachesDeleted: string[]; SpaceReclaimed: number }>(
+      'POST',
+      '/build/prune',
+    );
+    // The list shows exactly what a prune frees, and that is more than the mount.
+    expect(pruned.body.CachesDeleted).to.have.members(BuildCache.map(({ ID }) => ID));
+    expect(pruned.body.SpaceReclaimed)
+      .to.equal(BuildCache.reduce((sum, { Size }) => sum + Size, 0))
+      .and.be.above(4);
   });
 
   it('is cancelled while a command runs, and leaves no container', async () => {

@@ -114,8 +114,8 @@ describe('configuration of the machine`s node', () => {
     it('keeps the build cache within the limits of `builder`', () => {
       const limitsOf = (gc: object) => nodeOf(JSON.stringify({ builder: { gc } })).config.buildCache;
       expect(nodeOf('{}').config).to.not.have.property('buildCache');
-      expect(limitsOf({ enabled: false, defaultKeepStorage: '1GB' })).to.equal(undefined);
-      expect(limitsOf({ enabled: true })).to.deep.equal([{ filters: {}, shareMax: 0.1 }]);
+      expect(limitsOf({ enabled: false, defaultKeepStorage: '1GB' })).to.deep.equal([]);
+      expect(limitsOf({ enabled: true })).to.equal(undefined);
       expect(limitsOf({ defaultKeepStorage: '1GB', defaultMinFreeSpace: '2kB' })).to.deep.equal([
         { filters: {}, reservedBytes: 1024 ** 3, freeBytesMin: 2048 },
       ]);

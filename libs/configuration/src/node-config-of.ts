@@ -19,9 +19,6 @@ export class SettingsFault extends Error {
   }
 }
 
-/** Part of its disk that the build cache may fill by default, as in dockerd. */
-const cacheShareMax = 0.1;
-
 export const usualSocket = '/run/docker.sock';
 /** The node always listens here, whatever else is installed or configured. */
 export const nodeSocket = '/run/enxame/docker.sock';
@@ -143,7 +140,8 @@ interface BuilderSettings {
 
 /** Docker has had two names for each size. */
 function buildCacheOf({ gc }: BuilderSettings = {}): BuildCacheLimit[] | undefined {
-  if (gc === undefined || gc.enabled === false) return undefined;
+  if (gc === undefined) return undefined;
+  if (gc.enabled === false) return [];
   const sizesIn = (
     from: Record<string, unknown>,
     named: (name: string) => string,
@@ -161,7 +159,7 @@ function buildCacheOf({ gc }: BuilderSettings = {}): BuildCacheLimit[] | undefin
   if (gc.policy !== undefined && gc.policy.length > 0)
     return gc.policy.map((one) => ({ filters: filtersOf(one['filter']), ...sizesIn(one, (name) => name) }));
   const usual = sizesIn(gc, (name) => `default${name[0]?.toUpperCase()}${name.slice(1)}`);
-  return [{ filters: {}, ...(Object.keys(usual).length === 0 ? { shareMax: cacheShareMax } : usual) }];
+  return Object.keys(usual).length === 0 ? undefined : [{ filters: {}, ...usual }];
 }
 
 /** `["unused-for=48h"]`, or as the API has filters: `{"unused-for": {"48h": true}}`. */

@@ -350,7 +350,7 @@ export const settings = {
   builder: {
     ...works(
       builder,
-      '`gc` sets size limits for the build cache, which is pruned to those limits after each build. Default: no limit',
+      '`gc` sets size limits for the build cache, which is pruned to those limits after each build. Default: a tenth of the disk',
     ),
     objection: (value) =>
       'entitlements' in (value as object) ? 'sets "entitlements", which has no effect in Enxame' : undefined,

@@ -146,7 +146,7 @@ export interface NodeConfig {
    * /etc/subgid or, where there is none, high ones that systems give to nobody.
    */
   usernsPool?: string;
-  /** Limits of the build cache, one after the other. Absent: it keeps everything. */
+  /** Limits of the build cache, one after the other. Absent: `defaultBuildCacheLimits`. */
   buildCache?: BuildCacheLimit[];
   /** Of traffic between the nodes of a cluster that this node begins. Absent: `auto`. */
   encryption?: TrafficEncryption;
@@ -166,6 +166,9 @@ export interface BuildCacheLimit {
   /** Part of its disk that the cache may have. */
   shareMax?: number;
 }
+
+/** A tenth of the disk, which also holds the Raft log. */
+export const defaultBuildCacheLimits: readonly BuildCacheLimit[] = [{ filters: {}, shareMax: 0.1 }];
 
 /**
  * Number of the routing table that has the node's containers and their networks, and the firewall mark of packets that look

@@ -1,7 +1,13 @@
 /** The node's own half of the Docker API: its containers, images and volumes, as routes and as what others ask of it. */
 import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
-import type { ContainerId, ImageId, NodeConfig, FaultDomains } from '#libs/model';
+import {
+  defaultBuildCacheLimits,
+  type ContainerId,
+  type ImageId,
+  type NodeConfig,
+  type FaultDomains,
+} from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import {
   BuildCgroup,
@@ -181,7 +187,7 @@ export function createEngine(options: EngineOptions): Engine {
     inUse,
     caches,
     cluster: options.cluster,
-    limits: options.node.buildCache ?? [],
+    limits: options.node.buildCache ?? defaultBuildCacheLimits,
     nowMs,
     log: logWarning,
   });
@@ -215,6 +221,7 @@ export function createEngine(options: EngineOptions): Engine {
     caches,
     faults: options.faults,
     hostGateway: () => options.network.nameservers()[0] ?? '',
+    building: () => cacheLimits.building(),
     built: (hasFailed: boolean) => {
       cacheLimits.built();
       options.built(hasFailed);
@@ -227,7 +234,7 @@ export function createEngine(options: EngineOptions): Engine {
     routes: [
       ...containers.routes,
       loginRoute(images),
-      dfRoute({ runtime, images, volumes, caches, nowMs }),
+      dfRoute({ runtime, images, inUse, cluster: options.cluster, volumes, caches, nowMs }),
       ...imageRoutes({
         images,
         inUse,
@@ -286,6 +293,7 @@ export function createEngine(options: EngineOptions): Engine {
       snapshots.start();
       drills.start();
       imageCleanup.start();
+      cacheLimits.start();
     },
     stop() {
       managed.close();

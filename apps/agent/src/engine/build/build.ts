@@ -87,6 +87,7 @@ export class Build {
 
   async run(plan: BuildPlan): Promise<ImageId> {
     let hasFailed = true;
+    this.#deps.building();
     try {
       const built = await this.#run(plan);
       hasFailed = false;

@@ -1,5 +1,5 @@
 import type { Image } from '#libs/images';
-import type { BuildCacheLimit, ImageId } from '#libs/model';
+import { defaultBuildCacheLimits, type BuildCacheLimit, type ImageId } from '#libs/model';
 import { expect } from 'chai';
 import { CacheLimits, type CacheLimitsOptions } from './cache-limits.js';
 
@@ -17,7 +17,7 @@ describe('limits of the build cache', () => {
   const left = new Set<string>();
   let looks = 0;
   let looked = (): void => undefined;
-  const keeperOf = (limits: BuildCacheLimit[]): CacheLimits => {
+  const keeperOf = (limits: readonly BuildCacheLimit[]): CacheLimits => {
     for (const { id } of steps) left.add(id);
     const images = {
       list: () => {
@@ -67,13 +67,26 @@ describe('limits of the build cache', () => {
     ]);
   });
 
+  it('are a tenth of the disk by default, and take no step away while a build runs', async () => {
+    const keeper = keeperOf(defaultBuildCacheLimits);
+    keeper.building();
+    await keeper.keep();
+    expect(left.size).to.equal(4);
+    keeper.built();
+    keeper.stop();
+    await keeper.keep();
+    expect([...left].sort()).to.deep.equal(['step1', 'step2']);
+  });
+
   it('are looked at after builds, once for several side by side', async () => {
     const keeper = keeperOf([{ filters: {}, reservedBytes: 30 }]);
     looks = 0;
     const first = new Promise<void>((resolve) => (looked = resolve));
+    for (let i = 0; i < 3; i++) keeper.building();
     for (let i = 0; i < 3; i++) keeper.built();
     await first;
     const second = new Promise<void>((resolve) => (looked = resolve));
+    keeper.building();
     keeper.built();
     await second;
     expect(looks).to.equal(2);

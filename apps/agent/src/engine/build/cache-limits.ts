@@ -16,13 +16,29 @@ const pauseMsDefault = 60_000;
 export class CacheLimits {
   readonly #options: CacheLimitsOptions;
   #timer: NodeJS.Timeout | undefined;
+  #running = 0;
 
   constructor(options: CacheLimitsOptions) {
     this.#options = options;
   }
 
+  /** The node may have stopped before it could prune, or may have had no limits so far. */
+  start(): void {
+    this.#keepSoon();
+  }
+
+  /** A build has begun. */
+  building(): void {
+    this.#running++;
+  }
+
   /** A build has ended. */
   built(): void {
+    this.#running--;
+    this.#keepSoon();
+  }
+
+  #keepSoon(): void {
     const { limits, pauseMs = pauseMsDefault, log } = this.#options;
     if (limits.length === 0 || this.#timer !== undefined) return;
     this.#timer = setTimeout(() => {
@@ -33,11 +49,12 @@ export class CacheLimits {
     }, pauseMs).unref();
   }
 
-  /** Keeps to the limits now. */
+  /** Keeps to the limits now. A running build may need any step, so pruning waits for the end of the last build. */
   async keep(): Promise<void> {
     for (const limit of this.#options.limits) {
-      const removed = pruneBuildCache(this.#options, choiceOfLimit(limit, this.#options.nowMs()));
-      for await (const _ of removed);
+      const choice = choiceOfLimit(limit, this.#options.nowMs());
+      if (this.#running > 0) return;
+      for await (const _ of pruneBuildCache(this.#options, choice)) if (this.#running > 0) return;
     }
   }
 

@@ -20,6 +20,8 @@ export interface BuildDependencies {
   caches: CacheFolders;
   /** Address at which containers reach this node. */
   hostGateway(): string;
+  /** Called at the start of each build. */
+  building(): void;
   /** Called at the end of each build, however it ended. */
   built(hasFailed: boolean): void;
   /** Every call of a BuildKit client gets a domain. */

@@ -4,27 +4,36 @@ import { EnxameError } from '#libs/model';
 import { neededAmong, type NeededImagesDependencies } from '../../node/needed-images.js';
 import type { BuildDependencies } from './dependencies.js';
 import type { CacheRecord, PruneChoice } from './prune-choice.js';
-import { planPrune } from './prune-plan.js';
+import { planPrune, type BuildCache } from './prune-plan.js';
 
 export type PruneDependencies = Pick<BuildDependencies, 'images' | 'inUse' | 'caches'> &
   NeededImagesDependencies;
 
-/** Gives each that went. What somebody began to use meanwhile stays. */
-export async function* pruneBuildCache(
-  { images, inUse, caches, cluster }: PruneDependencies,
-  choice: PruneChoice,
-): AsyncGenerator<CacheRecord> {
+export async function readBuildCache({
+  images,
+  inUse,
+  caches,
+  cluster,
+}: PruneDependencies): Promise<BuildCache> {
   const all = images.list();
   // A rebuild takes the tag from the image that a service's rollback needs, which then looks like a step.
   const untagged = all.filter(({ tags }) => tags.length === 0);
   const isNeeded = await neededAmong({ images, cluster }, untagged);
-  const cache = {
+  return {
     images: all,
     isInUse: (image: Image) => inUse(image.id) !== undefined || isNeeded(image),
     mounts: await caches.list(),
     ...(await caches.disk()),
   };
-  for (const record of planPrune(cache, choice)) {
+}
+
+/** Gives each that went. What somebody began to use meanwhile stays. */
+export async function* pruneBuildCache(
+  deps: PruneDependencies,
+  choice: PruneChoice,
+): AsyncGenerator<CacheRecord> {
+  const { images, inUse, caches } = deps;
+  for (const record of planPrune(await readBuildCache(deps), choice)) {
     if (record.type === 'exec.cachemount') {
       if (await caches.remove(record.id)) yield record;
       continue;

@@ -16,7 +16,7 @@ import type { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { BuildDependencies } from '../build/dependencies.js';
 import { choiceOfBuildkit, type CacheRecord } from '../build/prune-choice.js';
-import { recordOfMount } from '../build/prune-plan.js';
+import { cacheUsage } from '../build/cache-usage.js';
 import { pruneBuildCache } from '../build/prune.js';
 import { productName, productVersion } from '#libs/configuration';
 import { duplexOfAnswered } from './byte-messages.js';
@@ -121,16 +121,12 @@ function streaming<Request, Response>(
   };
 }
 
-/** Cache mounts: the steps of builds are images here, and shown as such. */
 async function keptCaches(
-  { caches }: BuildDependencies,
+  deps: BuildDependencies,
   { filter }: buildkit.control.DiskUsageRequest,
 ): Promise<UsageRecord[]> {
   const { accepts } = choiceOfBuildkit({ filter, keepDurationNano: 0n, keepBytes: 0n }, 0);
-  return (await caches.list()).flatMap((cache) => {
-    const record = recordOfMount(cache);
-    return accepts(record) ? [usageOf(record, cache.createdAtMs)] : [];
-  });
+  return (await cacheUsage(deps)).filter(accepts).map((record) => usageOf(record, record.createdAtMs));
 }
 
 async function* prunedCaches(

@@ -1,20 +1,18 @@
-/** `GET /system/df`: what images, containers and volumes take of this node's disk. */
+/** `GET /system/df`: what images, containers, volumes and the build cache take of this node's disk. */
 import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
-import type { Image, ImageStore } from '#libs/images';
+import type { Image } from '#libs/images';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
-import type { CacheFolders } from '../build/index.js';
+import { cacheUsage, type PruneDependencies } from '../build/index.js';
 import { presentSummary as presentContainerSummary } from '../containers/view/container-view.js';
 import { summaryFor } from '../images/older-views.js';
 import { usersOf } from '../volumes/volume-routes.js';
 import { presentVolume } from '../volumes/volume-view.js';
 import { usageTotals, type UsageLists } from './usage-totals.js';
 
-export interface UsageDependencies {
+export interface UsageDependencies extends PruneDependencies {
   runtime: Pick<ContainerRuntime, 'list' | 'writtenBytes'>;
-  images: Pick<ImageStore, 'list' | 'find'>;
   volumes: VolumeStore;
-  caches: Pick<CacheFolders, 'list'>;
   nowMs(): number;
 }
 
@@ -111,16 +109,18 @@ async function volumesOf({ volumes, runtime }: UsageDependencies): Promise<objec
   return shown;
 }
 
-async function cachesOf({ caches }: UsageDependencies): Promise<object[]> {
-  return (await caches.list()).map(({ name, id, sizeBytes, createdAtMs, lastUsedAtMs, inUse }) => ({
-    ID: name,
-    Type: 'exec.cachemount',
-    Description: `cache mount ${id}`,
-    InUse: inUse,
-    Shared: false,
-    Size: sizeBytes,
-    CreatedAt: new Date(createdAtMs).toISOString(),
-    LastUsedAt: new Date(lastUsedAtMs).toISOString(),
-    UsageCount: 0,
-  }));
+async function cachesOf(deps: UsageDependencies): Promise<object[]> {
+  return (await cacheUsage(deps)).map(
+    ({ id, type, description, sizeBytes, createdAtMs, lastUsedAtMs, inUse }) => ({
+      ID: id,
+      Type: type,
+      Description: description.replace(/^cached mount /, 'cache mount '),
+      InUse: inUse,
+      Shared: false,
+      Size: sizeBytes,
+      CreatedAt: new Date(createdAtMs).toISOString(),
+      LastUsedAt: new Date(lastUsedAtMs).toISOString(),
+      UsageCount: 0,
+    }),
+  );
 }
