@@ -1,5 +1,6 @@
 /** `enxame dev down`: ends a local cluster, whoever started it and however it ended before. */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { removeClusterData } from './cluster-data.js';
 import { readClusterRecord, releaseClusterIndex } from './cluster-index.js';
 import { waitFor } from './engine-client.js';
 import { clusterNamePattern, layOutDevCluster, runRoot } from './layout.js';
@@ -39,7 +40,7 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
     await sweep(layout);
   }
   if (options.purge) {
-    rmSync(layout.stateDir, { recursive: true, force: true });
+    removeClusterData(layout.stateDir);
     releaseClusterIndex(layout.index);
   }
   await lock.release();

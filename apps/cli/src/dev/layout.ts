@@ -46,17 +46,27 @@ export interface DevLayout {
 }
 
 export const clusterNamePattern = /^[a-z][a-z0-9-]{0,19}$/;
-/** Names of the machine's own node, which lie beside the folders of local clusters. */
+/** Names that the machine's own node uses beside those of local clusters. e2e/growth.spec.ts checks them against the code. */
 export const takenFolders: readonly string[] = [
+  'backup-cache',
   'build-cache',
   'certificates',
   'containers',
   'containers-leaving',
+  'engine-id',
   'events',
   'images',
+  'log-history',
+  'migration',
   'network',
   'node',
+  'plugin-state',
+  'plugins',
   'raft',
+  'raft-id',
+  'restore-unfinished',
+  'self-test',
+  'start-probe',
   'tasks',
   'volumes',
 ];

@@ -6,7 +6,7 @@ import { removeUnderlay } from './underlay.js';
 
 export async function sweep(layout: DevLayout): Promise<void> {
   const { name, stateDir, runDir, nodes } = layout;
-  const traces = { places: [`${stateDir}/`, `${runDir}/`], cgroup: `enxame/${name}` };
+  const traces = { places: [`${stateDir}/node-`, `${runDir}/`], cgroup: `enxame/${name}` };
   await endProcessesOf(traces);
   // Node 1 shares the machine's namespace; the other nodes' kernel state goes with their namespaces.
   await removeNetworkOf((nodes[0] as DevNode).config);

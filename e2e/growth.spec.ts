@@ -1,0 +1,157 @@
+/**
+ * Everything that a node keeps on its disk or a cluster in its state, and what keeps it from growing for ever. The lists are
+ * compared with the code, so whoever adds a directory or a table must say what bounds it.
+ */
+import { coreTableNames } from '#libs/model';
+import { expect } from 'chai';
+import { readdirSync, readFileSync } from 'node:fs';
+import { clusterNamePattern, takenFolders } from '../apps/cli/src/dev/layout.js';
+
+type Bound =
+  /** The name of the constant in the code that sets the default limit. */
+  | { limit: string }
+  /** It does not grow with time or traffic, only with what users create. */
+  | { onePer: string }
+  /** Users' data never expires unasked. This command shows its size. */
+  | { usersData: string };
+
+const onePerNode: Bound = { onePer: 'node' };
+const onePerCluster: Bound = { onePer: 'cluster' };
+const ownLog: Bound = { limit: 'bytesMaxDefault' };
+
+/** By name in the node's data directory. */
+const files: Readonly<Record<string, Bound>> = {
+  'backup-cache': { onePer: 'restic repository; it holds only indexes of the backups that are kept' },
+  'build-cache': { limit: 'defaultBuildCacheLimits' },
+  certificates: onePerNode,
+  'config.json': onePerNode,
+  // Their logs. What they write to their own file systems is users' data.
+  containers: { limit: 'fileBytesDefault' },
+  'containers-leaving': { onePer: 'container that is being removed' },
+  'engine-id': onePerNode,
+  events: { limit: 'historyLimits' },
+  'gateway-access.log': { limit: 'fileBytesMax' },
+  // Those that were fetched for tasks go at `defaultThreshold`, and build steps with the build cache.
+  images: { usersData: 'docker system df' },
+  'launcher.log': ownLog,
+  'log-history': { limit: 'serviceBytesMax' },
+  'log-positions.json': { onePer: 'container' },
+  'manager.json': onePerNode,
+  'manager.log': ownLog,
+  migration: onePerNode,
+  network: onePerNode,
+  'plugin-state': { onePer: 'plugin' },
+  plugins: { onePer: 'plugin' },
+  raft: { limit: 'keptBytes' },
+  'raft-id': onePerNode,
+  'raft-peers.json': onePerNode,
+  'recovery.json': onePerNode,
+  'restore-unfinished': onePerNode,
+  'restored.json': onePerNode,
+  'self-test': { onePer: 'running self-test' },
+  'start-probe': onePerNode,
+  'storage-keys.json': onePerNode,
+  'swarm.json': onePerNode,
+  tasks: { onePer: 'task' },
+  volumes: { usersData: 'docker system df -v' },
+};
+
+/** By the name of a core table, or of the constant that declares a feature's table. */
+const tables: Readonly<Record<string, Bound>> = {
+  acmeTable: onePerCluster,
+  attachments: { onePer: 'container and network' },
+  auditTable: { limit: 'auditEntriesMax' },
+  backupOperations: { limit: 'resultLifeMs' },
+  backupRecords: { onePer: 'name of a volume that was ever backed up' },
+  backupSchedules: { onePer: 'volume' },
+  backupTargets: onePerCluster,
+  caTable: onePerCluster,
+  certificateTable: { onePer: 'host name' },
+  clusters: onePerCluster,
+  configs: { onePer: 'config' },
+  cronPauses: { onePer: 'service' },
+  cronRuns: { limit: 'runsKeptMax' },
+  cronSettings: onePerCluster,
+  cronStarts: { onePer: 'service' },
+  destinations: { limit: 'destinationsMax' },
+  hostPaths: { onePer: 'host path that a service of that name was ever pinned to' },
+  lostVolumes: { onePer: 'volume' },
+  mutes: { onePer: 'mute' },
+  networks: { onePer: 'network' },
+  nodes: onePerNode,
+  openAlerts: { onePer: 'problem' },
+  orderTable: { onePer: 'host name' },
+  pastSpecs: { limit: 'pastSpecsMax' },
+  problemTable: { onePer: 'host name' },
+  queuedMessages: { limit: 'queueLengthMax' },
+  rebalanceStates: onePerCluster,
+  replicaNodes: { onePer: 'replica' },
+  requestCounts: { onePer: 'service' },
+  revisions: { onePer: 'task template that a service or a task refers to' },
+  secrets: { onePer: 'secret' },
+  services: { onePer: 'service' },
+  settingsTable: onePerCluster,
+  stateBackups: onePerCluster,
+  taskMoves: { limit: 'movesKeptMax' },
+  tasks: { limit: 'taskHistoryRetentionDefault' },
+  tokenTable: { onePer: 'token' },
+  traefikTable: onePerCluster,
+  volumeHomes: { onePer: 'volume' },
+  volumeLocations: { onePer: 'volume and replica' },
+  volumeLocks: { onePer: 'volume' },
+  volumeMoves: { onePer: 'volume' },
+};
+
+const root = new URL('../../', import.meta.url);
+const sources = ['apps', 'libs']
+  .flatMap((top) =>
+    readdirSync(new URL(top, root), { recursive: true, encoding: 'utf8' }).map((path) => `${top}/${path}`),
+  )
+  .filter((path) => path.endsWith('.ts') && !/\.spec\.ts$|\/testing[/.]|\/generated\//.test(path))
+  .map((path) => ({ path, text: readFileSync(new URL(path, root), 'utf8') }));
+const code = sources.map(({ text }) => text).join('\n');
+
+/** The first part of each path that the code builds from the data directory, with a string or a constant. */
+function namesInDataDirectory(): string[] {
+  // That library's `stateDir` is the subdirectory `network`.
+  const users = sources.filter(({ path }) => !path.startsWith('libs/network/'));
+  const uses = users.flatMap(({ text }) => [
+    ...text.matchAll(/join\([\w.#]*stateDir, (?:'([^']+)'|(\w+(?:File|Folder|Directory))[,)])/g),
+  ]);
+  const paths = uses.map(
+    ([, literal, constant]) =>
+      literal ?? new RegExp(`^(?:export )?const ${constant} = '([^']+)'`, 'm').exec(code)?.[1],
+  );
+  return [...new Set(paths.flatMap((path) => path?.split('/')[0] ?? []))];
+}
+
+function expectListed(found: readonly string[], list: object): void {
+  const listed = Object.keys(list);
+  expect({
+    'needs a bound in e2e/growth.spec.ts': found.filter((name) => !listed.includes(name)),
+    'is no longer in the code': listed.filter((name) => !found.includes(name)),
+  }).to.deep.equal({ 'needs a bound in e2e/growth.spec.ts': [], 'is no longer in the code': [] });
+}
+
+describe('everything that grows', () => {
+  it("has a bound on a node's disk", () => expectListed(namesInDataDirectory(), files));
+
+  it("has a bound in the cluster's state", () => {
+    const declared = [...code.matchAll(/const (\w+) =\s+new FeatureTable\b/g)].map(([, name = '']) => name);
+    expectListed([...coreTableNames, ...declared], tables);
+  });
+
+  it('has the limits that are named here', () => {
+    const limits = Object.values({ ...files, ...tables }).flatMap((bound) =>
+      'limit' in bound ? [bound.limit] : [],
+    );
+    expect(limits.filter((name) => !new RegExp(`\\b${name}(: [^=\\n]+)?( =|:) `).test(code))).to.deep.equal(
+      [],
+    );
+  });
+
+  it('has a name that no local cluster can take', () => {
+    const names = namesInDataDirectory().filter((name) => clusterNamePattern.test(name));
+    expect(takenFolders).to.include.members(names);
+  });
+});
