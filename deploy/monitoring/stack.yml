@@ -1,4 +1,8 @@
-# Prometheus and Grafana for this cluster: docker stack deploy -c stack.yml monitoring
+# Prometheus and Grafana for this cluster:
+#   docker secret create grafana_password FILE
+#   docker stack deploy -c stack.yml monitoring
+#   enxame forward monitoring_grafana 3000      # then log in as admin at http://127.0.0.1:3000
+# No port is published, because Prometheus has no login. If you publish one, limit it with the label enxame.ports.allow.
 # Every node needs "metrics-addr" in /etc/enxame/config.json; see docs/operate/metrics.md.
 services:
   prometheus:
@@ -13,7 +17,6 @@ services:
       # Service discovery asks a manager.
       - /var/run/docker.sock:/var/run/docker.sock:ro
       - prometheus:/prometheus
-    ports: ["9090:9090"]
     deploy:
       placement:
         constraints: [node.role == manager]
@@ -29,7 +32,10 @@ services:
         target: /var/lib/grafana/boards/cluster.json
     volumes:
       - grafana:/var/lib/grafana
-    ports: ["3000:3000"]
+    environment:
+      # Grafana reads it only when it creates its database.
+      GF_SECURITY_ADMIN_PASSWORD__FILE: /run/secrets/grafana_password
+    secrets: [grafana_password]
 
 configs:
   prometheus: { file: ./prometheus.yml }
@@ -37,6 +43,9 @@ configs:
   datasource: { file: ./grafana/datasource.yml }
   boards: { file: ./grafana/boards.yml }
   cluster: { file: ./grafana/cluster.json }
+
+secrets:
+  grafana_password: { external: true }
 
 volumes:
   prometheus:
