@@ -52,6 +52,7 @@ export const releaseFiles = [
   'build-sources',
   'buildkit',
   'certificates',
+  'ci-pipeline',
   'clients',
   'container-options',
   'example-shop',
@@ -73,10 +74,13 @@ export const releaseFiles = [
   'quorum-alerts',
   'readme',
   'reboot-alerts',
+  'release',
   'rollout-upgrade',
   'self-test',
+  'server-traits',
   'take-over',
   'telemetry',
+  'ubuntu-like',
   'user-namespaces',
 ];
 

@@ -51,7 +51,16 @@ describe('tidiness', () => {
 
   it('has only the top-level folders of the house', () => {
     const folders = new Set(files.filter((file) => file.includes('/')).map((file) => file.split('/')[0]));
-    expect([...folders].sort()).to.deep.equal(['.ci', 'apps', 'deploy', 'docs', 'e2e', 'libs', 'proto']);
+    expect([...folders].sort()).to.deep.equal([
+      '.ci',
+      '.github',
+      'apps',
+      'deploy',
+      'docs',
+      'e2e',
+      'libs',
+      'proto',
+    ]);
   });
 
   it('leaves no mark of unfinished work and no exclusive test', () => {

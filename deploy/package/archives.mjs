@@ -27,7 +27,7 @@ export function makeDebianPackage({ files, output, version, architecture, builtA
   );
   for (const name of readdirSync(join(here, 'debian')).filter((name) => name !== 'control')) {
     copyFileSync(join(here, 'debian', name), join(control, name));
-    chmodSync(join(control, name), name === 'triggers' ? 0o644 : 0o755);
+    chmodSync(join(control, name), /^(pre|post)/.test(name) ? 0o755 : 0o644);
   }
   const file = join(output, `enxame_${version}_${architecture}.deb`);
   // Every distribution with the C library that the programs need has a dpkg that reads zstd.

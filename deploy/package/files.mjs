@@ -56,6 +56,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
   );
   put(join(here, 'enxame.service'), 'usr/lib/systemd/system/enxame.service');
   put(join(here, 'network/networkmanager.conf'), 'usr/lib/NetworkManager/conf.d/10-enxame.conf');
+  put(join(here, 'needrestart.conf'), 'etc/needrestart/conf.d/enxame.conf');
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');
   // Next to the programs, because minimal systems do not install /usr/share/doc.
   writeNotices(join(files, home), { name: 'enxame', version }, [

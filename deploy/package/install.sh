@@ -52,6 +52,19 @@ damaged_directories() {
   done
 }
 
+# Says what to change on this machine. "enxame up" cannot do it, because it needs apt.
+advise() {
+  command -v wg >/dev/null ||
+    echo 'Warning: wg is not installed, so traffic to other nodes cannot be encrypted. Install wireguard-tools.' >&2
+  if [ "$(cat /sys/fs/selinux/enforce 2>/dev/null)" = 1 ]; then
+    echo 'Warning: SELinux is enforcing, but does not confine containers: Enxame gives them no labels of their own.' >&2
+  fi
+  if command -v firewall-cmd >/dev/null && firewall-cmd -q --state 2>/dev/null; then
+    echo 'firewalld is running. To open the ports of the cluster and the gateway, run:'
+    echo '  firewall-cmd --permanent --add-port={2377,2378,80,443}/tcp --add-port={2378,4789}/udp && firewall-cmd --reload'
+  fi
+}
+
 case "${1:-}" in
   '')
     for command in nft ip conntrack mount setpriv choom ionice; do
@@ -67,7 +80,7 @@ case "${1:-}" in
       echo 'Warning: these directories do not belong to root, or other users cannot read them:' $damaged >&2
       echo 'The install.sh of Enxame 0.6 and older could cause this. To fix it, run: sudo ./install.sh --repair' >&2
     fi
-    command -v wg >/dev/null || echo 'Warning: wg is not installed. Install wireguard-tools before this node joins a cluster that encrypts its traffic.' >&2
+    advise
     if [ -d /run/systemd/system ]; then
       systemctl daemon-reload
       systemctl enable --quiet enxame.service

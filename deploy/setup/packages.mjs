@@ -108,6 +108,7 @@ export const testPackages = [
   { name: 'xfsprogs', commands: ['mkfs.xfs'], why: 'tests snapshots with reflinks' },
   { name: 'btrfs-progs', commands: ['mkfs.btrfs'], why: 'tests snapshots with reflinks' },
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
+  { name: 'gnupg', commands: ['gpg', 'gpg-agent'], why: 'signs test releases' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },
   { name: 'openssl', commands: ['openssl'], why: 'creates certificates as users do' },
@@ -131,6 +132,7 @@ export const machinePackages = [
   { name: 'iproute2', why: 'Enxame depends on it' },
   { name: 'nftables', why: 'Enxame depends on it' },
   { name: 'conntrack', why: 'Enxame depends on it' },
+  { name: 'wireguard-tools', why: 'Enxame depends on it' },
   { name: 'libisal2', why: 'Enxame depends on it' },
   { name: 'libstdc++6', why: 'Node.js depends on it' },
   { name: 'ca-certificates', why: 'the authorities that machines trust' },
@@ -270,6 +272,16 @@ export const slowTestTools = [
 
 /** The same, for the release tests only. */
 export const releaseTestTools = [
+  {
+    // Checks .github/workflows.
+    command: 'actionlint',
+    conda: {
+      name: 'actionlint',
+      version: '1.7.12',
+      build: 'h8bc977c_0',
+      sha256: '1fff5ee0d83045ef90104ca83f52b4c44feb4ab2036fc7903fe9733f50721209',
+    },
+  },
   {
     command: 'prometheus',
     preferPath: true,

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * `node deploy/setup/stock-server-disk.mjs 12|13`: makes the disk of a Debian server as a provider delivers it, for
+ * `node deploy/setup/stock-server-disk.mjs KIND`: makes the disk of a Debian server as a provider delivers it, for
  * e2e/stock-server. Nothing on it is prepared for Enxame. Prints the cached directory that contains it.
  */
 import { execFileSync } from 'node:child_process';
@@ -15,10 +15,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { run as runCommand } from '../package/run.mjs';
 import { cachedDirectory } from './cache.mjs';
-import { aptOptionsOf } from './other-release.mjs';
+import { aptOptionsOf, downloadFromMirror } from './other-release.mjs';
 
 const key = '/usr/share/keyrings/debian-archive-keyring.gpg';
 const repository = '/srv/packages';
@@ -39,11 +38,11 @@ const serverPackages = [
   'ufw',
 ];
 
-/** The server has no internet, so apt finds these in a repository on the disk. They are not installed. */
-const availablePackages = ['nftables', 'conntrack', 'wireguard-tools'];
+/** The server has no internet, so apt finds these in a repository on the disk. libc6 is there to be installed again. */
+const availablePackages = ['nftables', 'conntrack', 'wireguard-tools', 'libc6'];
 
 /** Debian 12 is configured as by Debian's installer; Debian 13 like the cloud images of Debian and Ubuntu. */
-const releases = {
+const debian = {
   12: {
     codename: 'bookworm',
     installed: serverPackages,
@@ -62,6 +61,48 @@ const releases = {
       '/etc/systemd/network/10-eth0.network':
         '[Match]\nName=eth0\n[Network]\nAddress=10.77.1.11/24\nGateway=10.77.1.1\nDNS=10.77.1.1\n',
     },
+  },
+};
+
+/**
+ * @typedef {object} Server
+ * @property {string} codename
+ * @property {string[]} installed
+ * @property {string[]} services
+ * @property {Record<string, string>} files
+ * @property {boolean} [security] With the release's security updates.
+ * @property {string[]} [fromBookworm] Installed from Debian 12.
+ * @property {string} [script] Runs in the finished root.
+ */
+
+/** @type {Record<string, Server>} */
+const servers = {
+  ...debian,
+  // Debian 13 with what Ubuntu 24.04, Ubuntu 26.04 and providers' images set differently, all at once.
+  'ubuntu-like': {
+    ...debian[13],
+    installed: [...debian[13].installed, 'needrestart', 'binutils', 'sudo-rs', 'rust-coreutils'],
+    // Kernels before September 2026 do not stack AppArmor's labels at exec, as 26.04's does.
+    security: true,
+    // Version 3.6, as in 24.04. Later ones ignore programs that run from memory.
+    fromBookworm: ['needrestart'],
+    files: {
+      ...debian[13].files,
+      '/etc/sysctl.d/10-ubuntu.conf': `kernel.apparmor_restrict_unprivileged_unconfined = 1
+kernel.yama.ptrace_scope = 1
+kernel.kptr_restrict = 1
+net.ipv4.conf.all.rp_filter = 2
+`,
+      '/etc/needrestart/conf.d/ubuntu.conf': "$nrconf{restart} = 'a';\n",
+      '/etc/apt/apt.conf.d/10provider': 'APT::Install-Recommends "false";\n',
+      '/etc/sudoers.d/ubuntu': 'ubuntu ALL=(ALL) NOPASSWD:ALL\n',
+      '/etc/fstab': '/dev/vda / ext4 defaults 0 1\ntmpfs /tmp tmpfs noexec,nosuid,nodev 0 0\n',
+    },
+    script: `useradd -m -p '*' -s /bin/bash ubuntu; cp -r /root/.ssh /home/ubuntu; chown -R ubuntu: /home/ubuntu
+      chmod u+s /usr/lib/cargo/bin/sudo; ln -s /usr/lib/cargo/bin/sudo /usr/local/bin
+      for tool in /usr/lib/cargo/bin/coreutils/*; do
+        if dpkg -L coreutils | grep -qxF "/usr/bin/\${tool##*/}"; then /bin/ln -s "$tool" /usr/local/bin; fi
+      done`,
   },
 };
 
@@ -99,10 +140,11 @@ function indexPackages(folder) {
 }
 
 /**
- * @param {(typeof releases)[12 | 13]} release
+ * @param {Server} server
  * @param {string} folder Gets `disk`, `kernel`, `initrd` and root's ssh `key`.
  */
-function makeDisk({ codename, installed, services, files }, folder) {
+function makeDisk({ codename, installed, services, files, ...more }, folder) {
+  const { security = false, fromBookworm = [], script = '' } = more;
   const root = join(folder, 'root');
   const apt = join(folder, 'apt');
   run(
@@ -120,10 +162,13 @@ function makeDisk({ codename, installed, services, files }, folder) {
     codename,
     root,
     `deb [signed-by=${key}] http://deb.debian.org/debian ${codename} main`,
+    ...(security
+      ? [`deb [signed-by=${key}] http://deb.debian.org/debian-security ${codename}-security main`]
+      : []),
   );
 
   const options = [
-    ...aptOptionsOf(codename, 'deb', apt),
+    ...aptOptionsOf(codename, 'deb', apt, { security }),
     '-o',
     `Dir::State::status=${root}/var/lib/dpkg/status`,
   ];
@@ -134,6 +179,7 @@ function makeDisk({ codename, installed, services, files }, folder) {
     'install',
     '-qy',
     '--download-only',
+    '--reinstall',
     '--no-install-recommends',
     ...availablePackages,
   );
@@ -143,11 +189,20 @@ function makeDisk({ codename, installed, services, files }, folder) {
     renameSync(join(archives, name), join(root, repository, name.replaceAll('%', '_')));
   indexPackages(join(root, repository));
 
+  if (fromBookworm.length > 0) {
+    const older = join(root, 'opt/bookworm');
+    const bookworm = aptOptionsOf('bookworm', 'deb', join(apt, 'bookworm'));
+    mkdirSync(older);
+    downloadFromMirror(bookworm, ['download', ...fromBookworm], older);
+    run('chroot', root, 'sh', '-c', 'dpkg -i /opt/bookworm/*.deb');
+  }
+
   run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(folder, 'key'));
   write(join(root, 'root/.ssh/authorized_keys'), readFileSync(join(folder, 'key.pub'), 'utf8'));
   for (const [path, content] of Object.entries({ ...commonFiles, ...files }))
     write(join(root, path), content);
   run('chroot', root, 'apt-get', 'update', '-q');
+  run('chroot', root, 'sh', '-ec', script);
 
   for (const name of readdirSync(join(root, 'boot'))) {
     if (name.startsWith('vmlinuz-')) copyFileSync(join(root, 'boot', name), join(folder, 'kernel'));
@@ -157,15 +212,12 @@ function makeDisk({ codename, installed, services, files }, folder) {
   for (const path of [root, apt]) rmSync(path, { recursive: true });
 }
 
-/** @param {'12' | '13'} version */
-function provideDisk(version) {
-  const recipe = readFileSync(fileURLToPath(import.meta.url), 'utf8');
-  return cachedDirectory(`stock-server-${version}`, recipe, (folder) => makeDisk(releases[version], folder));
-}
-
-const [version] = process.argv.slice(2);
-if (version === '12' || version === '13') console.log(provideDisk(version));
-else {
-  console.error('usage: stock-server-disk.mjs 12|13');
+const [kind = ''] = process.argv.slice(2);
+const server = servers[kind];
+if (server === undefined) {
+  console.error(`usage: stock-server-disk.mjs ${Object.keys(servers).join('|')}`);
   process.exitCode = 2;
+} else {
+  const recipe = [server, commonFiles, availablePackages, String(makeDisk), String(indexPackages)];
+  console.log(cachedDirectory(`stock-server-${kind}`, recipe, (folder) => makeDisk(server, folder)));
 }

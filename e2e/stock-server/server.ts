@@ -5,7 +5,7 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -30,11 +30,8 @@ export class StockServer {
   #emulator: ChildProcess | undefined;
 
   /** Makes the disk if it is not cached, which takes a minute. Resolves when sshd answers. */
-  async start(release: string): Promise<void> {
-    this.#disk = output(
-      'making the disk',
-      await run(process.execPath, [diskProgram, release], { timeoutMs }),
-    );
+  async start(kind: string): Promise<void> {
+    this.#disk = output('making the disk', await run(process.execPath, [diskProgram, kind], { timeoutMs }));
     const flags = {
       machine: 'q35',
       accel: 'tcg,thread=single',
@@ -136,7 +133,7 @@ export class StockServer {
         'LogLevel=ERROR',
         'ConnectTimeout=30',
         'ControlMaster=auto',
-        `ControlPath=${join(this.#folder, 'ssh')}`,
+        `ControlPath=${join(this.#folder, 'ssh-%r')}`,
         'ControlPersist=120',
       ].flatMap((option) => ['-o', option]),
     ];
@@ -157,6 +154,25 @@ export class StockServer {
       'scp',
       await this.fromClient('scp', '-q', ...this.#sshOptions, ...files, `root@${serverAddress}:`),
     );
+  }
+
+  /** Copies the files of a directory that match these shell patterns into a directory of the server. */
+  async unpack(directory: string, patterns: readonly string[], target: string): Promise<void> {
+    const script = `cd "$0" && tar -c ${patterns.join(' ')} | ssh "$@" tar -x --no-overwrite-dir -C ${target}`;
+    output(
+      'tar',
+      await this.fromClient('sh', '-c', script, directory, ...this.#sshOptions, `root@${serverAddress}`),
+    );
+  }
+
+  /** Runs this `enxame.js` on the client, with a home of its own and an ssh that has the server's key. */
+  async enxameOnClient(program: string, ...args: string[]): Promise<string> {
+    const home = this.#folder;
+    writeFileSync(join(home, 'ssh'), `#!/bin/sh\nexec /usr/bin/ssh ${this.#sshOptions.join(' ')} "$@"\n`, {
+      mode: 0o755,
+    });
+    const environment = ['env', '-i', `HOME=${home}`, `PATH=${home}:${process.env['PATH']}`];
+    return output('enxame', await this.fromClient(...environment, process.execPath, program, ...args));
   }
 
   trySh(script: string, limitMs = timeoutMs): Promise<CommandResult> {

@@ -20,6 +20,13 @@ const roleWaitMs = 60_000;
 /** List of the ports that `enxame up` has opened, for their removal. */
 const openedPorts = '/etc/enxame/opened-ports';
 
+/** Something may restart the node after apt has run, as needrestart does with packages before 0.7.0. */
+export const awaitingNode = (seconds: number): string => `deadline=$(($(date +%s) + ${seconds}))
+until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do
+  [ "$(date +%s)" -lt "$deadline" ] || { echo "$error" >&2; exit 1; }
+  sleep 1
+done`;
+
 /**
  * The script's argument is a version whose package is already on the machine; without one, it reads the package from its
  * input. The last two packages are kept for rollbacks.
@@ -45,7 +52,7 @@ install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock:
 install > "$log" 2>&1 || { apt-get -qq update && install; } > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
 echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
 ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
-enxame engine GET /_ping > /dev/null`;
+${awaitingNode(120)}`;
 
 const addingUser = 'PATH=$PATH:/usr/sbin:/sbin; usermod -aG docker -- "$1"';
 
