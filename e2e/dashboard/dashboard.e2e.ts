@@ -200,6 +200,33 @@ describe('the dashboard', function () {
     await runsOnly('shop_web', 'enxame/demo:1');
   });
 
+  it("lists a stack's deployments with their changes, and undoes one", async () => {
+    const path = '/enxame/v1/stacks/notes/deployments';
+    for (const [index, Image] of ['enxame/demo:1', 'enxame/demo:2'].entries()) {
+      const spec = {
+        Name: 'notes_web',
+        Mode: { Replicated: { Replicas: 0 } },
+        TaskTemplate: { ContainerSpec: { Image } },
+      };
+      await cluster.ask(1, 'POST', path, { body: { services: [{ spec }], message: hostile } });
+      expect(await inspect(`${path}/${index + 1}?wait=20`)).to.include({ state: 'succeeded' });
+    }
+    await visit(page, 'services');
+    await follow('Deployments');
+    await follow('notes');
+    await shows('enxame/demo:2', page.locator('ins'));
+    await checkAccessibility();
+    await button('Undo').click();
+    await shows('enxame/demo:1', page.getByRole('dialog').locator('ins'));
+    await answer('Undo');
+    await shows('Succeeded', page.locator('.history > li').filter({ hasText: 'returns to deployment 1' }));
+    expect(
+      await cluster.docker(['service', 'ls', '-f', 'name=notes_web', '--format', '{{.Image}}']),
+    ).to.equal('enxame/demo:1');
+    await cluster.docker(['service', 'rm', 'notes_web']);
+    await visit(page, 'services/shop_web');
+  });
+
   it('shows, searches and follows the logs of a task on another node, and opens a shell in it', async () => {
     const template = { Placement: { Constraints: ['node.hostname==node-3'] } };
     const script = 'seq 1000; echo "$NOTE"; touch /tmp/log; exec tail -f /tmp/log';

@@ -22,6 +22,8 @@ describe('enxame deploy', function () {
     project.write(files);
     return project;
   };
+  const enxame = (...args: string[]) =>
+    run(process.execPath, [enxameMain, ...args], { env: cluster.dockerEnvironment(), timeoutMs: 120_000 });
   const runningIn = async (stack: string): Promise<string[]> =>
     (await cluster.docker(['stack', 'ps', '-q', '-f', 'desired-state=running', stack])).split('\n').sort();
   const inside = async (service: string, script: string): Promise<string> => {
@@ -72,7 +74,9 @@ configs: {settings: {file: settings.txt}}
 
     project.write({ 'token.txt': 'second-token' });
     expect(await project.deploy('-p', 'both', '--json')).to.not.match(/second-token|c2Vjb25k/);
-    expect(await project.deploy('-p', 'both', '--yes')).to.include('web   update (secret token)');
+    expect(await project.deploy('-p', 'both', '--yes')).to.include(
+      'web   update (secret token)\n      ! is down while its only task is replaced',
+    );
     expect(await inside('both_web', 'cat /run/secrets/token')).to.equal('second-token');
 
     project.write({ 'less.yaml': 'services: {web: !reset null}\nsecrets: !reset null\n' });
@@ -102,6 +106,19 @@ configs: {settings: {file: settings.txt}}
     expect(refused.code).to.equal(1);
     expect(refused.stderr).to.match(/compose\.yaml:12: service web: invalid label enxame\.rollout=cannary/);
     project.edit('compose.yaml', 'cannary', 'canary');
+    project.write({
+      'traefik.yaml': 'services: {worker: {deploy: {labels: {traefik.http.routers.a.rule: Host(`a.test`)}}}}',
+    });
+    const ignored = await project.tryDeploy(
+      '-p',
+      'labels',
+      '-f',
+      'compose.yaml',
+      '-f',
+      'traefik.yaml',
+      '--dry-run',
+    );
+    expect(ignored.stderr).to.include('service worker: its Traefik labels are not switched on');
     expect(await project.deploy('-p', 'labels', '--dry-run')).to.match(/3 to create[^]*All tasks fit/);
     expect(await cluster.docker(['service', 'ls', '-q', '-f', 'name=labels_'])).to.equal('');
 
@@ -112,7 +129,7 @@ configs: {settings: {file: settings.txt}}
     expect(await project.deploy('-p', 'labels')).to.include('labels: 3 unchanged');
   });
 
-  it('ships bound files, applies host settings, continues after Ctrl-C, and exits 1 after a rollback', async () => {
+  it('ships bound files, applies host settings, goes on after Ctrl-C, and exits 1 after a rollback', async () => {
     const project = projectOf({
       'compose.yaml': `
 name: app
@@ -137,6 +154,7 @@ services:
     );
     interrupted.kill('SIGINT');
     expect(await exit).to.deep.equal([130, null]);
+    expect((await enxame('stack', 'status', 'app', '--watch')).stdout).to.match(/app is up\n$/);
     await project.deploy('--yes');
     expect(await cluster.tasks('app_web-pre-start')).to.have.length(1);
     const facts = 'wc -c < /scripts/lib/empty; stat -c %u /cache; grep -o size=7168k /proc/mounts';
@@ -149,6 +167,84 @@ services:
       .to.include('| cannot find the catalogue')
       .and.include('Rolled back to the previous version: web\n');
     expect(await inside('app_web', 'cat /scripts/start.sh')).to.equal('sleep 1d');
+  });
+
+  it('lets a second deployment wait for a migration, survives its client and the leader, and undoes the whole stack', async () => {
+    const compose = (release: string, more = ''): Record<string, string> => ({
+      'compose.yaml': `
+name: site
+services:
+  api:
+    image: ${busyboxImage}
+    command: sleep 1d
+    volumes: [data:/data]
+    secrets: [key]
+    pre_start: [{command: [sh, -c, 'until [ ${release} != 2 -o -e /data/go ]; do sleep 0.1; done; echo ${release} >> /data/log']}]${quickly}
+  web:
+    image: ${busyboxImage}
+    command: [sh, -c, '[ ${release} != bad ] && exec sleep 1d']
+    depends_on: [api]${quickly}
+${more}
+volumes: {data: }
+secrets: {key: {file: key.txt}}
+`,
+      'key.txt': `key-${release}`,
+    });
+    const project = projectOf(
+      compose('1', `  cache:\n    image: ${busyboxImage}\n    command: sleep 1d${quickly}`),
+    );
+    const state = () => inside('site_api', 'cat /run/secrets/key; echo; xargs < /data/log');
+    const services = async () =>
+      (await cluster.docker(['stack', 'services', '--format', '{{.Name}}', 'site'])).split('\n').sort();
+    await project.deploy('--yes');
+
+    project.write(compose('2'));
+    const late = await project.tryDeploy(
+      '--yes',
+      '--prune',
+      '--timeout',
+      '1s',
+      '--message',
+      'drop the cache',
+    );
+    expect(late.code).to.equal(1);
+    expect(late.stderr).to.match(/deployment 2 of site goes on.*enxame stack cancel site/);
+    const second = await project.tryDeploy('--yes', '--timeout', '1s');
+    expect(second.stdout).to.match(/^Waiting for deployment 2 of site by root .*drop the cache/);
+    expect(second.code).to.equal(1);
+    process.kill(cluster.managerPid(1), 'SIGKILL');
+    await eventually('the migration may end', 60_000, () => inside('site_api', 'touch /data/go; echo ok'));
+    expect(await enxame('stack', 'status', 'site', '--watch')).to.include({ code: 0 });
+    expect([await state(), await services()]).to.deep.equal([
+      'key-2\n1 2',
+      ['site_api', 'site_api-pre-start', 'site_web'],
+    ]);
+
+    project.write(compose('bad'));
+    const failed = await project.tryDeploy('--yes', '--on-failure', 'rollback');
+    expect([failed.code, failed.stderr]).to.deep.equal([
+      1,
+      'enxame: the deployment of site failed, and the stack is back at deployment 2\n',
+    ]);
+    expect(failed.stdout).to.include('The data stays migrated');
+    expect(await state()).to.equal('key-2\n1 2 bad');
+    expect(await enxame('stack', 'status', 'site')).to.include({ code: 1 });
+
+    await cluster.docker(['service', 'update', '-d', '--label-add', 'by=hand', 'site_web']);
+    const undone = await enxame('stack', 'undo', 'site', '--to', '1', '--yes');
+    expect(undone.stdout, undone.stderr).to.match(
+      /label by: hand \(overwrites[^]*site is back at deployment 1\n$/,
+    );
+    expect(await state()).to.equal('key-1\n1 2 bad');
+    expect(await services()).to.include('site_cache');
+    const tasks = await runningIn('site');
+    expect(await enxame('stack', 'undo', 'site')).to.include({ code: 0 });
+    expect(await runningIn('site')).to.deep.equal(tasks);
+    expect((await enxame('stack', 'history', 'site')).stdout).to.match(
+      /\n2 .* succeeded +"drop the cache"[^]*\n3 .* failed /,
+    );
+    expect((await enxame('stack', 'ls')).stdout).to.match(/\nsite +4 +6 +succeeded/);
+    expect((await enxame('events')).stdout).to.include('Deployment 3 of site failed');
   });
 
   it('keeps shared directories together, and stops a renamed service before its successor writes', async () => {

@@ -17,6 +17,7 @@ import { addMigrateCommand } from './commands/migrate.js';
 import { addNodeCommands } from './commands/node.js';
 import { addRolloutCommands } from './commands/rollout.js';
 import { addRebalanceCommand } from './commands/rebalance.js';
+import { addStackCommands } from './commands/stack.js';
 import { addStatusCommands } from './commands/status.js';
 import { addTokenCommands } from './commands/tokens.js';
 import { addVolumeCommands } from './commands/volume.js';
@@ -26,6 +27,7 @@ const groups = {
   'Set up and maintain a cluster:': [addMachineCommands, addMigrateCommand],
   'Deploy and update services:': [
     addDeployCommand,
+    addStackCommands,
     addGatewayCommands,
     addRolloutCommands,
     addAutoscaleCommand,

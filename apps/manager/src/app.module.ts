@@ -8,6 +8,7 @@ import { ChangesModule } from './changes/changes.module.js';
 import { CommandsModule } from './commands/commands.module.js';
 import { CronModule } from './cron/cron.module.js';
 import { DashboardModule } from './dashboard/dashboard.module.js';
+import { DeploymentsModule } from './deployments/deployments.module.js';
 import { EventsModule } from './events/events.module.js';
 import { FeaturesModule } from './features/features.module.js';
 import { GatewayModule } from './gateway/gateway.module.js';
@@ -38,6 +39,7 @@ import { WhyModule } from './why/why.module.js';
     CommandsModule,
     CronModule,
     DashboardModule,
+    DeploymentsModule,
     EventsModule,
     FeaturesModule,
     GatewayModule,

@@ -4,7 +4,7 @@ import type { NodeId } from './ids.js';
 
 export const builtImagesKind = 'built-images/service';
 
-/** The built images of one service's current and previous version. */
+/** The built images of one service's current and previous version, or of a deployment that an undo may return to. */
 export interface BuiltImagesItem extends FeatureItem {
   kind: typeof builtImagesKind;
   images: BuiltImage[];

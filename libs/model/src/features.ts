@@ -25,6 +25,7 @@ export const features = {
   commands: '0.6.0',
   // Files beside the Raft log, and no table. It tells managers which of them keep a copy.
   'event-history': '0.6.0',
+  deployments: '0.7.0',
   gateway: '0.4.0',
   // Stores nothing. It tells the leader which nodes can wake a service.
   waking: '0.5.0',

@@ -61,10 +61,24 @@ export function addDeployCommand(program: CliCommand): void {
         .default('always'),
     )
     .option('--with-registry-auth', 'Send your "docker login" credentials to the cluster', false)
-    .option('--timeout <duration>', 'Maximum time to wait for the services, such as 10m', parseDuration)
+    .option('-d, --detach', 'Start the deployment and exit without waiting for it', false)
+    .addOption(
+      new Option(
+        '--on-failure <action>',
+        'With rollback, a failure returns the whole stack to the last deployment that succeeded',
+      )
+        .choices(['stop', 'rollback'])
+        .default('stop'),
+    )
+    .option('-m, --message <text>', 'Description for "enxame stack history"')
+    .option(
+      '--timeout <duration>',
+      'Maximum time to wait, such as 10m. The deployment goes on afterwards',
+      parseDuration,
+    )
     .example('enxame deploy')
     .example('enxame deploy -f compose.yaml -f production.yaml --dry-run')
-    .example('enxame deploy --yes --prune')
+    .example('enxame deploy --yes --prune --on-failure rollback')
     // Loaded on demand, so that other commands do not pay for the YAML parser and the schema validator.
     .action(async (options: DeployOptions) => (await import('../deploy/deploy.js')).deploy(options));
 }

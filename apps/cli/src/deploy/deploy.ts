@@ -1,68 +1,86 @@
-/** `enxame deploy`: load, plan, ask, build, apply, wait. It keeps no state, so the same command continues after an interruption. */
+/** `enxame deploy`: load, plan, ask and build. Then it hands the deployment to the cluster, and only watches it. */
 import { ApiError } from '#libs/api-client';
-import { changeBetween, ComposeError, convertProject, planStack } from '#libs/compose';
-import type { ClusterState, Leftover, Plan, Stack } from '#libs/compose';
+import { changeBetween, ComposeError, convertProject, planStack, unexpectedWarnings } from '#libs/compose';
+import type { ClusterState, Plan, Stack } from '#libs/compose';
 import { apiClient } from '../api.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
+import { awaitTurn, origin, requireDeployments, type Deployment } from '../stacks/deployments.js';
+import { reportDetached, watchToEnd } from '../stacks/watch.js';
+import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
+import { commitOf, requestOf } from './deployment-request.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './first-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
 import { RegistryLogins } from './registry-logins.js';
-import { printFailure, printSuccess } from './result.js';
-import { Rollout } from './rollout.js';
-import { changedMeanwhile, StackClient } from './stack-client.js';
+import { StackClient } from './stack-client.js';
 import { StackImages } from './stack-images.js';
 import { Terminal } from './terminal.js';
 
 /** A step of a build may print nothing for a long time. */
 const buildSilenceMsMax = 3_600_000;
 
-interface Deployment {
+interface Attempt {
   stack: Stack;
   options: DeployOptions;
   client: StackClient;
+  logins: RegistryLogins;
   images: StackImages;
   terminal: Terminal;
+  /** The number of the stack's latest deployment when the plan was made. */
+  basedOn: number;
 }
 
+/** Another deployment started after the plan was made. */
+class Overtaken extends Error {}
+
 export async function deploy(options: DeployOptions): Promise<void> {
-  try {
-    await planAndApply(options);
-  } catch (error) {
-    if (error instanceof ComposeError) throw new UserError(error.message);
-    if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
-    throw new UserError('the connection to the cluster was lost. Run the same command again to continue');
+  if (options.copyData && !options.bindsAsVolumes)
+    throw new UserError('--copy-data needs --binds-as-volumes');
+  const terminal = new Terminal(options.json ? process.stderr : process.stdout);
+  for (;;) {
+    try {
+      return await planAndDeploy(options, terminal);
+    } catch (error) {
+      if (error instanceof Overtaken)
+        terminal.print('Another deployment started first, so a new plan is needed.');
+      else if (error instanceof ComposeError) throw new UserError(error.message);
+      else if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
+      else
+        throw new UserError('the connection to the cluster was lost. Run the same command again to continue');
+    }
   }
 }
 
-async function planAndApply(options: DeployOptions): Promise<void> {
-  const terminal = new Terminal(options.json ? process.stderr : process.stdout);
-  if (options.copyData && !options.bindsAsVolumes)
-    throw new UserError('--copy-data needs --binds-as-volumes');
+async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promise<void> {
   const project = readProject(options);
+  const api = apiClient();
   const stack = convertProject(project, {
     bindsAsVolumes: options.bindsAsVolumes,
-    existing: options.bindsAsVolumes ? await readExistingData(apiClient(), project.name) : undefined,
+    existing: options.bindsAsVolumes ? await readExistingData(api, project.name) : undefined,
     skipsBuilds: options.build === false,
   });
   const logins = new RegistryLogins(options.withRegistryAuth);
   const images = new StackImages(stack, logins, options);
   await images.readSources();
-  const client = new StackClient(apiClient(), stack, logins);
-  const cluster = { ...(await client.read()), ...(await readDataPlaces(client.api)) };
-  await images.lookUp(client.api, cluster, options.resolveImage);
-  await images.findLost(client.api, cluster);
+  // The first request also logs in, if the context uses ssh.
+  await requireDeployments(api);
+  const isPlanOnly = options.dryRun || (options.json && !options.yes);
+  const basedOn = isPlanOnly ? 0 : await awaitTurn(api, stack.name, terminal, options.timeout);
+  const client = new StackClient(api, stack);
+  const cluster = { ...(await client.read()), ...(await readDataPlaces(api)) };
+  await images.lookUp(api, cluster, options.resolveImage);
+  await images.findLost(api, cluster);
   const plan = planStack(stack, cluster, images);
-  const { fit, refusals, warnings } = await askForAdmission(client.api, plan, options.prune);
-  const data = await checkData(client.api, plan.data, cluster);
+  const { fit, refusals, warnings } = await askForAdmission(api, plan, options.prune);
+  const data = await checkData(api, plan.data, cluster);
   const chosen = refusals.length > 0 ? [] : await chooseFirstData(stack, data, options, terminal);
   const report: Report = {
     stack,
@@ -70,6 +88,7 @@ async function planAndApply(options: DeployOptions): Promise<void> {
     buildCount: images.pending(plan).length,
     prunes: options.prune,
     warnings: [...stack.warnings, ...images.warnings, ...plan.warnings, ...warnings],
+    unchecked: images.unchecked.toSorted(),
     fit,
   };
   for (const { file, line, message } of report.warnings) terminal.warn(`${file}:${line}: ${message}`);
@@ -83,25 +102,22 @@ async function planAndApply(options: DeployOptions): Promise<void> {
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
   if (!options.prune) refuseSecondWriters(plan);
-  if (options.dryRun || (options.json && !options.yes)) return;
+  if (isPlanOnly) return;
 
-  const deployment = { stack, options, client, images, terminal };
-  const hasChanges = changesAnything(report);
-  if (hasChanges) await askWhetherToGoOn(options, 'Deploy?');
-  for (const [signal, code] of [
-    ['SIGINT', 130],
-    ['SIGTERM', 143],
-  ] as const) {
-    process.once(signal, () => {
-      console.error(
-        '\nenxame: interrupted. Updates already in progress keep running. Run the same command again to continue',
-      );
-      process.exit(code);
-    });
-  }
-  const prepared = hasChanges ? await prepare(deployment, plan, cluster) : cluster;
-  await copyFirstData(client.api, { stack, data, chosen }, terminal);
-  await rollOut(deployment, prepared);
+  if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');
+  const attempt = { stack, options, client, logins, images, terminal, basedOn };
+  await build(attempt, plan, cluster);
+  await copyFirstData(api, { stack, data, chosen }, terminal);
+  // The same plan again, now with the digests of the builds.
+  const final = planStack(stack, cluster, images);
+  const deployment = await submit(attempt, final, commitOf(project.directory));
+  if (options.detach) return reportDetached(deployment, terminal);
+  await watchToEnd(api, deployment, terminal, {
+    timeout: options.timeout,
+    sourceOf: (name) => stack.services.find(({ spec }) => spec.Name === name),
+    shownWarnings: (name, all) => unexpectedWarnings(final, name, all),
+    beforeSuccess: () => awaitCopies(api, final, terminal),
+  });
 }
 
 function refuseSecondWriters({ leftovers }: Plan): void {
@@ -115,65 +131,40 @@ function refuseSecondWriters({ leftovers }: Plan): void {
   }
 }
 
-/** Does everything that running services do not notice, and returns the cluster's state after that. */
-async function prepare(
-  { stack, client, images, terminal }: Deployment,
-  plan: Plan,
-  planned: ClusterState,
-): Promise<ClusterState> {
-  const requireUnchanged = async (): Promise<ClusterState> => {
-    const current = await client.read();
-    const change = changeBetween(stack, planned, current);
-    if (change !== undefined) throw changedMeanwhile(change);
-    return current;
+async function build(attempt: Attempt, plan: Plan, planned: ClusterState): Promise<void> {
+  const { stack, client, images, terminal } = attempt;
+  const requireUnchanged = async (): Promise<void> => {
+    const change = changeBetween(stack, planned, await client.read());
+    if (change === undefined) return;
+    await requireNotOvertaken(attempt);
+    throw new UserError(
+      `${change} was changed after the plan was made. Run the command again for a new plan`,
+    );
   };
-  let current = await requireUnchanged();
+  await requireUnchanged();
   const builds = images.pending(plan);
-  for (const build of builds)
-    await images.build(apiClient(currentEndpoint(), buildSilenceMsMax), build, terminal);
-  if (builds.length > 0) current = await requireUnchanged();
-  if (plan.networks.length + plan.payloads.length === 0) return current;
-  await client.prepare(plan);
-  // The services stay as planned, so that a change made from here on is noticed when they are updated.
-  return { ...(await client.read()), services: current.services, tasks: current.tasks };
+  for (const each of builds)
+    await images.build(apiClient(currentEndpoint(), buildSilenceMsMax), each, terminal);
+  if (builds.length > 0) await requireUnchanged();
 }
 
-async function rollOut(deployment: Deployment, cluster: ClusterState): Promise<void> {
-  const { stack, options, client, images, terminal } = deployment;
-  // The same plan again, now with the digests of the builds and the ids of new secrets and configs.
-  const plan = planStack(stack, cluster, images);
-  const leftovers = options.prune ? plan.leftovers : [];
-  await prune(
-    deployment,
-    leftovers.filter(({ isInTheWay }) => isInTheWay),
-  );
-  const outcomes = await new Rollout(client, plan, terminal).run(
-    cluster,
-    (options.timeout ?? Infinity) * 1_000,
-  );
-  if (outcomes.some(({ phase }) => phase !== 'done')) {
-    await printFailure(client.api, outcomes, terminal);
-    throw new UserError(`the deployment of ${stack.name} failed`);
-  }
-  // Last, because the old version needs them if the new one fails.
-  await prune(
-    deployment,
-    leftovers.filter(({ isInTheWay }) => !isInTheWay),
-  );
-  await awaitCopies(client.api, plan, terminal);
-  await printSuccess(client.api, stack.name, outcomes, terminal);
+async function requireNotOvertaken({ client, stack, basedOn }: Attempt): Promise<void> {
+  const { items } = await client.api.call('listDeployments', { params: { stack: stack.name } });
+  const latest = items.at(-1);
+  if (latest && (latest.number !== basedOn || latest.state === 'running')) throw new Overtaken();
 }
 
-async function prune({ client, terminal }: Deployment, leftovers: readonly Leftover[]): Promise<void> {
-  for (const leftover of leftovers) {
-    try {
-      await client.remove(leftover);
-      terminal.print(`Removed ${leftover.kind} ${leftover.name}`);
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      const message = `cannot remove ${leftover.kind} ${leftover.name}: ${error.message}`;
-      if (leftover.isInTheWay && error.status !== 404) throw new UserError(message);
-      terminal.warn(message);
-    }
+async function submit(attempt: Attempt, plan: Plan, commit: string | undefined): Promise<Deployment> {
+  const { stack, options, client, logins, basedOn } = attempt;
+  const { message, onFailure } = options;
+  const parts = await requestOf(client.api, plan, logins, options.prune);
+  const body = { ...parts, ...origin(), message, commit, onFailure, basedOn };
+  try {
+    return await throughOutage(() =>
+      client.api.call('createDeployment', { params: { stack: stack.name }, body }),
+    );
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 409) await requireNotOvertaken(attempt);
+    throw error;
   }
 }

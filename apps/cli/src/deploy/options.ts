@@ -15,6 +15,9 @@ export interface DeployOptions {
   copyData?: boolean;
   resolveImage: 'always' | 'changed' | 'never';
   withRegistryAuth: boolean;
+  detach: boolean;
+  onFailure: 'stop' | 'rollback';
+  message?: string;
   /** Seconds. */
   timeout?: number;
 }

@@ -1,8 +1,9 @@
 /** A plan as text and as JSON. Neither has the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
-import type { Difference, Plan, ServicePlan, Stack, Warning } from '#libs/compose';
+import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
 import { isJob } from '#libs/model';
 import { columns } from '../output.js';
+import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
 
 export interface Report {
@@ -11,12 +12,13 @@ export interface Report {
   buildCount: number;
   prunes: boolean;
   warnings: Warning[];
+  /** Images that run already, and whose registry did not say which digest their tag has now. */
+  unchecked?: string[];
   /** Absent: no service changes. */
   fit: Operations['checkPlacement']['response'] | undefined;
 }
 
 const fieldsShownMax = 6;
-const valueLengthMax = 200;
 
 export function changesAnything({ plan, prunes }: Pick<Report, 'plan' | 'prunes'>): boolean {
   const resources = plan.networks.length + plan.payloads.length + (prunes ? plan.leftovers.length : 0);
@@ -27,6 +29,7 @@ export function changesAnything({ plan, prunes }: Pick<Report, 'plan' | 'prunes'
 
 export function planLines(report: Report, isDetailed: boolean): string[] {
   const { stack, plan, prunes, fit } = withoutSecrets(report);
+  const consequences = consequencesIn(report);
   const count = (...actions: ServicePlan['action'][]): number =>
     plan.services.filter(({ action }) => actions.includes(action)).length;
   const totals = [
@@ -41,7 +44,8 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
   const services = columns(changing.map((each) => [each.service.key, actionText(each)])).flatMap(
     (line, index) => [
       line,
-      ...(isDetailed ? (changing[index] as ServicePlan).differences.map(differenceLine) : []),
+      ...(consequences.get(changing[index]!.service) ?? []).map((text) => `      ! ${text}`),
+      ...(isDetailed ? (changing[index] as ServicePlan).differences.map(changeLine) : []),
     ],
   );
   // Without details, a secret or config is mentioned only if no service's line stands for it.
@@ -54,9 +58,9 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
             ({ payload, live }) => `  ${live ? 'update' : 'create'} ${payload.kind} ${payload.title}`,
           ),
         ];
-  const leftovers = plan.leftovers.map(({ kind, name, takeover }) =>
+  const leftovers = plan.leftovers.map(({ kind, name, takeover, isBackedUp }) =>
     prunes
-      ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}`
+      ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}${isBackedUp ? '; its backups end' : ''}`
       : `  ${kind} ${name} is no longer in the project; --prune removes it`,
   );
   const misfits = (fit?.services ?? [])
@@ -70,9 +74,16 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
     ...services,
     ...resources,
     ...leftovers,
+    ...(report.unchecked ?? []).map(
+      (image) => `  image ${image} could not be checked for a newer version, and stays as it is`,
+    ),
     ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
     ...(isDetailed && fit?.fits ? ['All tasks fit.'] : misfits),
   ];
+}
+
+function consequencesIn({ plan }: Report): Map<ServicePlan['service'], string[]> {
+  return new Map(plan.services.map((each) => [each.service, consequencesOf(each)]));
 }
 
 function actionText({ action, service, spec, needsBuild, differences }: ServicePlan): string {
@@ -89,20 +100,9 @@ function actionText({ action, service, spec, needsBuild, differences }: ServiceP
   return `${needsBuild ? `build ${service.build?.title}; ` : ''}${texts[action]}`;
 }
 
-function differenceLine({ field, change, before, after }: Difference): string {
-  const values = [before, after].flatMap((value) =>
-    value === undefined
-      ? []
-      : value.length > valueLengthMax
-        ? `${value.slice(0, valueLengthMax)}...`
-        : value || '""',
-  );
-  const sign = { added: '+', removed: '-', changed: '~' }[change];
-  return `      ${sign} ${field}${values.length > 0 ? `: ${values.join(' -> ')}` : ''}`;
-}
-
 export function planDocument(report: Report): object {
   const { stack, plan, prunes, warnings, fit } = withoutSecrets(report);
+  const consequences = consequencesIn(report);
   const payloads = (kind: string): object[] =>
     stack.payloads
       .filter((payload) => payload.kind === kind)
@@ -125,6 +125,7 @@ export function planDocument(report: Report): object {
       ...(needsBuild && { build: service.build?.title }),
       after: service.after.map(({ key }) => stack.services.find((each) => each.key === key)?.spec.Name),
       differences,
+      consequences: consequences.get(service),
       spec,
     })),
     networks: stack.networks.map((network) => ({
@@ -136,6 +137,7 @@ export function planDocument(report: Report): object {
     configs: payloads('config'),
     leftovers: plan.leftovers.map(({ kind, name }) => ({ kind, name, action: prunes ? 'remove' : 'keep' })),
     data: plan.data,
+    uncheckedImages: report.unchecked ?? [],
     fit,
     warnings,
   };

@@ -37,6 +37,7 @@ export class StackImages implements Images {
   readonly lost = new Set<string>();
   readonly rebuilds: boolean;
   readonly warnings: Warning[] = [];
+  readonly unchecked: string[] = [];
   readonly #contexts = new Map<Build, BuildContext>();
   readonly #stack: Stack;
   readonly #logins: RegistryLogins;
@@ -88,9 +89,18 @@ export class StackImages implements Images {
         await this.#resolve(api, image);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
+        const isKept = wanted.some((service) => {
+          const running = live.get(service.spec.Name);
+          return imageNameOf(service.spec) === image && running && runsSameImage(service, running);
+        });
+        if (isKept && !image.includes('@')) this.unchecked.push(image);
+        const hasLogin = Object.keys(this.#logins.forImage(image)).length > 0;
+        const hint = hasLogin
+          ? ''
+          : '. If the image is private, run "docker login" and add --with-registry-auth';
         this.warnings.push({
           ...at,
-          message: `cannot resolve image ${image} to its latest digest: ${error.message}`,
+          message: `cannot resolve image ${image} to its latest digest: ${error.message}${hint}`,
         });
       }
     });

@@ -55,6 +55,7 @@ export function Findings({
     nodes: [name] = [],
   }: Pick<Finding, 'object' | 'service' | 'nodes'>): ProblemProps['link'] => {
     if (object.type === 'volume') return { title: 'Open volumes', to: href('volumes') };
+    if (object.type === 'stack') return { title: 'Open deployments', to: href('stacks', object.name) };
     if (service !== undefined) return { title: `Open ${service}`, to: href('services', service) };
     const node = nodes?.find((each) => each.name === name);
     return node && { title: `Open ${node.name}`, to: href('nodes', node.id) };

@@ -143,7 +143,12 @@ export function ServicesScreen() {
     <Page
       title="Services"
       summary={services.data && counted(services.data.length, 'service')}
-      actions={<Filter label="Filter services" />}
+      actions={
+        <>
+          <Filter label="Filter services" />
+          <Action label="Deployments" icon="activity" needs="viewer" run={href('stacks')} />
+        </>
+      }
     >
       {content()}
     </Page>

@@ -15,6 +15,7 @@ import { OverviewScreen } from '../screens/overview.js';
 import { RoutesScreen } from '../screens/routes.js';
 import { ServiceScreen } from '../screens/service/service.js';
 import { ServicesScreen } from '../screens/services.js';
+import { StackScreen, StacksScreen } from '../screens/stacks.js';
 import { TaskScreen } from '../screens/task.js';
 import { VolumesScreen } from '../screens/volumes.js';
 import { href, pathParts } from './router.js';
@@ -35,7 +36,7 @@ function Frame() {
       <a class="skip" href="#content">
         Skip to content
       </a>
-      <Sidebar current={section === 'tasks' ? 'services' : section} />
+      <Sidebar current={section === 'tasks' || section === 'stacks' ? 'services' : section} />
       <main id="content" tabIndex={-1} class={staleSinceMs.value === undefined ? '' : 'stale'}>
         <ConnectionBanner />
         {identity.value && <Screen key={`${section}/${name}`} section={section} name={name} tab={tab} />}
@@ -58,6 +59,7 @@ function Screen({ section, name, tab }: { section: string; name: string; tab: st
     );
   if (section === '') return <OverviewScreen />;
   if (section === 'services') return name ? <ServiceScreen name={name} tab={tab} /> : <ServicesScreen />;
+  if (section === 'stacks') return name ? <StackScreen name={name} /> : <StacksScreen />;
   if (section === 'nodes') return name ? <NodeScreen id={name} /> : <NodesScreen />;
   if (section === 'tasks' && name) return <TaskScreen id={name} tab={tab} />;
   if (section === 'volumes') return <VolumesScreen />;

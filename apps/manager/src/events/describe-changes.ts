@@ -18,6 +18,8 @@ import {
 import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { failuresInRow, isCancelled } from '../cron/schedule-health.js';
+import { describeDeployment } from '../deployments/describe-deployment.js';
+import type { Deployment } from '../deployments/deployment-table.js';
 import { crashOf } from '../health/observations/crashes.js';
 import { essence } from '../services/admission/scaled-spec.js';
 import { describeVolumeWork } from './describe-volume-work.js';
@@ -223,6 +225,8 @@ function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterVie
   if (!shown || (shown.isHistory && !after) || isDeepStrictEqual(before?.shownAs, after?.shownAs)) return [];
   const { name = '', service, ...facts } = shown.attributes;
   switch (shown.type) {
+    case 'deployment':
+      return describeDeployment({ before, after } as RowChange<Deployment>);
     case 'cron': {
       const verb = after ? `paused by ${facts['paused.by']}` : 'resumed';
       if (view.serviceByName(name) === undefined) return [];

@@ -37,6 +37,16 @@ export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, 
   ];
 }
 
+/** Only for plans, which see the whole stack: a single write cannot know that a Traefik service is about to follow. */
+export function ignoredTraefikWarnings({ Labels: labels = {} }: ServiceSpec, view: ClusterView): string[] {
+  if (gatewaySettings(view).readsTraefikLabels || !hasTraefikLabels(labels)) return [];
+  const hasOwnProxy = gatewayPorts.some((port) => view.servicesOfPort(`${port}/tcp`).length > 0);
+  if (hasOwnProxy || labels['traefik.enable'] === 'false') return [];
+  return [
+    'its Traefik labels are not switched on, so the gateway serves none of their routes. Run "enxame gateway enable --traefik-labels"',
+  ];
+}
+
 function staleCopyWarnings(spec: ServiceSpec, view: ClusterView): string[] {
   const { service, options } = traefikConfig(view);
   if (

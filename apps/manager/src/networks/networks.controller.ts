@@ -11,7 +11,6 @@ import {
   type NetworkId,
 } from '#libs/model';
 import { isOnEveryNode, isPublished, networksOfService } from '#libs/network';
-import { heldSpecOf } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { bodyOf } from '../api/edge/body.js';
 import { listAnswer } from '../api/edge/list-answer.js';
@@ -19,6 +18,7 @@ import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
 import { admitNetwork } from './network-rules.js';
+import { userOf } from './network-users.js';
 import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
 import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
 
@@ -115,33 +115,6 @@ function publisherOf(view: ClusterView, ingress: Readonly<Network>): string | un
     if (isOnEveryNode(service.spec) || (isThere && isPublished(service.spec))) return `service ${service.id}`;
   }
   return undefined;
-}
-
-/** The first service, task or container that a network is attached to, in words. */
-function userOf(view: ClusterView, id: NetworkId): string | undefined {
-  // Services that name no network are on the ingress network.
-  for (const service of view.networks.get(id)?.spec.Ingress
-    ? view.services.all()
-    : view.servicesOfNetwork(id)) {
-    const attachments = networksOfService(view, service);
-    const { TaskTemplate: template, Networks: older = [] } = service.spec;
-    // The allocator knows nothing of those that each node makes for itself.
-    const isNamed = (template.Networks ?? older).some(({ Target }) => Target === id);
-    if (isNamed || ('networks' in attachments && attachments.networks.some((network) => network.id === id))) {
-      return `service ${service.id}`;
-    }
-  }
-  for (const service of view.services.all()) {
-    if (heldSpecOf(service)?.TaskTemplate.Networks?.some(({ Target }) => Target === id))
-      return `service ${service.id} until its update has ended`;
-  }
-  for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {
-    if (!('desiredState' in holder)) continue;
-    // Tasks on their way out hold nothing up: `docker stack rm` removes services and networks in one go.
-    if (holder.desiredState === 'running' || holder.desiredState === 'ready') return `task ${holder.id}`;
-  }
-  const [attachment] = view.attachmentsOfNetwork(id);
-  return attachment && `container ${attachment.containerId}`;
 }
 
 function isTrue(value: string): boolean {

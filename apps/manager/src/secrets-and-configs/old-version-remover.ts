@@ -1,10 +1,11 @@
-/** Deletes old versions of secrets and configs once no service, task or earlier spec refers to them. */
+/** Deletes old versions of secrets and configs once no service, task, earlier spec or deployment refers to them. */
 import type { Log } from '#libs/log';
 import type { AppliedChange, Change, ClusterStore, ClusterView, ServiceId } from '#libs/model';
 import { pastSpecs } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import type { Clock } from '../clock.js';
+import { deployments, payloadsOfDeployments } from '../deployments/deployment-table.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { payloadIdsOf } from '../services/payload-references.js';
 import { isOldVersion } from './payload-versions.js';
@@ -41,6 +42,7 @@ export class OldVersionRemover extends LeaderLoop {
         if (isOldVersion(payload)) unused.set(id, { op: 'delete', table, id, ifVersion } as Change);
       }
     }
+    for (const id of payloadsOfDeployments(view)) unused.delete(id);
     const users = new Map<string, ServiceId>();
     const search = (services: Iterable<ServiceId>): void => {
       for (const service of services)
@@ -56,7 +58,7 @@ export class OldVersionRemover extends LeaderLoop {
 
 function mayLeaveUnused({ table, after }: AppliedChange): boolean {
   if (table === 'secrets' || table === 'configs') return true;
-  return after === undefined && (table === 'revisions' || table === pastSpecs.name);
+  return after === undefined && ['revisions', pastSpecs.name, deployments.name].includes(table);
 }
 
 /** The revisions hold the templates of the spec, the previous spec and all tasks. */

@@ -1,7 +1,8 @@
 import type { Node, Service } from '#libs/model';
-import { viewOf } from '#libs/store';
+import { viewOf, withChanges } from '#libs/store';
 import { expect } from 'chai';
-import { builtImagesOf } from './built-images.js';
+import { deployments, type NewDeployment } from '../deployments/deployment-table.js';
+import { builtImagesOf, builtImagesOfDeployment } from './built-images.js';
 
 describe('the built images of a service', () => {
   const node = (
@@ -21,6 +22,24 @@ describe('the built images of a service', () => {
       ContainerSpec: { Image: `web@${run}` },
       Placement: { Platforms: [{ Architecture: 'amd64' }] },
     },
+  });
+
+  it("stay for a stack's last two versions that succeeded, whatever was deployed since", () => {
+    const rows = ['1', '2', '3', '3', 'bad', 'worse'].map((built, index) => ({
+      id: `shop.${index + 1}`,
+      stack: 'shop',
+      number: index + 1,
+      kind: 'deploy',
+      author: 'root',
+      state: /\d/.test(built) ? 'succeeded' : 'failed',
+      content: { services: [{ spec: version(built) }] },
+    }));
+    const changes = rows.map((row) => deployments.put(row as unknown as NewDeployment));
+    const view = withChanges(viewOf({}), changes, { index: 1, atMs: 0 });
+    const kept = rows
+      .flatMap(({ id }) => builtImagesOfDeployment(view, id))
+      .map(({ reference }) => reference);
+    expect(kept).to.deep.equal(['web@2', 'web@3', 'web@3']);
   });
 
   it('are kept on two nodes that are up and can run them, managers first', () => {

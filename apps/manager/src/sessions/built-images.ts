@@ -1,6 +1,15 @@
 /** Tells the nodes which built images to keep, and chooses the two nodes that must have each one. */
 import { builtImagesKind, normalArchitecture, remembered, settingsOf } from '#libs/model';
-import type { BuiltImage, BuiltImagesItem, ClusterView, Node, NodeId, Service } from '#libs/model';
+import type {
+  BuiltImage,
+  BuiltImagesItem,
+  ClusterView,
+  Node,
+  NodeId,
+  Service,
+  ServiceSpec,
+} from '#libs/model';
+import { deployments, historyOf } from '../deployments/deployment-table.js';
 import type { ItemKind } from './item-kinds.js';
 
 const keepersPerImage = 2;
@@ -29,12 +38,38 @@ export function builtImagesOf(
   { spec, previousSpec, previousRevisionId }: Readonly<Service>,
 ): BuiltImage[] {
   const revision = previousRevisionId && view.revisions.get(previousRevisionId);
-  const images = new Map<string, BuiltImage>();
-  for (const version of [
+  return builtImagesIn(view, [
     spec,
     previousSpec,
     revision && { Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate },
-  ]) {
+  ]);
+}
+
+/** `enxame stack undo` needs the images of a stack's last two versions that succeeded, including those of pruned services. */
+export function builtImagesOfDeployment(view: ClusterView, id: string): BuiltImage[] {
+  const row = deployments.rows(view).get(id);
+  if (row?.state !== 'succeeded') return [];
+  const versions = historyOf(view, row.stack).filter(({ state }) => state === 'succeeded');
+  const imagesOf = ({ content }: typeof row) =>
+    builtImagesIn(
+      view,
+      content.services.map(({ spec }) => spec),
+    );
+  const keyOf = (each: typeof row): string =>
+    imagesOf(each)
+      .map(({ reference }) => reference)
+      .sort()
+      .join();
+  const lastKeys = [...new Set(versions.toReversed().map(keyOf))].slice(0, 2);
+  return lastKeys.includes(keyOf(row)) ? imagesOf(row) : [];
+}
+
+function builtImagesIn(
+  view: ClusterView,
+  versions: readonly (Pick<ServiceSpec, 'Labels' | 'TaskTemplate'> | undefined)[],
+): BuiltImage[] {
+  const images = new Map<string, BuiltImage>();
+  for (const version of versions) {
     const digest = version && settingsOf(version).compose.build?.digest;
     const { ContainerSpec: container, Placement: placement } = version?.TaskTemplate ?? {};
     if (digest === undefined || !container?.Image.endsWith(`@${digest}`)) continue;
@@ -48,20 +83,25 @@ export function builtImagesOf(
 }
 
 export function builtImageItems(): ItemKind {
-  /** The services that have an item, so that a change of nodes need not look at the others. */
+  /** The services and deployments that have an item, so that a change of nodes need not look at the others. */
   const built = new Set<string>();
   return {
     kind: builtImagesKind,
-    ids: (view) => Array.from(view.services.all(), ({ id }) => id),
+    ids: (view) => [...view.services.all(), ...deployments.rows(view).all()].map(({ id }) => id),
     build(view, id): BuiltImagesItem | undefined {
       const service = view.services.get(id);
-      const images = service === undefined ? [] : builtImagesOf(view, service);
+      const images = service === undefined ? builtImagesOfDeployment(view, id) : builtImagesOf(view, service);
       built.delete(id);
       if (images.length === 0) return undefined;
       built.add(id);
       return { kind: builtImagesKind, id, images };
     },
-    onChange({ table, id, before, after }, _view, rebuild) {
+    onChange(change, view, rebuild) {
+      for (const { before, after } of deployments.changesIn({ changes: [change] })) {
+        if (before?.state === after?.state) continue;
+        for (const row of [before ?? after!, ...historyOf(view, (before ?? after!).stack)]) rebuild(row.id);
+      }
+      const { table, id, before, after } = change;
       if (table === 'services' && before?.spec !== after?.spec) rebuild(id);
       if (table === 'nodes' && rankOf(before) !== rankOf(after))
         for (const service of built) rebuild(service);

@@ -1,7 +1,8 @@
 /** The leader's answers about images: who has one, what its tag means there, and who may fetch it. */
-import type { ClusterStore, ClusterView, NodeId, Service, Task } from '#libs/model';
+import type { BuiltImage, ClusterStore, ClusterView, NodeId, Task } from '#libs/model';
 import type { session } from '#libs/rpc';
-import { builtImagesOf } from './built-images.js';
+import { deployments } from '../deployments/deployment-table.js';
+import { builtImagesOf, builtImagesOfDeployment } from './built-images.js';
 import { comparableReference, ImageLocations } from './image-locations.js';
 import { ImageTags } from './image-tags.js';
 import { neededVolumes } from './needed-volumes.js';
@@ -86,15 +87,17 @@ export class ImageDirectory {
     const names = new Set(references.map(comparableReference));
     const uses = (task: Readonly<Task>): boolean =>
       imagesOf(view, task).some((image) => names.has(comparableReference(image)));
-    const keeps = (service: Readonly<Service>): boolean =>
-      builtImagesOf(view, service).some(
+    const keeps = (images: readonly BuiltImage[]): boolean =>
+      images.some(
         ({ reference, keepers }) =>
           keepers.includes(nodeId as NodeId) && names.has(comparableReference(reference)),
       );
     const hasTask =
       node !== undefined &&
       names.size > 0 &&
-      (view.tasksOfNode(node.id).some(uses) || [...view.services.all()].some(keeps));
+      (view.tasksOfNode(node.id).some(uses) ||
+        [...view.services.all()].some((service) => keeps(builtImagesOf(view, service))) ||
+        [...deployments.rows(view).all()].some(({ id }) => keeps(builtImagesOfDeployment(view, id))));
     return { queryId, isMember: node !== undefined, hasTask };
   }
 }

@@ -18,6 +18,7 @@ const promised = {
     'POST /services/create,DELETE /services/:id,POST /networks/create,DELETE /networks/:id,POST /secrets/create,' +
     'POST /secrets/:id/update,DELETE /secrets/:id,POST /configs/create,POST /configs/:id/update,DELETE /configs/:id,' +
     'POST /enxame/v1/services/:id/exec,POST /enxame/v1/services/:id/run,POST /enxame/v1/services/:id/forward,' +
+    'POST /enxame/v1/stacks/:stack/deployments,POST /enxame/v1/stacks/:stack/undo,' +
     'POST /build,POST /containers/:id/exec,POST /exec/:id/start,POST /containers/:id/attach',
   admin:
     'POST /nodes/:id/update,DELETE /nodes/:id,GET /swarm/unlockkey,POST /swarm/unlock,POST /swarm/update,' +
@@ -74,7 +75,7 @@ describe('roles', function () {
           // An admin's request for a private route goes to the agent, which has its own.
           const needed = roles.indexOf(permission.role === 'local' ? 'admin' : permission.role);
           const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || permission.scoped);
-          const line = `${method} ${path.replace(':name+', 'shop_web').replace('/volumes/:name/', '/volumes/shop_data/')}`;
+          const line = `${method} ${path.replace(':name+', 'shop_web').replace('/stacks/:stack/', '/stacks/shop/').replace('/volumes/:name/', '/volumes/shop_data/')}`;
           const status = await statusOf(token, line);
           expect(status === 403, `${line}: ${status}`).to.equal(!isAllowed);
           expect(status, line).to.not.equal(401);

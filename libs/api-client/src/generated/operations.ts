@@ -204,6 +204,11 @@ export interface BackupTargetStatus {
   lostVolumes: Array<string>;
 }
 
+export interface CancelRequest {
+  /** Also stop and remove running jobs, such as migrations. By default they run to their end */
+  stopJobs?: boolean;
+}
+
 export interface Cause {
   kind: 'image' | 'exit' | 'out-of-memory' | 'unhealthy' | 'start' | 'port' | 'no-node' | 'volume' | 'dependency' | 'starting' | 'rollout' | 'placement' | 'schedule' | 'requests' | 'route' | 'autoscaling' | 'crashes' | 'other';
   message: string;
@@ -341,6 +346,112 @@ export interface DataCopy {
   sizeBytes?: number;
 }
 
+export interface Dependency {
+  /** The name of another service of the deployment */
+  service: string;
+  /** If false, go on even if that service fails. Default: true */
+  required?: boolean;
+}
+
+export interface Deployment {
+  stack: string;
+  number: number;
+  /** existing: the stack as it was found before its first deployment */
+  kind: 'deploy' | 'undo' | 'existing';
+  /** waiting: only a promotion is missing. The states after that one are final */
+  state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
+  /** Why it did not succeed */
+  reason?: string;
+  author: string;
+  message?: string;
+  commit?: string;
+  /** In RFC 3339 format */
+  startedAt: string;
+  endedAt?: string;
+  /** In an undo: the deployment that it returns to */
+  restores?: number;
+  /** In an automatic undo: the deployment that failed */
+  causedBy?: number;
+  /** The automatic undo that followed this failure */
+  undoneBy?: number;
+  /** Increases with every change */
+  version: number;
+  onFailure: 'stop' | 'rollback';
+  cancelledBy?: string;
+  /** What the user should know, such as that data stays migrated */
+  notes: Array<string>;
+  steps: Array<DeploymentStep>;
+}
+
+export interface DeploymentList {
+  /** Oldest first */
+  items: Array<Deployment>;
+}
+
+export interface DeploymentRequest {
+  /** A description for the history */
+  message?: string;
+  /** Shown beside the author, such as anna@laptop. Not verified */
+  client?: string;
+  /** A unique value. Repeating a request with the same one returns the same deployment */
+  requestId?: string;
+  /** Fail with 409 unless this is the number of the stack's latest deployment */
+  basedOn?: number;
+  /** Services to create, update or check. Others are left alone */
+  services: Array<ServiceRequest>;
+  /** Networks to create unless they exist, in the format of POST /networks/create */
+  networks?: Array<Record<string, unknown>>;
+  /** Secrets to create or replace, in the format of POST /secrets/create */
+  secrets?: Array<Record<string, unknown>>;
+  /** Configs to create or replace, in the format of POST /configs/create */
+  configs?: Array<Record<string, unknown>>;
+  /** What to remove once every service has succeeded */
+  remove?: Array<Removal>;
+  /** With rollback, a failure starts an undo. Default: stop */
+  onFailure?: 'stop' | 'rollback';
+  /** The commit that is deployed */
+  commit?: string;
+}
+
+export interface DeploymentStep {
+  kind: 'service' | 'secret' | 'config' | 'network';
+  name: string;
+  action: 'create' | 'update' | 'recreate' | 'keep' | 'remove';
+  /** ready: up, but still monitored. waiting: for a promotion. failing: it may still recover. skipped: never started */
+  state: 'queued' | 'running' | 'ready' | 'waiting' | 'failing' | 'done' | 'failed' | 'rolled-back' | 'refused' | 'cancelled' | 'skipped';
+  /** Whether the service runs once to completion, as a migration does */
+  isJob: boolean;
+  /** The progress or the result, in words */
+  text: string;
+  /** The ID of the service's rollout */
+  rollout?: string;
+  changes: Array<StepChange>;
+  warnings: Array<string>;
+}
+
+export interface DeploymentSummary {
+  stack: string;
+  number: number;
+  /** existing: the stack as it was found before its first deployment */
+  kind: 'deploy' | 'undo' | 'existing';
+  /** waiting: only a promotion is missing. The states after that one are final */
+  state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
+  /** Why it did not succeed */
+  reason?: string;
+  author: string;
+  message?: string;
+  commit?: string;
+  /** In RFC 3339 format */
+  startedAt: string;
+  endedAt?: string;
+  /** In an undo: the deployment that it returns to */
+  restores?: number;
+  /** In an automatic undo: the deployment that failed */
+  causedBy?: number;
+  /** The automatic undo that followed this failure */
+  undoneBy?: number;
+}
+
 export interface Disk {
   /** The node's host name */
   node: string;
@@ -445,7 +556,7 @@ export interface Finding {
 }
 
 export interface FindingObject {
-  type: 'cluster' | 'node' | 'service' | 'volume' | 'certificate' | 'destination';
+  type: 'cluster' | 'node' | 'service' | 'stack' | 'volume' | 'certificate' | 'destination';
   name: string;
 }
 
@@ -828,6 +939,13 @@ export interface Refusal {
   message: string;
 }
 
+export interface Removal {
+  kind: 'service' | 'secret' | 'config' | 'network';
+  name: string;
+  /** Remove this service before the others change, because one of them needs its port or its data */
+  first?: boolean;
+}
+
 export interface RemoveBackups {
   /** Default: the cluster's state and images */
   volume?: string;
@@ -1124,6 +1242,15 @@ export interface ServicePlanRequest {
   configs?: Array<PlannedPayload>;
 }
 
+export interface ServiceRequest {
+  /** The spec in the format of POST /services/create. Secrets and configs may be given by name alone */
+  spec: Record<string, unknown>;
+  /** The services that must be up, or complete, first */
+  after?: Array<Dependency>;
+  /** Registry credentials in the format of X-Registry-Auth */
+  registryAuth?: string;
+}
+
 export interface ServiceSummary {
   id: string;
   name: string;
@@ -1188,6 +1315,42 @@ export interface SpecDifference {
   after?: string;
 }
 
+export interface Stack {
+  name: string;
+  /** The number of services */
+  services: number;
+  /** The latest deployment */
+  deployment?: DeploymentSummary;
+}
+
+export interface StackList {
+  items: Array<Stack>;
+}
+
+export interface StackUndoPlan {
+  /** The deployment that the stack would return to */
+  target: DeploymentSummary;
+  /** Pass it to the undo, so that it fails if the plan is out of date */
+  basedOn: number;
+  /** False if the stack is already there */
+  hasChanges: boolean;
+  notes: Array<string>;
+  steps: Array<DeploymentStep>;
+}
+
+export interface StackUndoRequest {
+  /** A description for the history */
+  message?: string;
+  /** Shown beside the author, such as anna@laptop. Not verified */
+  client?: string;
+  /** A unique value. Repeating a request with the same one returns the same deployment */
+  requestId?: string;
+  /** Fail with 409 unless this is the number of the stack's latest deployment */
+  basedOn?: number;
+  /** The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again */
+  to?: number;
+}
+
 export interface Stats {
   id: string;
   name: string;
@@ -1217,6 +1380,17 @@ export interface Status {
   disks: Array<Disk>;
   /** The services whose tasks have crashed recently */
   restarts: Array<Restarts>;
+}
+
+export interface StepChange {
+  /** Such as image or env LOG_LEVEL */
+  field: string;
+  change: 'added' | 'removed' | 'changed';
+  /** Omitted for values that may be secret, and for roles below deployer */
+  before?: string;
+  after?: string;
+  /** In an undo: the present value was set outside a deployment */
+  overwrites?: boolean;
 }
 
 export interface StoredEvent {
@@ -2159,6 +2333,80 @@ export interface Operations {
     };
     response: ServicePage;
   };
+  /** Cancel a deployment. Updates in progress are rolled back, and finished ones stay */
+  cancelDeployment: {
+    request: {
+      params: {
+        stack: string;
+        number: string;
+      };
+      body: CancelRequest;
+    };
+    response: Deployment;
+  };
+  /** Get a deployment by its number, or "latest", and optionally wait for its outcome */
+  getDeployment: {
+    request: {
+      params: {
+        stack: string;
+        number: string;
+      };
+      query?: {
+        /** Wait up to this many seconds while the state is running */
+        wait?: number;
+        /** With `wait`: wait until the deployment has a later version than this one instead */
+        version?: number;
+      };
+    };
+    response: Deployment;
+  };
+  /** List a stack's last deployments */
+  listDeployments: {
+    request: {
+      params: {
+        stack: string;
+      };
+    };
+    response: DeploymentList;
+  };
+  /** Start a deployment, which the cluster carries out. Fails with 409 while another one is running */
+  createDeployment: {
+    request: {
+      params: {
+        stack: string;
+      };
+      body: DeploymentRequest;
+    };
+    response: Deployment;
+  };
+  /** Show what an undo would change */
+  planStackUndo: {
+    request: {
+      params: {
+        stack: string;
+      };
+      query?: {
+        /** The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again */
+        to?: number;
+      };
+    };
+    response: StackUndoPlan;
+  };
+  /** Start a deployment that returns the stack to an earlier one. Jobs do not run again */
+  undoStack: {
+    request: {
+      params: {
+        stack: string;
+      };
+      body: StackUndoRequest;
+    };
+    response: Deployment;
+  };
+  /** List the stacks with their latest deployments */
+  listStacks: {
+    request: object;
+    response: StackList;
+  };
   /** Get the CPU, memory and network use of nodes, services or tasks, and the request rates of services */
   getStats: {
     request: {
@@ -2529,6 +2777,13 @@ export const routes = {
   getRollout: ['GET', '/enxame/v1/services/{service}/rollout'],
   planServices: ['POST', '/enxame/v1/services/plan'],
   listServices: ['GET', '/enxame/v1/services'],
+  cancelDeployment: ['POST', '/enxame/v1/stacks/{stack}/deployments/{number}/cancel'],
+  getDeployment: ['GET', '/enxame/v1/stacks/{stack}/deployments/{number}'],
+  listDeployments: ['GET', '/enxame/v1/stacks/{stack}/deployments'],
+  createDeployment: ['POST', '/enxame/v1/stacks/{stack}/deployments'],
+  planStackUndo: ['GET', '/enxame/v1/stacks/{stack}/undo'],
+  undoStack: ['POST', '/enxame/v1/stacks/{stack}/undo'],
+  listStacks: ['GET', '/enxame/v1/stacks'],
   getStats: ['GET', '/enxame/v1/stats'],
   getObservations: ['GET', '/enxame/v1/status/observations'],
   getStatus: ['GET', '/enxame/v1/status'],

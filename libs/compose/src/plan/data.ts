@@ -183,7 +183,7 @@ function startsWriting({ spec, live }: ServicePlan, data: string): boolean {
   return writes(spec, data) && !writes(live?.Spec, data);
 }
 
-function writes(spec: ServiceSpec | undefined, data: string): boolean {
+export function writes(spec: ServiceSpec | undefined, data: string): boolean {
   if (spec === undefined || (replicasMaxOf(spec) === 0 && !serviceLabels.cron.schedule.isSetOn(spec)))
     return false;
   return mountedDataOf(spec).some(

@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
+import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
 import { changeBetween, planStack } from './plan.js';
 
@@ -60,6 +61,35 @@ function summary(stack: Stack, cluster: ClusterState, images = imagesOf(stack)):
     [needsBuild && 'build', action, ...differences.map(({ field }) => field)].filter(Boolean).join(', '),
   );
 }
+
+describe('the consequences of a plan', () => {
+  const only = 'is down while its only task is replaced (stop-first)';
+  const backedUp = (schedule: string) => `volumes: [data:/data]\nlabels: {enxame.backup: "${schedule}"}`;
+  const route = 'labels: {enxame.http: a.test}';
+  const cases: [before: string, after: string, expected: string[]][] = [
+    ['deploy: {replicas: 3}', 'deploy: {replicas: 1}', ['goes from 3 replicas to 1']],
+    ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
+    ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
+    ['user: a', 'user: b', [only]],
+    [`user: a\n${route}`, `user: b\n${route}`, []],
+    ['user: a', 'user: a\ndeploy: {labels: {a: b}, placement: {constraints: [node.role==worker]}}', []],
+    ['user: a\ndeploy: {replicas: 2}', 'user: b\ndeploy: {replicas: 2}', []],
+    [
+      'user: a\ndeploy: {replicas: 2}',
+      'user: b\ndeploy: {replicas: 2, update_config: {parallelism: 0}}',
+      ['is down while all its tasks are replaced at once (stop-first)'],
+    ],
+    ['user: a', 'user: a\ndeploy: {mode: global}', ['is down until its new tasks have started']],
+    [backedUp('@daily'), backedUp('off'), [only, 'its volumes are no longer backed up']],
+    [backedUp('@daily'), backedUp('@daily'), []],
+  ];
+  for (const [before, after, expected] of cases)
+    it(`are ${expected.length} for ${JSON.stringify(before)} to ${JSON.stringify(after)}`, () => {
+      const [old, next] = [before, after].map((keys) => stackOf(withWeb(keys, 'volumes: {data: }')));
+      const plan = planStack(next!, deployed(old!), imagesOf(next!));
+      expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
+    });
+});
 
 describe('planning a stack', () => {
   const rest = 'volumes: {data: }\nconfigs: {settings: {content: a}}';

@@ -7,8 +7,10 @@ import { compact } from '../convert/field.js';
 import { hookKeyPrefix } from '../convert/hooks.js';
 import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
 import type { StackPayload } from '../convert/stack.js';
+import { publishedPortsOf } from './changes.js';
 import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
+import { isBackedUp } from './consequences.js';
 import {
   findTakeover,
   planData,
@@ -40,6 +42,8 @@ export interface Leftover {
   /** A service whose port or data the project now gives to another one, as after renaming it. It is removed first. */
   isInTheWay?: boolean;
   takeover?: Takeover;
+  /** A service whose volumes are backed up on a schedule. */
+  isBackedUp?: boolean;
 }
 
 /** Throws `ComposeError` if the project needs something that the cluster lacks. */
@@ -201,9 +205,7 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
   const wanted = new Set(stack.services.map(({ spec }) => spec.Name));
   const isInactive = ({ Spec: { Name: name } }: LiveService): boolean =>
     stack.inactive.some((each) => name === each || name.startsWith(hookKeyPrefix(each)));
-  const portsOf = ({ EndpointSpec }: ServiceSpec): number[] =>
-    (EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort }) => PublishedPort || []);
-  const ports = new Set(stack.services.flatMap(({ spec }) => portsOf(spec)));
+  const ports = new Set(stack.services.flatMap(({ spec }) => publishedPortsOf(spec)));
   const inUse = new Set(resourcesOf(stack));
   for (const { Spec } of cluster.services.filter(isInactive)) {
     const { Networks = [], ContainerSpec: container } = Spec.TaskTemplate;
@@ -226,8 +228,17 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
       .filter((live) => !wanted.has(live.Spec.Name) && !isInactive(live))
       .map((live): Leftover => {
         const takeover = findTakeover(live, planned, cluster);
-        const isInTheWay = takeover !== undefined || portsOf(live.Spec).some((port) => ports.has(port));
-        return compact({ kind: 'service', name: live.Spec.Name, id: live.ID, isInTheWay, takeover });
+        const isInTheWay =
+          takeover !== undefined || publishedPortsOf(live.Spec).some((port) => ports.has(port));
+        const { ID: id, Spec: spec } = live;
+        return compact({
+          kind: 'service',
+          name: spec.Name,
+          id,
+          isInTheWay,
+          takeover,
+          isBackedUp: isBackedUp(spec) || undefined,
+        });
       }),
     ...resources
       .filter(

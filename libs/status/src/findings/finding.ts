@@ -6,7 +6,15 @@ export interface RemoteCommand {
   command: string;
 }
 
-export const objectTypes = ['cluster', 'node', 'service', 'volume', 'certificate', 'destination'] as const;
+export const objectTypes = [
+  'cluster',
+  'node',
+  'service',
+  'stack',
+  'volume',
+  'certificate',
+  'destination',
+] as const;
 
 /** From bad to worst. A problem without a severity, such as a paused update of a service that still runs, ranks below all of them. */
 export const severities = ['degraded', 'critical', 'down'] as const;

@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { documentOf } from '../../api/edge/body.js';
 import { requirePermission } from '../../api/routing/decorators.js';
 import { requireInScope } from '../../api/routing/index.js';
-import { routeWarnings } from '../../gateway/route-warnings.js';
+import { ignoredTraefikWarnings, routeWarnings } from '../../gateway/route-warnings.js';
 import { NetworkCreateDto } from '../../networks/network-create.dto.js';
 import { admitNetwork } from '../../networks/network-rules.js';
 import { checkFit } from '../../placement/check-fit.js';
@@ -49,6 +49,7 @@ export function dryRun(context: WriteContext, request: ServicePlanRequestDto): S
     const spec = view.serviceByName(name)?.spec;
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
+    warnings.push(...ignoredTraefikWarnings(spec, view));
     // The copy of a new secret is empty, so the routes that take their passwords from it would look broken.
     const { auth } = settingsOf(spec).http;
     if (!secrets.some(({ Name }) => Name === auth)) warnings.push(...routeWarnings(spec, view));
@@ -152,7 +153,7 @@ class ClusterCopy {
 }
 
 /** The client cannot know the ID of a secret or config that does not exist yet. */
-function withPayloadIds(view: ClusterView, spec: ServiceSpec): ServiceSpec {
+export function withPayloadIds(view: ClusterView, spec: ServiceSpec): ServiceSpec {
   const copy = structuredClone(spec);
   const { Secrets = [], Configs = [] } = copy.TaskTemplate.ContainerSpec ?? {};
   for (const each of Secrets) {

@@ -12,6 +12,7 @@ import { siteRule } from '../../gateway/site-rules.js';
 import { backupRule } from '../../volume-backups/backup-rule.js';
 import { heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
+import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
 
 /** About one service and the features that it combines. These never refuse a rollback. */
@@ -28,6 +29,7 @@ export const specRules: readonly ServiceRule[] = [
   cronRule,
   backupRule,
   placementLabelRule,
+  ambiguousNameRule,
 ];
 
 /** About what services share, such as ports, host names and volumes. These also refuse a rollback, because the cluster has changed since. */

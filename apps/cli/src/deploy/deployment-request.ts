@@ -1,0 +1,69 @@
+/** A plan as the request that starts a deployment. */
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
+import { ComposeError, imageNameOf, type Plan } from '#libs/compose';
+import { forEachLimited } from '#libs/concurrency';
+import { execFileSync } from 'node:child_process';
+import type { RegistryLogins } from './registry-logins.js';
+import { requestsAtOnce } from './stack-client.js';
+
+type Request = Operations['createDeployment']['request']['body'];
+
+/** A request may have 4 MiB, and the specs need room too. */
+const payloadBytesMax = 2 * 1024 * 1024;
+
+export async function requestOf(
+  api: ApiClient,
+  plan: Plan,
+  logins: RegistryLogins,
+  prunes: boolean,
+): Promise<Request> {
+  const isLarge =
+    plan.payloads.reduce((sum, { payload }) => sum + payload.spec.Data.length, 0) > payloadBytesMax;
+  if (isLarge) await storeAhead(api, plan);
+  const payloads = (kind: string) =>
+    isLarge ? [] : plan.payloads.flatMap(({ payload }) => (payload.kind === kind ? { ...payload.spec } : []));
+  const names = new Map(plan.services.map(({ service, spec }) => [service.key, spec.Name]));
+  return {
+    services: plan.services.map(({ service, spec }) => ({
+      spec: { ...spec },
+      after: service.after.map(({ key, isRequired }) => ({ service: names.get(key)!, required: isRequired })),
+      registryAuth: logins.forImage(imageNameOf(spec))['x-registry-auth'],
+    })),
+    networks: plan.networks.map(({ spec }) => ({ ...spec, Scope: 'swarm' })),
+    secrets: payloads('secret'),
+    configs: payloads('config'),
+    remove: (prunes ? plan.leftovers : []).map(({ kind, name, isInTheWay }) => ({
+      kind,
+      name,
+      first: isInTheWay,
+    })),
+  };
+}
+
+/** Running tasks keep the content that they have, so this changes nothing for them. */
+async function storeAhead(api: ApiClient, { payloads }: Plan): Promise<void> {
+  await forEachLimited(payloads, requestsAtOnce, async ({ payload: { kind, at, spec }, live }) => {
+    const path = `/${kind}s/${live ? `${live.ID}/update` : 'create'}`;
+    await api
+      .json('POST', path, { query: { version: live?.Version.Index }, body: spec })
+      .catch((error: unknown) => {
+        if (!(error instanceof ApiError)) throw error;
+        throw new ComposeError(at, `cannot store ${kind} ${spec.Name}: ${error.message}`);
+      });
+  });
+}
+
+/** With `-dirty` if tracked files have uncommitted changes. Undefined outside a git repository, or without git. */
+export function commitOf(directory: string): string | undefined {
+  const command = ['describe', '--always', '--dirty', '--abbrev=40', '--exclude=*'];
+  try {
+    return execFileSync('git', command, {
+      cwd: directory,
+      encoding: 'utf8',
+      stdio: 'pipe',
+      timeout: 10_000,
+    }).trim();
+  } catch {
+    return undefined;
+  }
+}

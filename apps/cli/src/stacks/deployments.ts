@@ -1,0 +1,63 @@
+/** What every command that starts a deployment does first. */
+import type { ApiClient, Operations } from '#libs/api-client';
+import { features } from '#libs/model';
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { unless } from '../deploy/existing-data.js';
+import type { Terminal } from '../deploy/terminal.js';
+import { throughOutage } from '../through-outage.js';
+import { UserError } from '../user-error.js';
+
+export type Deployment = Operations['getDeployment']['response'];
+export type Step = Deployment['steps'][number];
+
+/** Well below the time after which the client gives a request up. */
+const pollSecondsMax = 20;
+
+export async function requireDeployments(api: ApiClient): Promise<void> {
+  const known = await unless(404, api.call('listFeatures'));
+  const behind = known?.items.find(({ name }) => name === 'deployments')?.managersBehind;
+  if (behind?.length === 0) return;
+  throw new UserError(
+    `this command needs Enxame ${features.deployments} or newer on every manager${behind ? `, and ${behind.join(', ')} ${behind.length === 1 ? 'is' : 'are'} older` : ''}. Run "enxame upgrade", or use the enxame command of the cluster's version`,
+  );
+}
+
+/** The ID makes it safe to repeat the request when its answer was lost. */
+export function origin(): { client: string; requestId: string } {
+  const user = process.env['SUDO_USER'] ?? process.env['USER'] ?? process.env['USERNAME'];
+  return { client: `${user ? `${user}@` : ''}${hostname()}`.slice(0, 100), requestId: randomUUID() };
+}
+
+/** Returns when the deployment has changed, or at `untilMs`. */
+export function nextVersion(api: ApiClient, { stack, number, version }: Deployment, untilMs: number) {
+  const wait = Math.max(0, Math.min(pollSecondsMax, Math.ceil((untilMs - performance.now()) / 1_000)));
+  return throughOutage(() =>
+    api.call('getDeployment', { params: { stack, number: String(number) }, query: { wait, version } }),
+  );
+}
+
+export const deadlineOf = (seconds = Infinity): number => performance.now() + seconds * 1_000;
+
+/** Waits until no deployment of the stack is running. Returns the number of the latest one, or 0. */
+export async function awaitTurn(
+  api: ApiClient,
+  stack: string,
+  terminal: Terminal,
+  timeout?: number,
+): Promise<number> {
+  const untilMs = deadlineOf(timeout);
+  for (;;) {
+    const params = { stack, number: 'latest' };
+    let latest = await throughOutage(() => unless(404, api.call('getDeployment', { params })));
+    if (latest?.state !== 'running') return latest?.number ?? 0;
+    const { number, author, message } = latest;
+    const whose = `deployment ${number} of ${stack} by ${author}${message ? ` (${message})` : ''}`;
+    terminal.print(`Waiting for ${whose}. To stop it, run: enxame stack cancel ${stack}`);
+    while (latest.state === 'running') {
+      if (performance.now() >= untilMs)
+        throw new UserError(`--timeout expired while ${whose} was still running. Nothing was changed`);
+      latest = await nextVersion(api, latest, untilMs);
+    }
+  }
+}

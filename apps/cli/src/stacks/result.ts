@@ -1,0 +1,95 @@
+/** What the user reads at the end of a deployment. */
+import type { ApiClient, Operations } from '#libs/api-client';
+import { describeError } from '#libs/model';
+import { inComposeTerms } from '../deploy/compose-advice.js';
+import type { Terminal } from '../deploy/terminal.js';
+import { throughOutage } from '../through-outage.js';
+import { whyLines } from '../why/why.js';
+import type { Deployment, Step } from './deployments.js';
+
+type NameOf = (name: string) => string;
+
+export async function printSuccess(
+  api: ApiClient,
+  { stack: name, state, steps, restores }: Deployment,
+  nameOf: NameOf,
+  terminal: Terminal,
+): Promise<void> {
+  const { items } = await throughOutage(() => api.call('listRoutes'));
+  const routes = items.filter(({ stack }) => stack === name);
+  for (const { service, errors } of routes)
+    for (const error of errors) terminal.warn(`route of ${service}: ${error}`);
+  const urls = new Set(
+    routes.flatMap(({ urls, state }) => (state === 'closed' || state === 'refused' ? [] : urls)),
+  );
+  const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
+  const result =
+    state === 'waiting'
+      ? `waits for the promotion of ${waiting.join(', ')}`
+      : restores === undefined
+        ? 'is up'
+        : `is back at deployment ${restores}`;
+  if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
+    terminal.print('Pruning follows the last promotion.');
+  terminal.print(`${name} ${result}${urls.size > 0 ? `: ${[...urls].join(' ')}` : ''}`);
+}
+
+/** The causes with their log lines, then what became of each service. */
+export async function printFailure(
+  api: ApiClient,
+  deployment: Deployment,
+  nameOf: NameOf,
+  terminal: Terminal,
+): Promise<void> {
+  const { stack, steps, notes } = deployment;
+  for (const { name, state, text } of steps) {
+    if (state === 'refused') terminal.print('', inComposeTerms(text));
+    if (!['failing', 'failed', 'rolled-back', 'running'].includes(state)) continue;
+    const lines = await api.call('explainService', { params: { id: name } }).then(
+      (answer) =>
+        answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(withComposeAdvice) }),
+      (error: unknown) => [`No details: ${describeError(error)}`],
+    );
+    terminal.print(
+      '',
+      `${nameOf(name)}: ${inComposeTerms(text)}`,
+      ...lines.filter(Boolean).map((line) => `  ${line}`),
+    );
+  }
+  const group = (title: string, states: Step['state'][], actions?: Step['action'][]): string[] => {
+    const names = steps
+      .filter(({ state, action }) => states.includes(state) && (actions?.includes(action) ?? true))
+      .map(({ name }) => nameOf(name));
+    return names.length === 0 ? [] : [`${title}: ${names.join(', ')}`];
+  };
+  const { items } = await throughOutage(() => api.call('listDeployments', { params: { stack } }));
+  const canUndo =
+    deployment.kind === 'deploy' &&
+    deployment.state !== 'running' &&
+    deployment.undoneBy === undefined &&
+    items.some(({ state }) => state === 'succeeded');
+  terminal.print(
+    '',
+    ...group('Failed', ['failing', 'failed', 'refused']),
+    ...group('Rolled back to the previous version', ['rolled-back']),
+    ...group('Cancelled', ['cancelled']),
+    ...group('Still in progress when --timeout expired', ['running', 'ready']),
+    ...group('Still waiting for promotion', ['waiting']),
+    ...group('Not started yet', ['queued'], ['create', 'update', 'recreate']),
+    ...group('Left as they were', ['skipped'], ['update', 'recreate']),
+    ...group('Not created', ['skipped'], ['create']),
+    ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
+    ...notes,
+    ...(canUndo ? [`To return to the last version that succeeded, run: enxame stack undo ${stack}`] : []),
+  );
+}
+
+type Cause = Operations['explainService']['response']['causes'][number];
+
+function withComposeAdvice(cause: Cause): Cause {
+  const suggestions = cause.suggestions.map(({ text, command }) => ({
+    text: inComposeTerms(text),
+    command: command && inComposeTerms(command),
+  }));
+  return { ...cause, message: inComposeTerms(cause.message), suggestions };
+}

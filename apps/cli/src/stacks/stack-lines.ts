@@ -1,0 +1,125 @@
+/** Stacks and deployments as text. Pure. */
+import type { Operations } from '#libs/api-client';
+import { aligned, columns, printable } from '../output.js';
+import { shownTime } from '../tokens/tokens.js';
+import type { Deployment, Step } from './deployments.js';
+
+type Stack = Operations['listStacks']['response']['items'][number];
+type UndoPlan = Operations['planStackUndo']['response'];
+
+const changesShownMax = 8;
+const valueLengthMax = 200;
+
+export function shortName(stack: string, name: string): string {
+  return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+}
+
+export function progressText(stack: string, { state, text }: Step): string {
+  if (state === 'refused') return 'refused';
+  return state === 'queued' || state === 'skipped' ? text.replaceAll(` ${stack}_`, ' ') : text;
+}
+
+const stateText = ({ state }: Pick<Deployment, 'state'>): string =>
+  state === 'waiting' ? 'waiting for promotion' : state;
+
+export function stackListLines(stacks: readonly Stack[]): string[] {
+  return aligned([
+    ['NAME', 'SERVICES', 'DEPLOYMENT', 'STATE', 'TIME (UTC)', 'AUTHOR'],
+    ...stacks.map(({ name, services, deployment: last }) => [
+      name,
+      String(services),
+      ...(last ? [String(last.number), stateText(last), shownTime(last.startedAt), last.author] : ['-']),
+    ]),
+  ]);
+}
+
+export function statusLines(deployment: Deployment): string[] {
+  const { stack, number, restores, reason, author, message, commit, startedAt, steps, notes } = deployment;
+  const facts = {
+    Deployment: `${number} of ${stack}${restores === undefined ? '' : `, an undo to deployment ${restores}`}`,
+    State: stateText(deployment),
+    Reason: reason,
+    Author: author,
+    Started: `${shownTime(startedAt)} UTC`,
+    Message: message,
+    Commit: commit,
+  };
+  const rows = steps.map((step) => [
+    titleOf(stack, step),
+    step.action,
+    step.state.replace('-', ' '),
+    step.state === 'refused' ? step.text : progressText(stack, step),
+  ]);
+  return [
+    ...aligned(Object.entries(facts).flatMap(([name, value]) => (value ? [[`${name}:`, value]] : []))),
+    ...(rows.length === 0 ? [] : ['', ...aligned([['NAME', 'ACTION', 'STATE', 'DETAILS'], ...rows])]),
+    ...(notes.length === 0 ? [] : ['', ...notes.map(printable)]),
+  ];
+}
+
+export function historyLines(history: readonly Deployment[]): string[] {
+  const rows = history.flatMap((deployment) => {
+    const { number, startedAt, author, commit } = deployment;
+    const [first = '', ...rest] = summaryOf(deployment);
+    const short = commit?.replace(/^(\w{8})\w+/, '$1') ?? '-';
+    return [
+      [String(number), shownTime(startedAt), author, short, stateText(deployment), first],
+      ...rest.map((line) => ['', '', '', '', '', line]),
+    ];
+  });
+  const reasons = history.flatMap(({ number, reason }) =>
+    reason ? printable(`Deployment ${number}: ${reason}`) : [],
+  );
+  return [
+    ...aligned([['DEPLOYMENT', 'TIME (UTC)', 'AUTHOR', 'COMMIT', 'STATE', 'CHANGES'], ...rows]),
+    ...(reasons.length === 0 ? [] : ['', ...reasons]),
+  ];
+}
+
+function summaryOf({ stack, kind, restores, message, steps }: Deployment): string[] {
+  if (kind === 'existing') return ['the stack as it was before its first deployment'];
+  const changes = steps
+    .filter(({ action }) => action !== 'keep')
+    .map((step) => `${titleOf(stack, step)}: ${actionText(step)}`);
+  const more = changes.splice(changesShownMax).length;
+  return [
+    ...(message ? [`"${message}"`] : []),
+    ...(restores === undefined ? [] : [`undo to deployment ${restores}`]),
+    ...(changes.length === 0 ? ['no changes'] : changes),
+    ...(more === 0 ? [] : [`and ${more} more (see --json)`]),
+  ];
+}
+
+export function undoPlanLines({ target, steps, notes }: UndoPlan): string[] {
+  const { stack, number, startedAt, author, message } = target;
+  const changing = steps.filter(({ action }) => action !== 'keep');
+  const lines = columns(changing.map((step) => [titleOf(stack, step), step.action]));
+  return [
+    `${stack}: back to deployment ${number} of ${shownTime(startedAt)} UTC by ${author}${message ? ` (${message})` : ''}`,
+    ...changing.flatMap(({ changes }, index) => [lines[index]!, ...changes.map(changeLine)]),
+    ...notes,
+  ];
+}
+
+function titleOf(stack: string, { kind, name }: Step): string {
+  return kind === 'service' ? shortName(stack, name) : `${kind} ${name}`;
+}
+
+function actionText({ action, changes }: Step): string {
+  const fields = changes.map(({ field }) => field);
+  if (fields.length > 5) fields.splice(4, Infinity, `${fields.length - 4} more`);
+  return fields.length === 0 ? action : `${action} (${fields.join(', ')})`;
+}
+
+export function changeLine({ field, change, before, after, overwrites }: Step['changes'][number]): string {
+  const values = [before, after].flatMap((value) =>
+    value === undefined
+      ? []
+      : value.length > valueLengthMax
+        ? `${value.slice(0, valueLengthMax)}...`
+        : value || '""',
+  );
+  const sign = { added: '+', removed: '-', changed: '~' }[change];
+  const note = overwrites ? ' (overwrites a change that was made outside a deployment)' : '';
+  return `      ${sign} ${field}${values.length > 0 ? `: ${values.join(' -> ')}` : ''}${note}`;
+}

@@ -1,0 +1,111 @@
+/** `enxame stack`. */
+import type { ApiClient } from '#libs/api-client';
+import { apiClient } from '../api.js';
+import { Terminal } from '../deploy/terminal.js';
+import { askWhetherToGoOn } from '../machines/prompts.js';
+import { printJson } from '../print-json.js';
+import { throughOutage } from '../through-outage.js';
+import { UserError } from '../user-error.js';
+import {
+  awaitTurn,
+  deadlineOf,
+  nextVersion,
+  origin,
+  requireDeployments,
+  type Deployment,
+  type Step,
+} from './deployments.js';
+import { historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
+import { reportDetached, watchToEnd } from './watch.js';
+
+interface Output {
+  json: boolean;
+}
+
+async function connect(): Promise<ApiClient> {
+  const api = apiClient();
+  await requireDeployments(api);
+  return api;
+}
+
+const latestOf = (api: ApiClient, stack: string): Promise<Deployment> =>
+  api.call('getDeployment', { params: { stack, number: 'latest' } });
+
+export async function listStacks({ json }: Output): Promise<void> {
+  const list = await (await connect()).call('listStacks');
+  if (json) printJson(list);
+  else console.log(stackListLines(list.items).join('\n'));
+}
+
+export async function showStatus(stack: string, { json, watch }: Output & { watch: boolean }): Promise<void> {
+  const api = await connect();
+  let deployment = await latestOf(api, stack);
+  if (watch && !json) {
+    const terminal = new Terminal(process.stdout);
+    terminal.print(`Deployment ${deployment.number} of ${stack} by ${deployment.author}`);
+    return watchToEnd(api, deployment, terminal);
+  }
+  while (watch && deployment.state === 'running') deployment = await nextVersion(api, deployment, Infinity);
+  if (json) printJson(deployment);
+  else console.log(statusLines(deployment).join('\n'));
+  // An automatic undo means that the deployment which somebody asked for has failed.
+  if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
+    process.exitCode = 1;
+}
+
+export async function showHistory(stack: string, { json }: Output): Promise<void> {
+  const api = await connect();
+  const history = await api.call('listDeployments', { params: { stack } });
+  if (json) return printJson(history);
+  if (history.items.length === 0)
+    throw new UserError(`stack ${stack} has no deployments. "enxame stack ls" lists the stacks`);
+  console.log(historyLines(history.items).join('\n'));
+}
+
+export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean }): Promise<void> {
+  const api = await connect();
+  const terminal = new Terminal(process.stdout);
+  let deployment = await api.call('cancelDeployment', {
+    params: { stack, number: 'latest' },
+    body: { stopJobs },
+  });
+  const isBusy = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
+  const isLeftRunning = ({ steps }: Deployment): boolean =>
+    !stopJobs && steps.some(isBusy) && steps.filter(isBusy).every(({ isJob }) => isJob);
+  do deployment = await nextVersion(api, deployment, deadlineOf(2));
+  while (deployment.state === 'running' && !isLeftRunning(deployment));
+  terminal.print(...statusLines(deployment), '');
+  terminal.print(
+    deployment.state === 'running'
+      ? `A job is running, and nothing else will start. To stop the job too, run: enxame stack cancel ${stack} --stop-jobs`
+      : `Services that were already updated stay updated. To take them back, run: enxame stack undo ${stack}`,
+  );
+}
+
+interface UndoOptions {
+  to?: number;
+  yes: boolean;
+  dryRun: boolean;
+  detach: boolean;
+  message?: string;
+}
+
+export async function undo(stack: string, options: UndoOptions): Promise<void> {
+  const api = await connect();
+  const terminal = new Terminal(process.stdout);
+  const params = { stack };
+  if (!options.dryRun) await awaitTurn(api, stack, terminal);
+  const plan = await api.call('planStackUndo', { params, query: { to: options.to } });
+  if (plan.hasChanges) terminal.print(...undoPlanLines(plan));
+  else
+    terminal.print(
+      `${stack} already has the specs of deployment ${plan.target.number}. To go further back, use --to.`,
+      ...plan.notes,
+    );
+  if (options.dryRun) return;
+  if (plan.hasChanges) await askWhetherToGoOn(options, 'Undo?');
+  const body = { ...origin(), to: plan.target.number, basedOn: plan.basedOn, message: options.message };
+  const deployment = await throughOutage(() => api.call('undoStack', { params, body }));
+  if (options.detach) reportDetached(deployment, terminal);
+  else await watchToEnd(api, deployment, terminal);
+}

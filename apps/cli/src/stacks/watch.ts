@@ -1,0 +1,131 @@
+/** Shows a deployment's progress and result. The cluster carries it out, whatever happens to this process. */
+import type { ApiClient } from '#libs/api-client';
+import type { Position } from '#libs/compose';
+import { inComposeTerms } from '../deploy/compose-advice.js';
+import type { Terminal } from '../deploy/terminal.js';
+import { columns } from '../output.js';
+import { throughOutage } from '../through-outage.js';
+import { UserError } from '../user-error.js';
+import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
+import { printFailure, printSuccess } from './result.js';
+import { progressText, shortName } from './stack-lines.js';
+
+export interface WatchOptions {
+  /** Seconds. */
+  timeout?: number;
+  /** Where a service is in the Compose file. */
+  sourceOf?(name: string): { key: string; at: Position } | undefined;
+  shownWarnings?(name: string, warnings: readonly string[]): string[];
+  beforeSuccess?(): Promise<void>;
+}
+
+const howToGoOn = ({ stack }: Deployment): string =>
+  `Follow it with "enxame stack status ${stack} --watch", or stop it with "enxame stack cancel ${stack}"`;
+
+export function reportDetached(deployment: Deployment, terminal: Terminal): void {
+  terminal.print(`Started deployment ${deployment.number} of ${deployment.stack}. ${howToGoOn(deployment)}.`);
+}
+
+/** Throws unless the deployment succeeds or waits for promotion. An automatic undo is watched too, but does not make it a success. */
+export async function watchToEnd(
+  api: ApiClient,
+  started: Deployment,
+  terminal: Terminal,
+  options: WatchOptions = {},
+): Promise<void> {
+  const { stack } = started;
+  for (const [signal, code] of [
+    ['SIGINT', 130],
+    ['SIGTERM', 143],
+  ] as const) {
+    process.once(signal, () => {
+      console.error(`\nenxame: interrupted. The deployment goes on. ${howToGoOn(started)}`);
+      process.exit(code);
+    });
+  }
+  const untilMs = deadlineOf(options.timeout);
+  const nameOf = (name: string): string => options.sourceOf?.(name)?.key ?? shortName(stack, name);
+  const follow = async (first: Deployment): Promise<Deployment> => {
+    const progress = new Progress(terminal, nameOf, options);
+    for (let current = first; ; current = await nextVersion(api, current, untilMs)) {
+      const isOver = current.state !== 'running' || performance.now() >= untilMs;
+      progress.show(current, isOver);
+      if (!isOver) continue;
+      if (!['succeeded', 'waiting'].includes(current.state))
+        await printFailure(api, current, nameOf, terminal);
+      if (current.state !== 'running') return current;
+      throw new UserError(
+        `--timeout expired, but deployment ${current.number} of ${stack} goes on. ${howToGoOn(current)}`,
+      );
+    }
+  };
+  let ended = await follow(started);
+  if (ended.undoneBy !== undefined) {
+    const params = { stack, number: String(ended.undoneBy) };
+    const undo = await throughOutage(() => api.call('getDeployment', { params }));
+    terminal.print('', `Returning to deployment ${undo.restores}`);
+    ended = await follow(undo);
+  }
+  if (ended.causedBy !== undefined) {
+    const isBack = ended.state === 'succeeded';
+    if (isBack) terminal.print(...ended.notes);
+    throw new UserError(
+      `the deployment of ${stack} failed, and ${isBack ? 'the stack is back at' : 'so did the return to'} deployment ${ended.restores}`,
+    );
+  }
+  if (ended.state === 'failed')
+    throw new UserError(`the ${ended.kind === 'undo' ? 'undo' : 'deployment'} of ${stack} failed`);
+  if (ended.state === 'cancelled' || ended.state === 'replaced')
+    throw new UserError(
+      `deployment ${ended.number} of ${stack} was ${ended.state === 'replaced' ? 'replaced: ' : ''}${ended.reason}`,
+    );
+  await options.beforeSuccess?.();
+  await printSuccess(api, ended, nameOf, terminal);
+}
+
+class Progress {
+  readonly #terminal: Terminal;
+  readonly #nameOf: (name: string) => string;
+  readonly #options: WatchOptions;
+  readonly #printed = new Map<string, string>();
+
+  constructor(terminal: Terminal, nameOf: (name: string) => string, options: WatchOptions) {
+    this.#terminal = terminal;
+    this.#nameOf = nameOf;
+    this.#options = options;
+  }
+
+  show({ stack, steps }: Deployment, isOver: boolean): void {
+    for (const step of steps) this.#warn(step);
+    const services = steps.filter(({ action }) => action !== 'remove');
+    const lines = columns(services.map((step) => [this.#nameOf(step.name), progressText(stack, step)]));
+    const rows = services
+      .map((step, index) => ({ step, line: lines[index]! }))
+      .filter(({ step }) => !isQuiet(step) || this.#printed.has(step.name));
+    const isLive = this.#terminal.canRedraw(services.length);
+    if (isLive) this.#terminal.showLive(isOver ? [] : rows.map(({ line }) => line));
+    for (const { step, line } of rows) {
+      if (isLive ? isOver : this.#printed.get(step.name) !== line) this.#terminal.print(line);
+      this.#printed.set(step.name, line);
+    }
+    for (const { kind, name, text } of steps) {
+      const line = `Removed ${kind} ${name}`;
+      if (text !== 'removed' || this.#printed.has(line)) continue;
+      this.#printed.set(line, line);
+      this.#terminal.print(line);
+    }
+  }
+
+  #warn({ name, action, warnings }: Step): void {
+    const { at } = this.#options.sourceOf?.(name) ?? {};
+    const subject = `${at ? `${at.file}:${at.line}: ` : ''}service ${this.#nameOf(name)}: `;
+    for (const warning of this.#options.shownWarnings?.(name, warnings) ?? warnings)
+      this.#terminal.warn(action === 'remove' ? warning : subject + inComposeTerms(warning));
+  }
+}
+
+/** An unchanged service is mentioned only if it takes a while or fails. */
+function isQuiet({ action, state, text }: Step): boolean {
+  if (text === '') return true;
+  return action === 'keep' && (['queued', 'skipped', 'ready', 'done'].includes(state) || text === 'checking');
+}

@@ -1,0 +1,215 @@
+/** The stacks, and each stack's deployments with what they changed. */
+import type { Operations } from '#libs/api-client';
+import { useLive } from '../api/live.js';
+import { api } from '../api/session.js';
+import { Action } from '../components/action.js';
+import { ask, notifyFailure } from '../components/dialog.js';
+import { Badge, Empty, Missing, Page, Time, type State } from '../components/parts.js';
+import { Table, TwoLines, type Column } from '../components/table.js';
+import { counted, sentence } from '../format.js';
+import { href } from '../shell/router.js';
+
+type Stack = Operations['listStacks']['response']['items'][number];
+type Deployment = Operations['getDeployment']['response'];
+type Step = Deployment['steps'][number];
+
+const states: Record<Deployment['state'], State> = {
+  running: { tone: 'busy', text: 'Running' },
+  waiting: { tone: 'warn', text: 'Awaits promotion' },
+  succeeded: { tone: 'good', text: 'Succeeded' },
+  failed: { tone: 'bad', text: 'Failed' },
+  cancelled: { tone: 'warn', text: 'Cancelled' },
+  replaced: { tone: 'idle', text: 'Replaced' },
+};
+
+const parents = [{ title: 'Services', to: href('services') }];
+
+const NoDeployments = () => (
+  <Empty icon="service" title="No deployments yet" commands={['enxame deploy']}>
+    Only this command and the deployments API keep a history of a whole stack.
+  </Empty>
+);
+
+const columns: Column<Stack>[] = [
+  {
+    title: 'Stack',
+    cell: ({ name, services, deployment }) => (
+      <TwoLines note={deployment?.message ?? counted(services, 'service')}>
+        <a class="name" href={href('stacks', name)}>
+          {name}
+        </a>
+      </TwoLines>
+    ),
+  },
+  {
+    title: 'State',
+    width: 170,
+    cell: ({ deployment }) =>
+      deployment ? <Badge {...states[deployment.state]} /> : <span class="muted">–</span>,
+  },
+  { title: 'Author', class: 'minor', cell: ({ deployment }) => deployment?.author },
+  {
+    title: 'Started',
+    width: 130,
+    class: 'minor',
+    cell: ({ deployment }) => deployment && <Time at={deployment.startedAt} />,
+  },
+];
+
+export function StacksScreen() {
+  const live = useLive('listStacks', {});
+  const content = () => {
+    if (live.data === undefined) return <Missing {...live} />;
+    if (live.data.items.length === 0) return <NoDeployments />;
+    return <Table label="Stacks" columns={columns} rows={live.data.items} keyOf={({ name }) => name} />;
+  };
+  return (
+    <Page title="Deployments" parents={parents}>
+      {content()}
+    </Page>
+  );
+}
+
+export function StackScreen({ name }: { name: string }) {
+  const live = useLive('listDeployments', { params: { stack: name } });
+  const latest = live.data?.items.at(-1);
+  const refusal = latest?.state === 'running' && 'A deployment is running. Wait for it, or cancel it.';
+  const content = () => {
+    if (live.data === undefined) return <Missing {...live} />;
+    if (latest === undefined) return <NoDeployments />;
+    return (
+      <ol class="history">
+        {live.data.items.toReversed().map((each) => (
+          <Entry key={each.number} deployment={each} isLatest={each === latest} refusal={refusal} />
+        ))}
+      </ol>
+    );
+  };
+  return (
+    <Page
+      title={name}
+      parents={[...parents, { title: 'Deployments', to: href('stacks') }]}
+      state={latest && states[latest.state]}
+      actions={
+        latest && (
+          <Action label="Undo" icon="undo" needs="deployer" refusal={refusal} run={() => askToUndo(name)} />
+        )
+      }
+    >
+      {content()}
+    </Page>
+  );
+}
+
+function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: string | false }) {
+  const { deployment, isLatest, refusal } = props;
+  const { stack, number, kind, state, startedAt, author, restores, commit, message, reason, notes } =
+    deployment;
+  return (
+    <li class={`card padded ${states[state].tone}`}>
+      <div class="section-head">
+        <h2>Deployment {number}</h2>
+        <Badge {...states[state]} />
+        <span class="muted">
+          <Time at={startedAt} />
+          {kind !== 'existing' && ` by ${author}`}
+          {restores !== undefined && `, returns to deployment ${restores}`}
+          {commit && `, commit ${commit.replace(/^(\w{8})\w+/, '$1')}`}
+        </span>
+        <div class="actions">
+          {(state === 'running' || state === 'waiting') && (
+            <Action label="Cancel" icon="stop" needs="deployer" run={() => askToCancel(deployment)} />
+          )}
+          {state === 'succeeded' && !isLatest && (
+            <Action
+              label="Return to this"
+              icon="undo"
+              needs="deployer"
+              refusal={refusal}
+              run={() => askToUndo(stack, number)}
+            />
+          )}
+        </div>
+      </div>
+      {message && <p>{message}</p>}
+      {reason && <p>{sentence(reason)}</p>}
+      {kind === 'existing' ? (
+        <p class="muted">The stack as it was before its first deployment.</p>
+      ) : (
+        <Changes steps={deployment.steps} notes={notes} />
+      )}
+    </li>
+  );
+}
+
+function Changes({ steps, notes }: { steps: readonly Step[]; notes: readonly string[] }) {
+  const shown = steps.filter(
+    ({ action, state }) => action !== 'keep' || !['queued', 'skipped', 'done'].includes(state),
+  );
+  return (
+    <>
+      {shown.length === 0 && <p class="muted">No service changes.</p>}
+      {shown.map(({ kind, name, action, state, text, changes }) => (
+        <div key={`${kind} ${name}`}>
+          <p>
+            <strong>{name}</strong> {action}
+            {kind !== 'service' && ` ${kind}`}
+            <span class="muted">{state === 'skipped' ? ' · not started' : text && ` · ${text}`}</span>
+          </p>
+          {changes.length > 0 && (
+            <dl class="differences">
+              {changes.map(({ field, change, before, after, overwrites }) => (
+                <div key={field}>
+                  <dt>{field}</dt>
+                  <dd>
+                    {before !== undefined && <del>{before}</del>}
+                    {after !== undefined && <ins>{after}</ins>}
+                    {(before ?? after) === undefined && change}
+                    {overwrites && (
+                      <div class="bad-text">overwrites a change that was made outside a deployment</div>
+                    )}
+                  </dd>
+                </div>
+              ))}
+            </dl>
+          )}
+        </div>
+      ))}
+      {notes.map((note) => (
+        <p key={note}>{note}</p>
+      ))}
+    </>
+  );
+}
+
+function askToUndo(stack: string, to?: number): void {
+  const params = { stack };
+  api.call('planStackUndo', { params, query: { to } }).then(
+    ({ target, basedOn, steps, notes }) =>
+      ask({
+        title: `Return ${stack} to deployment ${target.number}?`,
+        text: 'No job runs again, and the data stays as it is.',
+        field: <Changes steps={steps} notes={notes} />,
+        confirm: 'Undo',
+        isDestructive: true,
+        run: () =>
+          api
+            .call('undoStack', { params, body: { to: target.number, basedOn } })
+            .then(() => `Returning ${stack} to deployment ${target.number}`),
+      }),
+    notifyFailure,
+  );
+}
+
+function askToCancel({ stack, number }: Deployment): void {
+  ask({
+    title: `Cancel deployment ${number} of ${stack}?`,
+    text: 'Unfinished updates are rolled back, and finished ones stay. A running job goes on to its end.',
+    confirm: 'Cancel deployment',
+    isDestructive: true,
+    run: () =>
+      api
+        .call('cancelDeployment', { params: { stack, number: String(number) }, body: {} })
+        .then(() => `Cancelling deployment ${number} of ${stack}`),
+  });
+}

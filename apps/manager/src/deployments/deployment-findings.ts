@@ -1,0 +1,28 @@
+/** What `enxame status` and the alerts say about deployments. Pure. */
+import type { ClusterView } from '#libs/model';
+import { about, problem, type Identified } from '#libs/status';
+import { latestDeployments } from './deployment-table.js';
+import { failureOf } from './describe-deployment.js';
+import { servicesOf } from './stack-content.js';
+
+/** A failed deployment is a problem until somebody deploys or undoes the stack, or updates one of its services by other means. */
+export function deploymentFindings(view: ClusterView): Identified[] {
+  return latestDeployments(view).flatMap((row) => {
+    if (row.state !== 'failed') return [];
+    const { stack, steps } = row;
+    const services = servicesOf(view, stack);
+    const isTakenOver = services.some(
+      ({ revisionId }) => (view.revisions.get(revisionId)?.version ?? 0) > row.version,
+    );
+    if (services.length === 0 || isTakenOver) return [];
+    const found = problem(
+      failureOf(row),
+      `enxame stack status ${stack}`,
+      `enxame stack undo ${stack}   # to return to the last version that succeeded`,
+    );
+    const changed = steps.filter(({ state, hasWritten }) => state === 'done' && hasWritten);
+    const details =
+      changed.length === 0 ? [] : [`Already changed: ${changed.map(({ name }) => name).join(', ')}.`];
+    return about('deployment', { type: 'stack', name: stack }, { ...found, details, stack });
+  });
+}

@@ -1,0 +1,172 @@
+/** The record of a stack's deployment. The leader carries it out, and clients only watch it. */
+import type { Difference } from '#libs/compose/changes';
+import {
+  FeatureTable,
+  type ClusterView,
+  type Draft,
+  type NetworkSpec,
+  type ObjectMeta,
+  type RegistryAuth,
+  type ServiceSpec,
+} from '#libs/model';
+import type { Access } from '../api/routing/index.js';
+
+/** `waiting`: only a promotion is missing. The last four are final, and never change. */
+export const deploymentStates = [
+  'running',
+  'waiting',
+  'succeeded',
+  'failed',
+  'cancelled',
+  'replaced',
+] as const;
+export type DeploymentState = (typeof deploymentStates)[number];
+
+/** `existing` records a stack that was deployed by other means, so that its first deployment can be undone. */
+export const deploymentKinds = ['deploy', 'undo', 'existing'] as const;
+export const failureActions = ['stop', 'rollback'] as const;
+export const objectKinds = ['service', 'secret', 'config', 'network'] as const;
+/** `recreate`: the mode changes, which an update cannot do. `keep`: the spec stays, but the service must still prove that it runs. */
+export const stepActions = ['create', 'update', 'recreate', 'keep', 'remove'] as const;
+
+/**
+ * `ready`: good enough for its dependents, but still watched. `waiting`: for a promotion. `failing`: it may recover when another
+ * service comes up, so it fails only once nothing else is on its way. `refused`: the cluster did not accept the change.
+ */
+export const stepStates = [
+  'queued',
+  'running',
+  'ready',
+  'waiting',
+  'failing',
+  'done',
+  'failed',
+  'rolled-back',
+  'refused',
+  'cancelled',
+  'skipped',
+] as const;
+export type StepState = (typeof stepStates)[number];
+
+/** A step starts when all steps of the earlier stages are done. */
+export const stages = ['make-way', 'services', 'prune'] as const;
+
+export interface Dependency {
+  name: string;
+  /** If a required dependency fails, the dependent is left alone. */
+  isRequired: boolean;
+}
+
+export interface Step {
+  stage: (typeof stages)[number];
+  kind: (typeof objectKinds)[number];
+  name: string;
+  action: (typeof stepActions)[number];
+  state: StepState;
+  text: string;
+  after?: Dependency[];
+  /** It runs once to completion, as a migration does. */
+  isJob?: true;
+  objectId?: string;
+  /** The fingerprint of the service's spec when the step was planned. */
+  fingerprint?: string;
+  rolloutId?: string;
+  /** The step has changed its object. A kept service is written only for another try. */
+  hasWritten?: true;
+  /** How many other services had come up when this try began. If more have by its failure, it gets another try. */
+  arrivedBefore?: number;
+  /** Somebody changed or removed the service by other means. An automatic undo would overwrite that, so none follows. */
+  isOverridden?: true;
+  warnings?: string[];
+}
+
+export interface DeployedService {
+  spec: ServiceSpec;
+  after: Dependency[];
+  /** The API never shows it. */
+  auth?: RegistryAuth;
+}
+
+/** The whole stack as a deployment leaves it, including the parts that it does not touch. */
+export interface StackContent {
+  services: DeployedService[];
+  networks: { id: string; spec: NetworkSpec }[];
+  /** Their content stays in the store, as old versions, for as long as a record lists them. */
+  payloads: { kind: 'secret' | 'config'; id: string; name: string }[];
+}
+
+export interface ServiceChanges {
+  name: string;
+  differences: Difference[];
+  /** In an undo: the fields whose present value no deployment has set. */
+  overwrites?: string[];
+}
+
+export interface Deployment extends ObjectMeta {
+  /** `STACK.NUMBER` */
+  id: string;
+  stack: string;
+  number: number;
+  kind: (typeof deploymentKinds)[number];
+  state: DeploymentState;
+  /** Why it did not succeed. */
+  reason?: string;
+  author: string;
+  /** Every step is admitted with the rights that the author had when the deployment was accepted. */
+  caller: Pick<Access, 'token' | 'role' | 'stacks'>;
+  message?: string;
+  commit?: string;
+  requestId?: string;
+  onFailure: (typeof failureActions)[number];
+  /** In an undo: the deployment that it returns to, and the failed one that started it automatically. */
+  restores?: number;
+  causedBy?: number;
+  /** The undo that this deployment's failure started. */
+  undoneBy?: number;
+  cancel?: { by: string; stopsJobs: boolean };
+  notes: string[];
+  content: StackContent;
+  changes: ServiceChanges[];
+  steps: Step[];
+}
+
+export function isOpen({ state }: Pick<Deployment, 'state'>): boolean {
+  return state === 'running' || state === 'waiting';
+}
+
+export const deployments = new FeatureTable<Deployment, 'open', 'stack'>({
+  name: 'deployments/deployment',
+  // The store itself refuses a second open deployment of a stack.
+  unique: { open: (row) => (isOpen(row) ? row.stack : undefined) },
+  indexes: { stack: ({ stack }) => stack },
+  events: {
+    type: 'deployment',
+    isHistory: true,
+    attributes: ({ stack, number, kind, state, author }) => ({
+      name: stack,
+      number: String(number),
+      kind,
+      state,
+      author,
+    }),
+  },
+});
+
+/** Oldest first. */
+export function historyOf(view: ClusterView, stack: string): Readonly<Deployment>[] {
+  return deployments.where(view, 'stack', stack).toSorted((a, b) => a.number - b.number);
+}
+
+export function latestDeployments(view: ClusterView): Readonly<Deployment>[] {
+  const latest = new Map<string, Readonly<Deployment>>();
+  for (const row of deployments.rows(view).all())
+    if (row.number > (latest.get(row.stack)?.number ?? 0)) latest.set(row.stack, row);
+  return [...latest.values()];
+}
+
+/** The secrets and configs that an undo may need. */
+export function payloadsOfDeployments(view: ClusterView): string[] {
+  return [...deployments.rows(view).all()].flatMap(({ content }) => content.payloads.map(({ id }) => id));
+}
+
+export type NewDeployment = Draft<Deployment>;

@@ -1,0 +1,133 @@
+/** Adds a deployment to a stack's history, and decides where an undo goes. Pure. */
+import { EnxameError, features, managersWithout, type ClusterView } from '#libs/model';
+import { authorOf } from '../api/routing/index.js';
+import {
+  deployments,
+  historyOf,
+  isOpen,
+  type Deployment,
+  type NewDeployment,
+  type Step,
+} from './deployment-table.js';
+import { isRemoved, isSameContent } from './stack-content.js';
+import type { Transaction } from './transaction.js';
+
+const recordsMax = 10;
+
+type History = readonly Readonly<Deployment>[];
+
+export interface Origin {
+  /** Who the client says that it is, such as `anna@laptop`. */
+  client?: string;
+  requestId?: string;
+  /** The number of the latest deployment when the client made its plan. */
+  basedOn?: number;
+}
+
+/** Throws `conflict` unless a new deployment may start. */
+export function requireTurn(view: ClusterView, stack: string, { basedOn }: Origin): void {
+  const older = managersWithout(view, 'deployments').map(({ description }) => description.hostname);
+  if (older.length > 0)
+    throw new EnxameError(
+      'failed-precondition',
+      `deployments need Enxame ${features.deployments} or newer on every manager. Upgrade ${older.join(', ')} with "enxame upgrade"`,
+    );
+  const latest = historyOf(view, stack).at(-1);
+  if (latest?.state === 'running')
+    throw new EnxameError(
+      'conflict',
+      `deployment ${latest.number} of ${stack} by ${latest.author} is still running. Wait for it, or run "enxame stack cancel ${stack}"`,
+    );
+  if (latest !== undefined && basedOn !== undefined && basedOn !== latest.number)
+    throw new EnxameError(
+      'conflict',
+      `deployment ${latest.number} of ${stack} by ${latest.author} started after the plan was made`,
+    );
+}
+
+type Fields = Omit<NewDeployment, 'id' | 'number' | 'author' | 'caller' | 'requestId'> & { author?: string };
+
+/** Also replaces a deployment that waits for promotion, and deletes the oldest records. `before` is the state before the transaction. */
+export function addRecord(
+  transaction: Transaction,
+  before: ClusterView,
+  fields: Fields,
+  { client, requestId }: Origin = {},
+): NewDeployment {
+  const { view, access } = transaction.context;
+  const { stack } = fields;
+  const history = historyOf(view, stack);
+  const latest = history.at(-1);
+  const number = (latest?.number ?? 0) + 1;
+  const record: NewDeployment = {
+    id: `${stack}.${number}`,
+    number,
+    author: authorOf(access) + (client ? ` (${client})` : ''),
+    caller: { token: access.token, role: access.role, stacks: access.stacks },
+    requestId,
+    ...fields,
+  };
+  // A stack that was removed and is deployed again must not be undone to its earlier life.
+  const isAfresh = fields.kind === 'deploy' && isRemoved(before, stack);
+  const kept = new Set(isAfresh ? [] : worthKeeping(view, history, record));
+  transaction.add([
+    ...history.flatMap((row) => {
+      if (!kept.has(row)) return deployments.delete(row.id, row.version);
+      const reason = `deployment ${number} started before the promotion`;
+      return isOpen(row)
+        ? deployments.patch(row, { state: 'replaced', reason, steps: row.steps.map(closed) })
+        : [];
+    }),
+    deployments.put(record),
+  ]);
+  return record;
+}
+
+/** The step as an ended deployment shows it. */
+export function closed(step: Step): Step {
+  return step.state === 'queued' ? { ...step, state: 'skipped' } : step;
+}
+
+/** The versions that an undo needs stay, however many failed or unchanged deployments follow them. */
+function worthKeeping(view: ClusterView, history: History, next: NewDeployment): Readonly<Deployment>[] {
+  const needed = [
+    history.findLast(({ state }) => state === 'succeeded'),
+    lastOtherSuccess(view, history, next),
+    history.find(({ number }) => number === next.restores),
+  ];
+  return history.filter((row, index) => index > history.length - recordsMax || needed.includes(row));
+}
+
+function lastOtherSuccess(
+  view: ClusterView,
+  history: History,
+  { content }: Pick<Deployment, 'content'>,
+): Readonly<Deployment> | undefined {
+  return history.findLast((row) => row.state === 'succeeded' && !isSameContent(view, row.content, content));
+}
+
+/** After an undo, the default stays that undo's target. So repeating the command never goes further back. */
+export function undoTarget(view: ClusterView, stack: string, to?: number): Readonly<Deployment> {
+  const history = historyOf(view, stack);
+  const latest = history.at(-1);
+  if (latest === undefined) throw noDeployment(stack);
+  const number = to ?? latest.restores ?? lastOtherSuccess(view, history, latest)?.number;
+  const target = history.find((row) => row.number === number);
+  if (target?.state === 'succeeded') return target;
+  const hint = `See "enxame stack history ${stack}"`;
+  if (number === undefined)
+    throw new EnxameError(
+      'failed-precondition',
+      `stack ${stack} has no earlier version that succeeded. ${hint}`,
+    );
+  throw target === undefined
+    ? new EnxameError('not-found', `stack ${stack} has no deployment ${number} in its history. ${hint}`)
+    : new EnxameError('failed-precondition', `deployment ${number} of ${stack} did not succeed. ${hint}`);
+}
+
+export function noDeployment(stack: string): EnxameError {
+  return new EnxameError(
+    'not-found',
+    `stack ${stack} has no deployments. "enxame stack ls" lists the stacks`,
+  );
+}

@@ -1,0 +1,175 @@
+/** Judges a service's step. Its rollout decides the outcome, and the tasks only supply the progress text. Pure. */
+import {
+  isTerminal,
+  isWanted,
+  serviceLabels,
+  wantedReplicas,
+  type ClusterView,
+  type Rollout,
+  type Service,
+  type Task,
+} from '#libs/model';
+import {
+  findRollout,
+  isScheduled,
+  latestRollout,
+  rolloutWaitOf,
+  stableVersion,
+  TemplateComparison,
+} from '#libs/orchestrator';
+import type { Step } from './deployment-table.js';
+import { runsOnce } from './stack-content.js';
+
+export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
+  /** A task waits for a node, a volume or a dependency. A rollout would wait for ever, so the deployment sets a limit. */
+  isBlocked?: boolean;
+}
+
+export function judgeService(view: ClusterView, step: Step): Verdict {
+  const service = view.services.get(step.objectId ?? '');
+  if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
+  const rollout = findRollout(view, step.rolloutId ?? '');
+  switch (rollout?.state) {
+    case 'running':
+      return progressOf(view, service, rollout);
+    case 'succeeded':
+      return {
+        state: 'done',
+        text: step.isJob ? 'completed' : countOf(view, service).text + leftBehind(view, service),
+      };
+    case 'untried':
+      return { state: 'done', text: isScheduled(view, service) ? 'scheduled' : `untried: ${rollout.reason}` };
+    case 'failed': {
+      const mayRecover = !isPaused(service) && liveTasks(view, service).length > 0;
+      return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };
+    }
+    case 'rolled-back': {
+      const back = latestRollout(view, service);
+      const cause = causeOf(rollout);
+      if (back.undoes !== rollout.id || back.state === 'succeeded' || back.state === 'untried')
+        return { state: 'rolled-back', text: `rolled back: ${cause}` };
+      if (back.state !== 'running')
+        return { state: 'failed', text: `${cause}; the rollback failed too: ${causeOf(back)}` };
+      return {
+        state: 'running',
+        text: `rolling back: ${cause}`,
+        isBlocked: Boolean(blockageOf(view, service)),
+      };
+    }
+    case 'superseded':
+    case undefined:
+      return { state: 'failed', text: 'changed by somebody else', isOverridden: true };
+  }
+}
+
+function causeOf({ reason = 'it failed', failedTask }: Rollout): string {
+  const error = failedTask?.error;
+  if (error === undefined || reason.includes(error)) return reason;
+  // Swarm's wording has only the task's ID.
+  return `${reason.replace(/^failure or early termination of task \S+$/, 'a task failed')}: ${error}`;
+}
+
+function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
+  const { spec, updateStatus } = service;
+  if (rolloutWaitOf(view, service)?.awaits === 'promotion')
+    return { state: 'waiting', text: `waiting for "enxame rollout promote ${spec.Name}"` };
+  // With these labels, the rollout has its own progress messages and time limits.
+  const { strategy, deadlineMs } = serviceLabels.rollout;
+  if (updateStatus?.state === 'updating' && (strategy.isSetOn(spec) || deadlineMs.isSetOn(spec)))
+    return { state: 'running', text: updateStatus.message };
+  const blockage = blockageOf(view, service);
+  if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
+  const { running, wanted, isComplete, text } = countOf(view, service);
+  if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
+  // The dependents of an update wait for its proof, because it may still be rolled back.
+  if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
+    return { state: 'running', text: `updating: ${running}/${wanted} tasks` };
+  return { state: isComplete && running > 0 ? 'ready' : 'running', text };
+}
+
+function countOf(view: ClusterView, service: Readonly<Service>) {
+  const templates = new TemplateComparison(view);
+  const live = liveTasks(view, service);
+  const running = live.filter(
+    ({ status, revisionId }) =>
+      status.state === 'running' && templates.sameButForConstraints(revisionId, service.revisionId),
+  ).length;
+  const wanted = wantedReplicas(service) ?? new Set(live.map(({ nodeId }) => nodeId)).size;
+  const hasExited = running < wanted && live.length === running && hasCompletedTask(view, service);
+  return {
+    running,
+    wanted,
+    isComplete: running >= wanted && running === live.length,
+    text: `${running}/${wanted} running${hasExited ? `, ${wanted - running} exited with code 0` : ''}`,
+  };
+}
+
+/** A global service's task is not replaced on a node that takes no new tasks, such as a paused one. */
+function leftBehind(view: ClusterView, service: Readonly<Service>): string {
+  const templates = new TemplateComparison(view);
+  const nodes = (service.spec.Mode?.Global ? liveTasks(view, service) : [])
+    .filter(({ revisionId }) => !templates.sameButForConstraints(revisionId, service.revisionId))
+    .flatMap(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.hostname ?? []);
+  return nodes.length === 0
+    ? ''
+    : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
+}
+
+function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
+  return liveTasks(view, service)
+    .filter(({ status }) => status.state !== 'running')
+    .map(({ status, waitsFor }) => status.error || waitsFor)
+    .find(Boolean);
+}
+
+function liveTasks(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
+  return view.tasksOfService(id).filter((task) => isWanted(task) && !isTerminal(task.status.state));
+}
+
+function isPaused({ updateStatus }: Readonly<Service>): boolean {
+  return updateStatus?.state.endsWith('paused') === true;
+}
+
+export function hasCompletedTask(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
+  return view
+    .tasksOfService(id)
+    .some((task) => task.revisionId === revisionId && task.status.state === 'complete');
+}
+
+/** True while stopping or updating the service could interrupt a migration. */
+export function isRunningJob(view: ClusterView, service: Readonly<Service> | undefined): boolean {
+  if (service === undefined || !runsOnce(view, service.spec)) return false;
+  return liveTasks(view, service).some(({ status }) =>
+    ['ready', 'starting', 'running'].includes(status.state),
+  );
+}
+
+/** True if no task of the present spec has got as far as a container. */
+export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
+  return view
+    .tasksOfService(id)
+    .every(
+      (task) =>
+        task.revisionId !== revisionId ||
+        !['starting', 'running', 'complete', 'failed', 'shutdown'].includes(task.status.state),
+    );
+}
+
+/** A paused update and a failed job go on only if their spec is written again. */
+export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
+  if (!runsOnce(view, service.spec)) return isPaused(service);
+  const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
+  const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));
+  return (
+    liveTasks(view, service).length === 0 &&
+    run.some((task) => ['failed', 'rejected'].includes(task.status.state) && !completed.has(slotOf(task)))
+  );
+}
+
+/** Its present version is proven and all its tasks run, or it has nothing to run. */
+export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
+  const { state } = latestRollout(view, service);
+  if (state !== 'succeeded') return state === 'untried';
+  return liveTasks(view, service).every(({ status }) => status.state === 'running');
+}

@@ -1,0 +1,203 @@
+/**
+ * The leader's next move in a deployment. Each write goes into one transaction with the record of its step, so a new leader neither
+ * repeats nor skips one. Pure.
+ */
+import { isEnxameError, isJob, type Change, type ClusterView, type IdSource } from '#libs/model';
+import { isScheduled } from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
+import { rootAccess } from '../api/routing/index.js';
+import { accessOfToken } from '../tokens/policy/token-policy.js';
+import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
+import { closed } from './history.js';
+import { hasCompletedTask, isRunningJob, judgeService } from './judge-service.js';
+import { planUndo } from './plan-undo.js';
+import { plainly } from './service-steps.js';
+import { checkAgain, startStep, withdraw } from './step-writes.js';
+import { Transaction } from './transaction.js';
+
+/** Since when each blocked step has been blocked. Only the present leader knows it. */
+export type Watches = ReadonlyMap<string, number>;
+
+export interface DeploymentInput {
+  view: ClusterView;
+  nowMs: number;
+  newId: IdSource;
+}
+
+const blockedMsMax = 60_000;
+/** Progress alone is stored at most this often. */
+const progressMs = 200;
+const jobWait = 'its running task to end';
+
+type Fields = Partial<Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy'>>;
+
+export function planDeployment(
+  input: DeploymentInput,
+  deployment: Readonly<Deployment>,
+  earlier: Watches,
+): { changes: Change[]; watches: Watches } {
+  const { token, role, stacks } = deployment.caller;
+  const access = token ? accessOfToken({ ...token, role, stacks: stacks?.slice() }) : rootAccess();
+  const transaction = new Transaction({ ...input, access, author: deployment.author });
+  const watches = new Map<string, number>();
+  const judged = deployment.steps.map((step) => {
+    if (!isWatched(step)) return step;
+    const { isBlocked, ...verdict } = judgeService(input.view, step);
+    // Whatever came up meanwhile may be what the tasks wait for, so the time starts again.
+    const key = `${step.name} ${countArrived(deployment.steps)}`;
+    if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
+    const isOverdue = input.nowMs - (watches.get(key) ?? input.nowMs) >= blockedMsMax;
+    return withRerunWarning(input.view, { ...step, ...verdict, ...(isOverdue && { state: 'failing' }) });
+  });
+  const steps = deployment.cancel
+    ? cancel(transaction, deployment, judged)
+    : advance(transaction, deployment, judged);
+  const fields: Fields = {
+    steps,
+    state: 'running',
+    ...(transaction.changes.length === 0 && outcomeOf(deployment, steps, input.view)),
+  };
+
+  const isSame = (shown: (step: Step) => unknown): boolean =>
+    isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));
+  const isRecent = Math.abs(input.nowMs - deployment.updatedAtMs) < progressMs;
+  if (fields.state === deployment.state && transaction.changes.length === 0)
+    if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
+      return { changes: [], watches };
+  if (fields.state === 'failed' && deployment.onFailure === 'rollback')
+    return { changes: withUndo(transaction, deployment, fields), watches };
+  return { changes: [...transaction.changes, deployments.patch(deployment, fields)], watches };
+}
+
+const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
+const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
+const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
+const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
+
+/** How many changed services have come up. */
+function countArrived(steps: readonly Step[]): number {
+  return steps.filter((step) => step.hasWritten && step.action !== 'remove' && isUsable(step)).length;
+}
+
+/** Changes at most one object, so that the next one is planned on what the cluster has made of it. */
+function advance(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  judged: readonly Step[],
+): Step[] {
+  const steps = [...judged];
+  const arrived = countArrived(steps);
+  const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
+  for (const [index, step] of steps.entries()) {
+    const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);
+    if (step.state === 'queued') {
+      const awaited = awaitedBy(step, steps, transaction.view);
+      if (awaited.length > 0) steps[index] = { ...step, text: `waiting for ${awaited.join(', ')}` };
+      else if (mayWrite)
+        steps[index] = { ...startStep(transaction, deployment, step), arrivedBefore: arrived };
+      // Without `depends_on`, an application often crashes until its database is up.
+    } else if (step.state === 'failing' && mayWrite && arrived > (step.arrivedBefore ?? 0))
+      steps[index] = { ...checkAgain(transaction, step), arrivedBefore: arrived };
+  }
+  const isStuck = transaction.changes.length === 0 && !isUnderWay(deployment, steps, transaction.view);
+  const failing = isStuck ? steps.findIndex(({ state }) => state === 'failing') : -1;
+  if (failing >= 0) steps[failing] = withdraw(transaction, deployment, steps[failing]!, 'failed');
+  return steps;
+}
+
+function cancel(transaction: Transaction, deployment: Readonly<Deployment>, steps: readonly Step[]): Step[] {
+  return steps.map((step) => {
+    if (!isWatched(step) || transaction.changes.length > 0) return step;
+    const job = transaction.view.services.get(step.objectId ?? '');
+    if (isRunningJob(transaction.view, job) && !deployment.cancel?.stopsJobs)
+      return { ...step, state: 'running', text: 'running; the deployment ends when this job does' };
+    return withdraw(transaction, deployment, { ...step, text: 'cancelled' }, 'cancelled');
+  });
+}
+
+/** What a queued step waits for. */
+function awaitedBy(step: Step, steps: readonly Step[], view: ClusterView): string[] {
+  const stage = stages.indexOf(step.stage);
+  if (steps.some((other) => stages.indexOf(other.stage) < stage && other.state !== 'done'))
+    return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
+  // Networks, secrets and configs are free only once the services are gone.
+  const before = steps.slice(0, steps.indexOf(step));
+  if (step.action === 'remove' && before.some(({ state }) => state === 'queued')) return ['its turn'];
+  if (step.kind === 'service' && step.action !== 'keep' && isRunningJob(view, view.serviceByName(step.name)))
+    return [jobWait];
+  return (step.after ?? []).flatMap(({ name, isRequired }) => {
+    const other = serviceStepOf(name, steps);
+    return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
+  });
+}
+
+function serviceStepOf(name: string, steps: readonly Step[]): Step {
+  return steps.find((step) => step.stage === 'services' && step.name === name)!;
+}
+
+function isOnItsWay(step: Step, steps: readonly Step[]): boolean {
+  if (step.state !== 'queued') return step.state === 'running';
+  return (step.after ?? []).every(({ name, isRequired }) => {
+    const other = serviceStepOf(name, steps);
+    return !isRequired || isUsable(other) || isOnItsWay(other, steps);
+  });
+}
+
+function isUnderWay({ onFailure }: Readonly<Deployment>, steps: readonly Step[], view: ClusterView): boolean {
+  if (steps.some(isBusy)) return true;
+  if (onFailure === 'rollback' && steps.some(hasFailed)) return false;
+  return steps.some((step) => {
+    const awaited = step.state === 'queued' ? awaitedBy(step, steps, view) : undefined;
+    return awaited?.length === 0 || awaited?.[0] === jobWait;
+  });
+}
+
+function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], view: ClusterView): Fields {
+  if (deployment.cancel !== undefined)
+    return steps.some(isWatched)
+      ? {}
+      : { state: 'cancelled', reason: `cancelled by ${deployment.cancel.by}`, steps: steps.map(closed) };
+  if (isUnderWay(deployment, steps, view) || steps.some(({ state }) => state === 'failing')) return {};
+  const failed = steps.filter(hasFailed);
+  if (failed.length > 0) {
+    const reason =
+      failed.map(({ name, text }) => `${name}: ${text}`)[0] +
+      (failed.length > 1 ? ` (and ${failed.length - 1} more)` : '');
+    return { state: 'failed', reason, steps: steps.map(closed) };
+  }
+  return { state: steps.every(({ state }) => state === 'done') ? 'succeeded' : 'waiting' };
+}
+
+/** The failure and its undo are one transaction, so no other deployment can come between them. */
+function withUndo({ context }: Transaction, deployment: Readonly<Deployment>, fields: Fields): Change[] {
+  const ended = (more: Fields): Change => deployments.patch(deployment, { ...fields, ...more });
+  const without = (note: string): Change[] => [ended({ notes: [...deployment.notes, note] })];
+  const { stack, number } = deployment;
+  const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;
+  if (to === undefined) return without('Nothing was undone, because no earlier deployment has succeeded.');
+  if (!fields.steps?.some(({ hasWritten }) => hasWritten))
+    return without('Nothing was undone, because no service was changed.');
+  if (fields.steps.some(({ isOverridden }) => isOverridden))
+    return without('Nothing was undone, because somebody else has changed the stack meanwhile.');
+  const transaction = new Transaction(context);
+  transaction.add([ended({ undoneBy: number + 1 })]);
+  try {
+    return [
+      ...transaction.changes,
+      ...planUndo(transaction.context, stack, { to, cause: deployment }).changes,
+    ];
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return without(`Cannot return to deployment ${to}: ${plainly(error)}`);
+  }
+}
+
+/** Compose would leave such a service stopped, and its file does not show that the program ends. */
+function withRerunWarning(view: ClusterView, step: Step): Step {
+  const service = view.services.get(step.objectId ?? '');
+  const warning =
+    'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
+  if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
+  if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
+  return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
+}

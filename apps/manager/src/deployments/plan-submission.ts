@@ -1,0 +1,198 @@
+/** Turns a request into a deployment's record. Its networks, secrets and configs are stored with it, because no task notices them. Pure. */
+import { parseRegistryAuth } from '#libs/docker-api';
+import {
+  EnxameError,
+  invalidArgument,
+  isEnxameError,
+  stackLabel,
+  type Change,
+  type ClusterView,
+  type NetworkId,
+  type ServiceSpec,
+} from '#libs/model';
+import { documentOf } from '../api/edge/body.js';
+import { requireInScope, type Named } from '../api/routing/index.js';
+import { NetworkCreateDto } from '../networks/network-create.dto.js';
+import { admitNetwork } from '../networks/network-rules.js';
+import { checkPayload, type PayloadNoun } from '../secrets-and-configs/payload-rules.js';
+import { PayloadSpecDto } from '../secrets-and-configs/payload-spec.dto.js';
+import { changesContent, newVersionChanges } from '../secrets-and-configs/payload-versions.js';
+import { completed } from '../services/admission/defaults.js';
+import { withPayloadIds } from '../services/admission/dry-run.js';
+import type { WriteContext } from '../services/service-changes.js';
+import { ServiceSpecDto } from '../services/service-spec.dto.js';
+import { historyOf, type DeployedService, type NewDeployment, type Step } from './deployment-table.js';
+import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
+import { addRecord, requireTurn } from './history.js';
+import { isUp } from './judge-service.js';
+import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { contentOf, differencesOf, isPartOf, loginOf, servicesOf } from './stack-content.js';
+import { Transaction } from './transaction.js';
+
+export interface Submission {
+  record: NewDeployment;
+  changes: Change[];
+}
+
+export function planSubmission(
+  context: WriteContext,
+  stack: string,
+  request: DeploymentRequestDto,
+): Submission {
+  const { view: before } = context;
+  requireTurn(before, stack, request);
+  if (request.services.length === 0) throw invalidArgument('a deployment needs at least one service');
+  const transaction = new Transaction(context);
+  recordExisting(transaction, stack);
+  const each = (noun: string, bodies: readonly object[] = [], take: (body: object) => void): void => {
+    const names = new Set<unknown>();
+    for (const body of bodies) {
+      const { Name: name } = body as Partial<Named>;
+      if (typeof name !== 'string' || name === '') throw invalidArgument(`every ${noun} needs a Name`);
+      if (names.has(name)) throw invalidArgument(`${noun} ${name} is in the deployment twice`);
+      names.add(name);
+      naming(`${noun} ${name}`, () => take(body));
+    }
+  };
+  each('network', request.networks, (body) => addNetwork(transaction, stack, body));
+  each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
+  each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
+  const { view } = transaction;
+  const sent: DeployedService[] = [];
+  each(
+    'service',
+    request.services.map(({ spec }) => spec),
+    () => sent.push(readService(view, stack, request.services[sent.length]!)),
+  );
+
+  const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
+  const stepsFor = (services: readonly DeployedService[]): Step[] => [
+    ...removals.filter(({ stage }) => stage === 'make-way'),
+    ...inOrder(services.map((service) => serviceStep(view, stack, service))),
+    ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
+    ...removals.filter(({ kind }) => kind !== 'service'),
+  ];
+  // A token's policy adds labels, so only the admitted spec shows whether a service changes.
+  const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
+  const steps = stepsFor(services);
+  const stays = (kind: Step['kind'], name: string): boolean =>
+    !steps.some((step) => step.kind === kind && step.name === name);
+  const present = contentOf(view, stack);
+  const record = addRecord(
+    transaction,
+    before,
+    {
+      stack,
+      kind: 'deploy',
+      state: 'running',
+      message: request.message,
+      commit: request.commit,
+      onFailure: request.onFailure ?? 'stop',
+      notes: [],
+      steps,
+      content: {
+        services: [...services, ...present.services.filter(({ spec }) => stays('service', spec.Name))],
+        networks: present.networks.filter(({ spec }) => stays('network', spec.Name)),
+        payloads: present.payloads.filter(({ kind, name }) => stays(kind, name)),
+      },
+      changes: services.flatMap(({ spec }) => {
+        const live = view.serviceByName(spec.Name);
+        const differences = live ? differencesOf(view, live.spec, spec) : [];
+        return differences.length === 0 ? [] : { name: spec.Name, differences };
+      }),
+    },
+    request,
+  );
+  return { record, changes: transaction.changes };
+}
+
+function recordExisting(transaction: Transaction, stack: string): void {
+  const { view } = transaction;
+  const services = servicesOf(view, stack);
+  if (historyOf(view, stack).length > 0 || services.length === 0) return;
+  if (!services.every((service) => isUp(view, service))) return;
+  addRecord(transaction, view, {
+    stack,
+    kind: 'existing',
+    state: 'succeeded',
+    author: 'unknown',
+    onFailure: 'stop',
+    notes: [],
+    steps: [],
+    changes: [],
+    content: contentOf(view, stack),
+  });
+}
+
+function naming(subject: string, take: () => void): void {
+  try {
+    take();
+  } catch (error) {
+    throw isEnxameError(error) ? new EnxameError(error.code, `${subject}: ${plainly(error)}`) : error;
+  }
+}
+
+function labelled<T extends Named>(stack: string, spec: T): T {
+  const named = spec.Labels?.[stackLabel] ?? stack;
+  if (named !== stack) throw invalidArgument(`its label ${stackLabel} names another stack, ${named}`);
+  return { ...spec, Labels: { ...spec.Labels, [stackLabel]: stack } };
+}
+
+function addNetwork(transaction: Transaction, stack: string, sent: object): void {
+  const { view, access, newId } = transaction.context;
+  const body = labelled(stack, documentOf(NetworkCreateDto, sent) as NetworkCreateDto);
+  if (view.networkByName(body.Name) !== undefined) return;
+  const spec = admitNetwork(view, access, body);
+  transaction.add([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
+}
+
+function putPayload(transaction: Transaction, stack: string, noun: PayloadNoun, sent: object): void {
+  const { view, access, newId } = transaction.context;
+  const body = labelled(stack, documentOf(PayloadSpecDto, sent) as PayloadSpecDto);
+  checkPayload(noun, body);
+  const { Driver: _driver, ...spec } = body;
+  const table = `${noun}s` as const;
+  const stored = noun === 'secret' ? view.secretByName(spec.Name) : view.configByName(spec.Name);
+  if (stored === undefined) {
+    access.policy?.checkNew(view, noun, spec);
+    return transaction.add([{ op: 'put', table, object: { id: newId(), spec } } as Change]);
+  }
+  requireInScope(access, noun, stored.spec);
+  if (!isPartOf(stack, stored.spec))
+    throw new EnxameError('conflict', `it already exists and is not part of stack ${stack}`);
+  transaction.add(
+    changesContent(stored.spec, spec)
+      ? newVersionChanges(view, table, stored, { id: newId(), spec })
+      : [{ op: 'patch', table, id: stored.id, ifVersion: stored.version, fields: { spec } } as Change],
+  );
+}
+
+function readService(view: ClusterView, stack: string, request: ServiceRequestDto): DeployedService {
+  const sent = labelled(stack, documentOf(ServiceSpecDto, request.spec) as ServiceSpec);
+  const spec = completed(view, withPayloadIds(view, sent));
+  const live = view.serviceByName(spec.Name);
+  const hasSameImage =
+    live?.spec.TaskTemplate.ContainerSpec?.Image === spec.TaskTemplate.ContainerSpec?.Image;
+  return {
+    spec,
+    after: (request.after ?? []).map(({ service, required = true }) => ({
+      name: service,
+      isRequired: required,
+    })),
+    auth: parseRegistryAuth(request.registryAuth) ?? (hasSameImage ? loginOf(view, live) : undefined),
+  };
+}
+
+function stepToRemove(
+  view: ClusterView,
+  stack: string,
+  { kind, name, first }: RemovalDto,
+  services: readonly DeployedService[],
+): Step[] {
+  const object = view[`${kind}ByName`](name);
+  if (object === undefined) return [];
+  if (!isPartOf(stack, object.spec)) throw invalidArgument(`${kind} ${name} is not part of stack ${stack}`);
+  if (kind === 'service' && services.some(({ spec }) => spec.Name === name))
+    throw invalidArgument(`service ${name} cannot be both deployed and removed`);
+  return [removalStep(kind, name, object.id, first && kind === 'service')];
+}

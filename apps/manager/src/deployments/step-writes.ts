@@ -1,0 +1,155 @@
+/** What the leader writes to start a step, to try it again, and to take it back. Each function returns the step afterwards. Pure. */
+import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
+import { findRollout } from '#libs/orchestrator';
+import { routeWarnings } from '../gateway/route-warnings.js';
+import { userOf } from '../networks/network-users.js';
+import { abortTarget } from '../rollouts/rollout-commands.js';
+import { planCheck, planRemoval, planRestore, type ServiceWrite } from '../services/service-changes.js';
+import type { Deployment, Step } from './deployment-table.js';
+import { hasNeverStarted, isRunningJob, needsAnotherTry } from './judge-service.js';
+import { plainly, writeService } from './service-steps.js';
+import { fingerprintOf } from './stack-content.js';
+import { Transaction } from './transaction.js';
+
+export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
+  return attempt(
+    transaction,
+    (draft) => (step.action === 'remove' ? remove(draft, step) : startService(draft, deployment, step)),
+    (error) => {
+      const verb = {
+        create: 'create',
+        remove: 'remove',
+        update: 'update',
+        recreate: 'update',
+        keep: 'check',
+      };
+      const text = `cannot ${verb[step.action]} ${step.kind} ${step.name}: ${plainly(error)}`;
+      // The new version runs, so a leftover that cannot be removed does not fail it.
+      return step.stage === 'prune'
+        ? { ...step, state: 'done', text: 'not removed', warnings: [text] }
+        : { ...step, state: 'refused', text };
+    },
+  );
+}
+
+/** Adds all changes of `write` to the transaction, or none if the cluster refuses one. */
+function attempt(
+  transaction: Transaction,
+  write: (draft: Transaction) => Step,
+  refused: (error: EnxameError) => Step,
+): Step {
+  const draft = new Transaction(transaction.context);
+  try {
+    const step = write(draft);
+    transaction.add(draft.changes);
+    return step;
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return refused(error);
+  }
+}
+
+function startService(transaction: Transaction, { kind, content }: Readonly<Deployment>, step: Step): Step {
+  const live = transaction.view.serviceByName(step.name);
+  if (live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint)
+    return {
+      ...step,
+      state: 'refused',
+      text: `service ${step.name} was changed by somebody else`,
+      isOverridden: true,
+    };
+  if (live && step.action === 'keep' && !needsAnotherTry(transaction.view, live))
+    return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
+  const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+  const { spec, warnings, rolloutId } = writeService(transaction, kind, service);
+  return {
+    ...step,
+    state: 'running',
+    text: live === undefined ? 'created' : 'updating',
+    objectId: transaction.view.serviceByName(step.name)!.id,
+    rolloutId,
+    hasWritten: true,
+    warnings: [...warnings, ...routeWarnings(spec, transaction.view)],
+  };
+}
+
+function check(transaction: Transaction, service: Readonly<Service>): string | undefined {
+  return accepted(transaction, planCheck(transaction.context, service)).rolloutId;
+}
+
+function accepted(transaction: Transaction, write: ServiceWrite): ServiceWrite {
+  if (write.refusals.length > 0) throw write.refusals[0];
+  transaction.add(write.changes);
+  return write;
+}
+
+export function checkAgain(transaction: Transaction, step: Step): Step {
+  const service = transaction.view.services.get(step.objectId ?? '')!;
+  const rollout = findRollout(transaction.view, step.rolloutId ?? '');
+  if (rollout?.state !== 'failed' || rollout.to.revisionId !== service.revisionId) return step;
+  return attempt(
+    transaction,
+    (draft) => ({ ...step, state: 'running', rolloutId: check(draft, service) }),
+    () => step,
+  );
+}
+
+function remove(transaction: Transaction, step: Step): Step {
+  const { context, view } = transaction;
+  const { kind, objectId: id = '' } = step;
+  const object = view[`${kind}s`].get(id);
+  const done: Step = { ...step, state: 'done', text: 'removed', hasWritten: true };
+  if (object === undefined) return done;
+  if (kind === 'service') transaction.add(planRemoval(context, object as Readonly<Service>));
+  else if (kind === 'network') {
+    const network = view.networks.get(id)!;
+    context.access.policy?.checkNetwork(view, network.spec);
+    const user = userOf(view, network.id);
+    if (user !== undefined) throw new EnxameError('conflict', `it is in use by ${user}`);
+    transaction.add([{ op: 'delete', table: 'networks', id: network.id }]);
+  } else {
+    const table = `${kind}s` as const;
+    // The store would refuse to delete one that is in use. It becomes an old version instead, which an undo can bring back.
+    new Transaction(context).add([{ op: 'delete', table, id } as Change]);
+    const spec = { ...object.spec, Name: `${step.name}@${id}` };
+    transaction.add([{ op: 'patch', table, id, ifVersion: object.version, fields: { spec } } as Change]);
+  }
+  return done;
+}
+
+/** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
+export function withdraw(
+  transaction: Transaction,
+  { kind, cancel }: Readonly<Deployment>,
+  step: Step,
+  state: 'failed' | 'cancelled',
+): Step {
+  const { view } = transaction;
+  const service = view.services.get(step.objectId ?? '');
+  const rollout = findRollout(view, step.rolloutId ?? '');
+  const ended = (result?: string): Step => ({
+    ...step,
+    state,
+    text: step.text + (result ? `; ${result}` : ''),
+  });
+  // An undo's version is the one to keep.
+  if (service === undefined || rollout?.state !== 'running' || kind === 'undo') return ended();
+  return attempt(
+    transaction,
+    (draft) => {
+      const isNew = step.hasWritten && (step.isJob || rollout.kind === 'create');
+      const isStopped = cancel?.stopsJobs && isRunningJob(view, service);
+      if (isStopped || (isNew && hasNeverStarted(view, service))) {
+        draft.add(planRemoval(draft.context, service));
+        return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
+      }
+      if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
+      accepted(
+        draft,
+        planRestore(draft.context, service, { ...abortTarget(view, service), action: 'cancelled' }),
+      );
+      return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
+    },
+    (error) => ended(`cannot roll back: ${plainly(error)}`),
+  );
+}

@@ -1,0 +1,55 @@
+/**
+ * The order of an undo. A deployment updates a service after its dependencies, so an old service has run with its new dependencies,
+ * but a new service may never have run with the old ones. An undo therefore goes the other way. Pure.
+ */
+import { takesOver } from '#libs/compose/changes';
+import type { ClusterView } from '#libs/model';
+import type { DeployedService, Dependency, Step } from './deployment-table.js';
+import { isUp } from './judge-service.js';
+
+/** `versions`: the stack's services in the deployments that are undone and in the target, for their dependencies. */
+export function withUndoOrder(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+  versions: readonly DeployedService[],
+): Step[] {
+  const changing = steps.filter(({ action }) => action !== 'keep');
+  const after = new Map<string, Dependency[]>(steps.map(({ name }) => [name, []]));
+  /** An earlier rule wins over a later one that contradicts it. */
+  const order = (isBefore: (first: Step, second: Step) => boolean, isRequired: boolean): void => {
+    for (const first of changing)
+      for (const second of changing) {
+        const waits = after.get(second.name)!;
+        if (!isBefore(first, second) || waits.some(({ name }) => name === first.name)) continue;
+        if (!reachedFrom(first.name, after).has(second.name)) waits.push({ name: first.name, isRequired });
+      }
+  };
+  const specs = new Map(wanted.map(({ spec }) => [spec.Name, spec]));
+  const changeOf = ({ name }: Step) => ({ before: view.serviceByName(name)?.spec, after: specs.get(name) });
+  const declared = new Map<string, Dependency[]>();
+  for (const { spec, after: own } of versions)
+    declared.set(spec.Name, [...(declared.get(spec.Name) ?? []), ...own]);
+  const needs = new Map(changing.map(({ name }) => [name, reachedFrom(name, declared)]));
+  const down = new Set(
+    changing.filter(({ name }) => {
+      const live = view.serviceByName(name);
+      return live === undefined || !isUp(view, live);
+    }),
+  );
+
+  order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
+  // Nothing starts without its dependencies, so those that are down go back first.
+  order((first, second) => down.has(first) && needs.get(second.name)!.has(first.name), false);
+  // The old versions may need a pruned service without saying so.
+  order((first, second) => first.action === 'create' && !down.has(second), false);
+  order((first, second) => needs.get(first.name)!.has(second.name), false);
+  return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+/** Includes the name itself. */
+function reachedFrom(name: string, edges: ReadonlyMap<string, readonly Dependency[]>): Set<string> {
+  const reached = new Set([name]);
+  for (const from of reached) for (const next of edges.get(from) ?? []) reached.add(next.name);
+  return reached;
+}

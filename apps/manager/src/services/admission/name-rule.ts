@@ -1,0 +1,50 @@
+/** Warns when a service takes a DNS name by which others already reach another service. Pure. */
+import {
+  settingsOf,
+  stackLabel,
+  type NetworkId,
+  type Objections,
+  type RuleInput,
+  type ServiceSpec,
+} from '#libs/model';
+
+const stackOf = ({ Labels }: ServiceSpec): string | undefined => Labels?.[stackLabel];
+const isSameStack = (a: ServiceSpec, b: ServiceSpec): boolean =>
+  a.Name === b.Name || (stackOf(a) !== undefined && stackOf(a) === stackOf(b));
+const networksOf = ({ TaskTemplate }: ServiceSpec): NetworkId[] =>
+  (TaskTemplate.Networks ?? []).map(({ Target }) => Target as NetworkId);
+
+function namesOn(network: NetworkId, spec: ServiceSpec | undefined): string[] {
+  const attachment = spec?.TaskTemplate.Networks?.find(({ Target }) => Target === network);
+  if (spec === undefined || attachment === undefined) return [];
+  const names = [spec.Name, ...(attachment.Aliases ?? []), ...(settingsOf(spec).compose.aliases ?? [])];
+  return [...new Set(names.map((name) => name.toLowerCase()))];
+}
+
+export function* ambiguousNameRule({ view, spec, before }: RuleInput): Objections {
+  const foreignersOn = (network: NetworkId): ServiceSpec[] =>
+    [...view.servicesOfNetwork(network)]
+      .map((each) => each.spec)
+      .filter((other) => !isSameStack(other, spec));
+  for (const network of networksOf(spec)) {
+    const known = namesOn(network, before?.spec);
+    // A service's own name is unique, so only its aliases are worth the search.
+    const added = namesOn(network, spec)
+      .slice(1)
+      .filter((name) => !known.includes(name));
+    const callers = added.length === 0 ? [] : foreignersOn(network);
+    const reachable = [...new Set(callers.flatMap(networksOf))];
+    for (const name of added) {
+      const owners = new Map(
+        reachable.map((id) => [id, foreignersOn(id).filter((other) => namesOn(id, other).includes(name))]),
+      );
+      for (const caller of callers) {
+        const reached = networksOf(caller).flatMap((id) => owners.get(id) ?? []);
+        // A caller's own stack comes first, whatever other stacks call their services.
+        if (reached.length === 0 || reached.some((owner) => isSameStack(owner, caller))) continue;
+        yield `the name ${name} becomes ambiguous on network ${view.networks.get(network)?.spec.Name}: for ${caller.Name}, it may now lead to ${spec.Name} instead of ${reached[0]!.Name}. Use the full service names there, or rename this service`;
+        break;
+      }
+    }
+  }
+}

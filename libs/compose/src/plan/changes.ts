@@ -1,0 +1,26 @@
+/** What the manager needs of this library to compare specs. It imports this file alone, and so does not load the YAML parser. */
+import type { ServiceSpec } from '#libs/model';
+import { mountedDataOf } from '../convert/service-data.js';
+import { writes } from './data.js';
+
+export { differences, type Difference } from './differences.js';
+
+/** Undefined: the service does not exist at that time. */
+interface SpecChange {
+  before?: ServiceSpec;
+  after?: ServiceSpec;
+}
+
+export function publishedPortsOf(spec: ServiceSpec | undefined): number[] {
+  return (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort }) => PublishedPort || []);
+}
+
+/** True if one service gets a published port or starts writing to data that the other one gives up. */
+export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
+  const passes = (has: (spec: ServiceSpec | undefined) => boolean): boolean =>
+    has(giver.before) && !has(giver.after) && !has(taker.before) && has(taker.after);
+  return (
+    publishedPortsOf(giver.before).some((port) => passes((spec) => publishedPortsOf(spec).includes(port))) ||
+    (giver.before ? mountedDataOf(giver.before) : []).some(({ name }) => passes((spec) => writes(spec, name)))
+  );
+}
