@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describeTree, makeLoopDisk } from '../../libs/images/src/testing/loop-disk.js';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import {
   enxameMain,
@@ -58,11 +59,7 @@ describe('snapshots and drills that go wrong', function () {
   /** Makes the pause of a backup last, by stopping the copier in it. Tries again if the pause was over too soon. */
   async function holdPause(): Promise<{ backup: Promise<CommandResult>; copier: number }> {
     const agent = cluster.agentPid(2);
-    const child = (argument: string): number | undefined =>
-      readProcessFile(agent, `task/${agent}/children`)
-        .split(' ')
-        .map(Number)
-        .find((pid) => readProcessFile(pid, 'cmdline').split('\0')[1] === argument);
+    const child = (argument: string): number | undefined => childOf(agent, argument);
     for (;;) {
       const state = { isOver: false };
       const backup = enxame('volume backup data').finally(() => (state.isOver = true));
@@ -191,7 +188,48 @@ describe('snapshots and drills that go wrong', function () {
     process.kill(cluster.agentPid(2), 'SIGKILL');
     await failure(drill);
   });
+
+  it('backs up uploads that fill 70% of an ext4 disk, and names another node for their restore', async () => {
+    const small = makeLoopDisk('ext4', 48);
+    const volumes = join(await docker('info -f {{.DockerRootDir}}', 1), 'volumes');
+    execFileSync('mount', ['--bind', small.directory, volumes]);
+    try {
+      await docker('volume create uploads', 1);
+      const uploads = join(volumes, 'uploads/_data');
+      execFileSync('sh', ['-c', 'head -c 30M /dev/urandom | split -b 1M'], { cwd: uploads });
+      const truth = describeTree(uploads);
+      // Files that have changed in the last second are always copied.
+      await sleep(1_100);
+
+      const interrupted = enxame('volume backup uploads');
+      const agent = cluster.agentPid(1);
+      // The server of the view dies first, so that it cannot unmount it.
+      const server = await eventually('the view', 120_000, () =>
+        readProcessFile(agent, 'mounts').includes('.snapshots/uploads') ? childOf(agent, 'view') : undefined,
+      );
+      for (const [pid, signal] of [[agent, 'SIGSTOP'], [server, 'SIGKILL'], [agent, 'SIGKILL']] as const) process.kill(pid, signal);
+      await failure(interrupted);
+      await eventually('the clean-up', 60_000, () => readdirSync(join(volumes, '.snapshots')).length === 0);
+      await eventually('a backup', 120_000, async () => (await enxame('volume backup uploads')).code === 0);
+
+      const message = await failure(enxame('volume restore uploads --yes'));
+      expect(message, message).to.match(/not enough disk space.*Node node-2 has room/);
+      await succeeds(enxame(`${/: enxame (volume restore .*)/.exec(message)![1]} --yes`));
+      expect([uploads, join(disk, 'uploads/_data')].map(describeTree)).to.deep.equal([truth, truth]);
+    } finally {
+      await run('umount', ['--lazy', volumes]);
+      small.end();
+    }
+  });
 });
+
+/** The child process with this first argument. */
+function childOf(parent: number, argument: string): number | undefined {
+  return readProcessFile(parent, `task/${parent}/children`)
+    .split(' ')
+    .map(Number)
+    .find((pid) => readProcessFile(pid, 'cmdline').split('\0')[1] === argument);
+}
 
 /** False if the process has ended. */
 function suspend(pid: number): boolean {

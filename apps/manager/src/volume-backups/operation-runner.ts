@@ -32,6 +32,7 @@ import {
   type Outcome,
 } from './operation-rules.js';
 import { restorePlanAtStart } from './restore-rules.js';
+import { withRoomAdvice } from './room-advice.js';
 import {
   canJudge,
   changeRecord,
@@ -234,7 +235,7 @@ export class OperationRunner extends LeaderLoop {
       await run.end({ replacedVolumes: await this.#swap(plan, staged, lock, run) });
     } catch (error) {
       await this.jobs.discard(node, volumes);
-      throw error;
+      throw await withRoomAdvice({ jobs: this.jobs, nodes: this.nodes }, this.store.view(), plan, error);
     }
   }
 

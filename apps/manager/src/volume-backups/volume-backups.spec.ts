@@ -30,6 +30,7 @@ import {
   withIds,
 } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
+import { roomAdvice } from './room-advice.js';
 import { planSchedule } from './schedule.js';
 import {
   activeOperations,
@@ -385,6 +386,24 @@ describe('volume backups on the leader', () => {
     loseNode(home.id);
     expect(chooseNode(world.view, ['data']).id).to.equal(other.id);
     expect(checkRestore(world.view, ['data'], other)[0]).to.contain('tasks will wait');
+  });
+
+  it('names a node with room for a restore, or another way', () => {
+    deploy(hourly, ['data', 'wal']);
+    const home = chooseNode(world.view, ['data']);
+    const other = [...world.view.nodes.all()].find(({ id }) => id !== home.id)!;
+    const advise = (spareBytes: number, volumes: string[], as?: string): string => {
+      const backups = volumes.map((volume, n) => ({ volume, into: as ?? volume, backupId: `${n}`.repeat(64), at: '' }));
+      return roomAdvice(world.view, { node: referenceTo(home), backups }, 1e9, new Map([[other.id, spareBytes]]))
+        .replaceAll(home.description.hostname, 'HOME')
+        .replaceAll(other.description.hostname, 'OTHER');
+    };
+    expect([advise(1e9, ['data', 'wal']), advise(1e9, ['data'], 'copy'), advise(1e9, ['data']), advise(9e8, ['data'])]).to.deep.equal([
+      'Node OTHER has room, and the tasks would move there: enxame volume restore data wal --id 00000000,11111111 --node OTHER',
+      'Node OTHER has room: enxame volume restore data --id 00000000 --as copy --node OTHER',
+      'Node OTHER has room, but the service also needs volume wal, which is not on node OTHER. Change that, or free some space on HOME or enlarge its disk. To get at the files meanwhile: enxame volume restore data --id 00000000 --as data-restored --node OTHER',
+      'No other node was found with 1 GB to spare. Add one and name it with --node, or free some space on HOME or enlarge its disk',
+    ]);
   });
 
   it('admits only labels that can work, and says what they leave out', () => {

@@ -34,6 +34,9 @@ interface Chosen {
   backup: VolumeBackup;
 }
 
+const drillAdvice =
+  'Enlarge the disk, or set enxame.backup.drill=off and test restores on another node with "enxame volume restore --as NAME --node NODE"';
+
 export async function stageRestore(
   { volumes, staging }: RestoreDependencies,
   name: string,
@@ -68,7 +71,7 @@ export async function drill(
   if (revision === undefined || spec === undefined || isOutput || isJob) {
     for (const each of chosen) {
       const scratch = `drill-${each.backup.id}`;
-      await staging.fill(scratch, (directory) => restoreInto(directory, each, signal));
+      await staging.fill(scratch, (directory) => restoreInto(directory, each, signal, drillAdvice));
       await staging.discard(scratch);
     }
     if (isOutput) return { result: 'restored', detail: "the backup is a command's output" };
@@ -90,7 +93,7 @@ export async function drill(
       signal,
     },
     async (directoryOf) => {
-      for (const each of chosen) await restoreInto(directoryOf(each.name), each, signal);
+      for (const each of chosen) await restoreInto(directoryOf(each.name), each, signal, drillAdvice);
     },
   );
   return ended.outcome === 'healthy' ? { result: 'healthy' } : { result: 'restored', detail: ended.reason };
@@ -101,8 +104,9 @@ async function restoreInto(
   directory: string,
   { name, repository, backup }: Chosen,
   signal: AbortSignal,
+  roomAdvice?: string,
 ): Promise<void> {
-  await requireSpace(directory, backup.diskBytes, `restore volume ${name}`);
+  await requireSpace(directory, backup.diskBytes, `restore volume ${name}`, roomAdvice);
   if (!backup.isEmpty)
     await repository.restore(backup.id, directory).catch(async (error: unknown) => {
       throw await explainFailedRead(repository, error);

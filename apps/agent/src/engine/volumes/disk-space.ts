@@ -44,12 +44,13 @@ export async function requireSpace(
   directory: string,
   bytes: number,
   action: string,
+  advice?: string,
 ): Promise<{ reserveBytes: number }> {
   const { bavail, blocks, bsize } = await statfs(directory);
   const reserveBytes = reserveOf(blocks * bsize);
   if (bytes + reserveBytes <= bavail * bsize) return { reserveBytes };
   throw new EnxameError(
     'resource-exhausted',
-    `cannot ${action}: not enough disk space. The copy needs ${formatBytes(bytes)} and ${formatBytes(reserveBytes)} must stay free, but the disk of ${directory} has ${formatBytes(bavail * bsize)} left`,
+    `cannot ${action}: not enough disk space. The copy needs ${formatBytes(bytes)} and ${formatBytes(reserveBytes)} must stay free, but the disk of ${directory} has ${formatBytes(bavail * bsize)} left${advice === undefined ? '' : `. ${advice}`}`,
   );
 }
