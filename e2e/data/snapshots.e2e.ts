@@ -207,7 +207,12 @@ describe('snapshots and drills that go wrong', function () {
       const server = await eventually('the view', 120_000, () =>
         readProcessFile(agent, 'mounts').includes('.snapshots/uploads') ? childOf(agent, 'view') : undefined,
       );
-      for (const [pid, signal] of [[agent, 'SIGSTOP'], [server, 'SIGKILL'], [agent, 'SIGKILL']] as const) process.kill(pid, signal);
+      for (const [pid, signal] of [
+        [agent, 'SIGSTOP'],
+        [server, 'SIGKILL'],
+        [agent, 'SIGKILL'],
+      ] as const)
+        process.kill(pid, signal);
       await failure(interrupted);
       await eventually('the clean-up', 60_000, () => readdirSync(join(volumes, '.snapshots')).length === 0);
       await eventually('a backup', 120_000, async () => (await enxame('volume backup uploads')).code === 0);

@@ -121,13 +121,14 @@ int main(int argc, char **argv) {
   if (argc == 3 && strcmp(argv[1], "sync") == 0) return sync_folder(argv[2]);
   if (argc == 3 && strcmp(argv[1], "remove") == 0) return remove_folder(argv[2]);
   if (argc >= 3 && strcmp(argv[1], "pack") == 0) return pack_layer(argv[2], argv + 3, argc - 3);
-  if (argc >= 6 && argc % 2 == 0 && strcmp(argv[1], "mirror") == 0) return mirror_trees(argc - 2, argv + 2);
-  if (argc == 3 && strcmp(argv[1], "measure") == 0) return measure_tree(argv[2]);
-  if (argc >= 8 && argc % 2 == 0 && strcmp(argv[1], "view") == 0) return view_trees(argc - 2, argv + 2);
-  if (argc == 3 && strcmp(argv[1], "unmount") == 0) return unmount_view(argv[2]);
-  if (argc == 2 && strcmp(argv[1], "clock") == 0) return report_clock();
   int paths = 2;
   while (paths < argc && strcmp(argv[paths], "--") != 0) paths++;
+  if (paths < argc) all_exclusions = (struct exclusions){argv + paths + 1, argc - paths - 1};
+  if (paths >= 6 && paths % 2 == 0 && strcmp(argv[1], "mirror") == 0) return mirror_trees(paths - 2, argv + 2);
+  if (paths == 3 && strcmp(argv[1], "measure") == 0) return measure_tree(argv[2]);
+  if (paths >= 8 && paths % 2 == 0 && strcmp(argv[1], "view") == 0) return view_trees(paths - 2, argv + 2);
+  if (argc == 3 && strcmp(argv[1], "unmount") == 0) return unmount_view(argv[2]);
+  if (argc == 2 && strcmp(argv[1], "clock") == 0) return report_clock();
   if (paths > 2 && paths + 2 == argc && strcmp(argv[1], "tree") == 0)
     return pack_tree(argv + 2, paths - 2, argv[paths + 1]);
   if (paths > 2 && paths + 1 < argc && strcmp(argv[1], "lookup") == 0)

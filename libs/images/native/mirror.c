@@ -20,6 +20,7 @@ struct folder_job {
   struct tree *tree;
   /* `to` is -1 while measuring. */
   int from, to, depth;
+  struct exclusions exclusions;
   /* The copy of an entry with an earlier ctime is up to date. */
   int64_t since_ns;
   atomic_bool has_changed;
@@ -62,8 +63,10 @@ static void remove_vanished(void *argument) {
 static void visit_entries(void *argument);
 
 /* Closes `to`. */
-static void visit_folder(struct tree *tree, const struct original *from, int to, int depth, bool is_new) {
+static void visit_folder(struct tree *tree, const struct original *from, int to, int depth, bool is_new,
+                         struct exclusions outer) {
   struct folder_job job = {.tree = tree, .to = to, .depth = depth, .since_ns = INT64_MIN};
+  job.exclusions = exclusions_below(outer, from->name);
   job.from = enter_folder(from, tree->device, depth);
   if (to >= 0) {
     if (tree->has_reliable_times) job.since_ns = record_visit(from, to, is_new);
@@ -75,6 +78,7 @@ static void visit_folder(struct tree *tree, const struct original *from, int to,
   }
   crew_run(&job.crew, visit_entries, &job);
   close(job.from);
+  free(job.exclusions.paths);
   if (to < 0) return;
   if (job.has_changed) mirror_attributes(from, to);
   close(to);
@@ -91,7 +95,7 @@ static void visit_subfolder(struct folder_job *job, const struct original *from)
     if (mkdirat(job->to, from->name, 0700) < 0 || (to = openat(job->to, from->name, flags)) < 0)
       fail_system("cannot copy \"%s\"", from->name);
   }
-  visit_folder(job->tree, from, to, job->depth + 1, is_new);
+  visit_folder(job->tree, from, to, job->depth + 1, is_new, job->exclusions);
 }
 
 static void visit_entry(struct folder_job *job, const char *name) {
@@ -113,7 +117,7 @@ static void visit_entries(void *argument) {
   struct stat status;
   uint64_t files = 0, bytes = 0, disk_bytes = 0;
   for (const char *name; (name = next_name(&job->crew, job->from, &batch));) {
-    if (!find_entry(job->from, name, &status)) continue;
+    if (is_excluded(job->exclusions, name) || !find_entry(job->from, name, &status)) continue;
     bool is_folder = S_ISDIR(status.st_mode);
     if (S_ISREG(status.st_mode)) {
       files++;
@@ -133,7 +137,7 @@ static void visit_tree(const char *source, int to, bool is_live) {
   enum flush flush = flush_for(from.fd);
   struct tree tree = {
       .device = from.status.st_dev, .has_reliable_times = flush != flush_none, .flush = is_live ? flush : flush_none};
-  visit_folder(&tree, &from, to, 0, false);
+  visit_folder(&tree, &from, to, 0, false, all_exclusions);
   close(from.fd);
   printf("%lld %lld %lld ", tree.files, tree.bytes, tree.disk_bytes);
 }

@@ -1,13 +1,14 @@
 /*
  * Copies directory trees that are being written to, and brings the copies up to date in later passes.
  *
- *   enxame-unpack mirror RESERVE SCRATCH SOURCE COPY [SOURCE COPY]...
- *   enxame-unpack measure SOURCE
+ *   enxame-unpack mirror RESERVE SCRATCH SOURCE COPY [SOURCE COPY]... [-- EXCLUDED...]
+ *   enxame-unpack measure SOURCE [-- EXCLUDED...]
  *
  * `mirror` makes one pass for each byte on stdin: `l` while the writers are live, `f` while they are frozen. Only a
  * frozen pass leaves exact copies. Each pass prints one line: `FILES BYTES DISK_BYTES` for each tree, then the
  * milliseconds spent on flushing the sources. `measure` only prints such a line. The program fails rather than
  * leave less than RESERVE bytes free. SCRATCH and each COPY are empty directories on one file system.
+ * Each EXCLUDED is a SOURCE, a slash and a plain relative path, and is left out with all that is below it.
  *
  * A container controls each SOURCE. Every entry is therefore opened by its single name with O_PATH | O_NOFOLLOW, and
  * read only through that descriptor once its type is known: no link is followed, and no device or FIFO is opened.
@@ -77,6 +78,16 @@ struct fd_path {
   char text[32];
 };
 struct fd_path path_of(int fd);
+/* The paths to leave out, relative to one directory. */
+struct exclusions {
+  char **paths;
+  int count;
+};
+/* As they were given, each beginning with its SOURCE. */
+extern struct exclusions all_exclusions;
+bool is_excluded(struct exclusions exclusions, const char *name);
+/* The exclusions of the directory `name`. The caller frees their `paths`. */
+struct exclusions exclusions_below(struct exclusions outer, const char *name);
 int open_folder(const char *path);
 /* Opens a directory for listing. Fails if it is nested too deeply, or is not on `device`. */
 int enter_folder(const struct original *from, dev_t device, int depth);

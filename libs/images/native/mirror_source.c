@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/vfs.h>
@@ -27,6 +28,23 @@ struct fd_path path_of(int fd) {
   struct fd_path path;
   snprintf(path.text, sizeof path.text, "/proc/self/fd/%d", fd);
   return path;
+}
+
+struct exclusions all_exclusions;
+
+bool is_excluded(struct exclusions exclusions, const char *name) {
+  for (int index = 0; index < exclusions.count; index++)
+    if (strcmp(exclusions.paths[index], name) == 0) return true;
+  return false;
+}
+
+struct exclusions exclusions_below(struct exclusions outer, const char *name) {
+  struct exclusions inner = {calloc(outer.count + 1, sizeof *inner.paths), 0};
+  if (!inner.paths) fail_system("cannot read \"%s\"", name);
+  size_t length = strlen(name);
+  for (char **path = outer.paths; path < outer.paths + outer.count; path++)
+    if (strncmp(*path, name, length) == 0 && (*path)[length] == '/') inner.paths[inner.count++] = *path + length + 1;
+  return inner;
 }
 
 int open_folder(const char *path) {

@@ -1,11 +1,11 @@
 /*
  * Shows directory trees as they were at one instant, through FUSE, and copies only the files that are likely to change.
  *
- *   enxame-unpack view RESERVE BUDGET SINCE SCRATCH SOURCE VIEW [SOURCE VIEW]...
+ *   enxame-unpack view RESERVE BUDGET SINCE SCRATCH SOURCE VIEW [SOURCE VIEW]... [-- EXCLUDED...]
  *   enxame-unpack unmount VIEW
  *
- * The passes, their output, RESERVE and SCRATCH are those of mirror.h. The frozen pass records every name and attribute
- * in memory. The content of a file comes from one of two places:
+ * The passes, their output, RESERVE, SCRATCH and EXCLUDED are those of mirror.h. The frozen pass records every name and
+ * attribute in memory. The content of a file comes from one of two places:
  *   - A copy in SCRATCH. Every file that is not settled (see `struct inode`) has one. So do the files that have changed
  *     since SINCE, in seconds since 1970, as far as reflinks or BUDGET bytes allow.
  *   - The source itself. The file's ctime is checked after every read, and the read fails with EIO if it has changed.

@@ -144,14 +144,17 @@ struct scan_job {
   struct crew crew;
   const struct view *view;
   int from, depth;
+  struct exclusions exclusions;
   /* NULL in a live pass, which records no directories. */
   struct inode *folder;
 };
 
 static void scan_entries(void *argument);
 
-static struct inode *scan_folder(const struct view *view, const struct original *from, int depth) {
+static struct inode *scan_folder(const struct view *view, const struct original *from, int depth,
+                                 struct exclusions outer) {
   struct scan_job job = {.view = view, .from = enter_folder(from, view->device, depth), .depth = depth};
+  job.exclusions = exclusions_below(outer, from->name);
   if (is_frozen) {
     job.folder = allocate(sizeof *job.folder);
     job.folder->status = from->status;
@@ -159,13 +162,14 @@ static struct inode *scan_folder(const struct view *view, const struct original 
   }
   crew_run(&job.crew, scan_entries, &job);
   close(job.from);
+  free(job.exclusions.paths);
   return job.folder;
 }
 
 /* Returns NULL for an entry that is left out. An unchanged file costs one system call. */
 static struct inode *scan_entry(const struct scan_job *job, const char *name) {
   struct original from = {.name = name};
-  if (!find_entry(job->from, name, &from.status)) return NULL;
+  if (is_excluded(job->exclusions, name) || !find_entry(job->from, name, &from.status)) return NULL;
   struct inode *inode = S_ISDIR(from.status.st_mode) ? NULL : record_of(&from.status);
   if (inode && inode->is_settled && ctime_ns(&inode->status) == ctime_ns(&from.status)) {
     inode->pass = pass;
@@ -175,7 +179,7 @@ static struct inode *scan_entry(const struct scan_job *job, const char *name) {
   from.fd = openat(job->from, name, O_PATH | O_NOFOLLOW);
   if (from.fd < 0 && errno == ENOENT) return NULL;
   if (from.fd < 0 || fstat(from.fd, &from.status) < 0) fail_system("cannot open \"%s\"", name);
-  if (S_ISDIR(from.status.st_mode)) inode = scan_folder(job->view, &from, job->depth + 1);
+  if (S_ISDIR(from.status.st_mode)) inode = scan_folder(job->view, &from, job->depth + 1, job->exclusions);
   /* A socket is useless without the process that listens on it. */
   else if (S_ISSOCK(from.status.st_mode)) inode = NULL;
   else {
@@ -214,7 +218,7 @@ void scan_views(struct view *views, int count) {
   for (struct view *view = views; view < views + count; view++) {
     struct original top = {.fd = view->source_fd, .name = view->source};
     if (fstat(top.fd, &top.status) < 0) fail_system("cannot read \"%s\"", view->source);
-    view->scanned = scan_folder(view, &top, 0);
+    view->scanned = scan_folder(view, &top, 0, all_exclusions);
   }
   if (!is_frozen) drop_unseen_copies();
 }

@@ -51,7 +51,11 @@ const holdersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Node
   );
 
 /** Why the services of the volumes could not follow them to this node. */
-export function obstacleOn(view: ClusterView, volumes: readonly string[], node: Readonly<Node>): string | undefined {
+export function obstacleOn(
+  view: ClusterView,
+  volumes: readonly string[],
+  node: Readonly<Node>,
+): string | undefined {
   const { hostname } = node.description;
   for (const { spec } of servicesOf(view, volumes)) {
     if (node.spec.Availability !== 'active') return `node ${hostname} is not accepting tasks`;

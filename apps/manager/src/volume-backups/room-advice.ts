@@ -1,6 +1,13 @@
 /** A restore keeps the old data, so it needs room beside it. This says what to do when its node has none. */
 import { forEachLimited } from '#libs/concurrency';
-import { describeError, EnxameError, errorCodeOf, formatBytes, type ClusterView, type NodeId } from '#libs/model';
+import {
+  describeError,
+  EnxameError,
+  errorCodeOf,
+  formatBytes,
+  type ClusterView,
+  type NodeId,
+} from '#libs/model';
 import { referenceTo } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { whyUnusable } from './backup-sources.js';
@@ -26,7 +33,9 @@ export async function withRoomAdvice(
     neededBytes += backup.diskBytes;
   }
   const signal = AbortSignal.timeout(answerWaitMs);
-  const others = [...view.nodes.all()].filter((node) => node.id !== plan.node.id && whyUnusable(node) === undefined);
+  const others = [...view.nodes.all()].filter(
+    (node) => node.id !== plan.node.id && whyUnusable(node) === undefined,
+  );
   const spareBytes = new Map<NodeId, number>();
   await forEachLimited(others, nodesAtOnce, async (node) => {
     const facts = await nodes.facts(referenceTo(node), plan.backups[0]!.into, signal).catch(() => undefined);
@@ -56,7 +65,8 @@ export function roomAdvice(
   const volumes = backups.map(({ into }) => into);
   const suitable = roomy.find((node) => obstacleOn(view, volumes, node) === undefined);
   const { hostname } = (suitable ?? roomy[0]).description;
-  if (first.into !== first.volume) return `Node ${hostname} has room: ${restore(backups)} --as ${first.into} --node ${hostname}`;
+  if (first.into !== first.volume)
+    return `Node ${hostname} has room: ${restore(backups)} --as ${first.into} --node ${hostname}`;
   if (suitable !== undefined)
     return `Node ${hostname} has room, and the tasks would move there: ${restore(backups)} --node ${hostname}`;
   return `Node ${hostname} has room, but ${obstacleOn(view, volumes, roomy[0])}. Change that, or ${enlarge}. To get at the files meanwhile: ${restore([first])} --as ${first.volume}-restored --node ${hostname}`;

@@ -393,12 +393,27 @@ describe('volume backups on the leader', () => {
     const home = chooseNode(world.view, ['data']);
     const other = [...world.view.nodes.all()].find(({ id }) => id !== home.id)!;
     const advise = (spareBytes: number, volumes: string[], as?: string): string => {
-      const backups = volumes.map((volume, n) => ({ volume, into: as ?? volume, backupId: `${n}`.repeat(64), at: '' }));
-      return roomAdvice(world.view, { node: referenceTo(home), backups }, 1e9, new Map([[other.id, spareBytes]]))
+      const backups = volumes.map((volume, n) => ({
+        volume,
+        into: as ?? volume,
+        backupId: `${n}`.repeat(64),
+        at: '',
+      }));
+      return roomAdvice(
+        world.view,
+        { node: referenceTo(home), backups },
+        1e9,
+        new Map([[other.id, spareBytes]]),
+      )
         .replaceAll(home.description.hostname, 'HOME')
         .replaceAll(other.description.hostname, 'OTHER');
     };
-    expect([advise(1e9, ['data', 'wal']), advise(1e9, ['data'], 'copy'), advise(1e9, ['data']), advise(9e8, ['data'])]).to.deep.equal([
+    expect([
+      advise(1e9, ['data', 'wal']),
+      advise(1e9, ['data'], 'copy'),
+      advise(1e9, ['data']),
+      advise(9e8, ['data']),
+    ]).to.deep.equal([
       'Node OTHER has room, and the tasks would move there: enxame volume restore data wal --id 00000000,11111111 --node OTHER',
       'Node OTHER has room: enxame volume restore data --id 00000000 --as copy --node OTHER',
       'Node OTHER has room, but the service also needs volume wal, which is not on node OTHER. Change that, or free some space on HOME or enlarge its disk. To get at the files meanwhile: enxame volume restore data --id 00000000 --as data-restored --node OTHER',

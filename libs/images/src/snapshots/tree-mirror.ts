@@ -16,11 +16,14 @@ export interface MirrorPass {
   workMs: number;
 }
 
+/** Paths below a source that are left out, such as `cache/pages`. They are compared as text: no patterns, `.` or extra slashes. */
+type Exclusions = readonly string[] | undefined;
+
 export interface MirrorOptions {
   /** The start of every error message. */
   what: string;
   /** Each `copy` and `scratch` are empty directories on one file system. */
-  trees: readonly { source: string; copy: string }[];
+  trees: readonly { source: string; copy: string; exclude?: Exclusions }[];
   /** Remove it before using the copies: it has one more name of each hard link. */
   scratch: string;
   /** A pass fails rather than leave less free space than this. */
@@ -31,12 +34,16 @@ export class TreeMirror {
   readonly #process: CopierProcess;
 
   static start({ what, trees, scratch, reserveBytes }: MirrorOptions): TreeMirror {
-    const paths = trees.flatMap(({ source, copy }) => [source, copy]);
-    return new TreeMirror(what, ['mirror', String(reserveBytes), scratch, ...paths]);
+    return new TreeMirror(what, ['mirror', String(reserveBytes), scratch, ...treeArguments(trees)]);
   }
 
-  static async measure(directory: string, signal?: AbortSignal): Promise<TreeSize> {
-    const program = new TreeMirror(`cannot read ${directory}`, ['measure', directory]);
+  static async measure(directory: string, signal?: AbortSignal, exclude?: Exclusions): Promise<TreeSize> {
+    const program = new TreeMirror(`cannot read ${directory}`, [
+      'measure',
+      directory,
+      '--',
+      ...excluded(directory, exclude),
+    ]);
     return (await program.pass('live', signal).finally(() => program.close())).trees[0]!;
   }
 
@@ -52,6 +59,14 @@ export class TreeMirror {
   close(): Promise<void> {
     return this.#process.close();
   }
+}
+
+const excluded = (source: string, exclude: Exclusions = []): string[] =>
+  exclude.map((path) => `${source}/${path}`);
+
+export function treeArguments(trees: MirrorOptions['trees']): string[] {
+  const paths = trees.flatMap(({ source, copy }) => [source, copy]);
+  return [...paths, '--', ...trees.flatMap(({ source, exclude }) => excluded(source, exclude))];
 }
 
 export async function runPass(

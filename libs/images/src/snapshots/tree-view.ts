@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { unmountView } from '../layers/unpack-program.js';
 import { CopierProcess } from './copier-process.js';
-import { runPass, type MirrorOptions, type MirrorPass, type TreeSize } from './tree-mirror.js';
+import { runPass, treeArguments, type MirrorOptions, type MirrorPass, type TreeSize } from './tree-mirror.js';
 
 /** Each `copy` is where the view is mounted. `scratch` is needed until `close`. */
 export interface ViewOptions extends MirrorOptions {
@@ -18,9 +18,8 @@ export class TreeView {
 
   constructor({ what, trees, scratch, reserveBytes, budgetBytes, copySinceMs }: ViewOptions) {
     const limits = [reserveBytes, budgetBytes, copySinceMs / 1000].map((each) => String(Math.floor(each)));
-    const paths = trees.flatMap(({ source, copy }) => [source, copy]);
     this.#mounts = trees.map(({ copy }) => copy);
-    this.#process = new CopierProcess(what, ['view', ...limits, scratch, ...paths]);
+    this.#process = new CopierProcess(what, ['view', ...limits, scratch, ...treeArguments(trees)]);
   }
 
   /** The frozen pass is the last, and records the instant. Any pass may throw `ViewUnavailable`. */

@@ -1,5 +1,6 @@
 import { createVolumeStore, type VolumeStore } from '#libs/runtime';
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,7 +27,7 @@ describe('snapshots', () => {
     snapshots = new Snapshots({
       volumes,
       nowMs: Date.now,
-      log: (_level, message) => expect.fail(message),
+      log: (level, message) => expect(level, message).to.equal('info'),
       runtime: {
         async freezeWriters({ directories }, work) {
           await beforeFreeze(directories);
@@ -35,7 +36,10 @@ describe('snapshots', () => {
       },
     });
   });
-  afterEach(() => rmSync(stateDir, { recursive: true }));
+  afterEach(async () => {
+    await snapshots.stop();
+    rmSync(stateDir, { recursive: true });
+  });
 
   it('takes all volumes in one pause, queues requests for the same volume, and leaves nothing', async () => {
     let pauses = 0;
@@ -54,6 +58,35 @@ describe('snapshots', () => {
     beforeFreeze = () => volumes.remove('data').then(() => volumes.create({ name: 'data' }));
     expect(await read(['data'])).to.contain('data was replaced meanwhile');
     expect(readdirSync(volumes.scratchOf('snapshots'))).to.deep.equal([]);
+  });
+
+  it('leaves out excluded paths, by where they are in the pause, in copies and in views', async () => {
+    const sh = (script: string, cwd: string): string =>
+      execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
+    const exclude = new Map([['data', ['cache', 'a/b', 'a/f', 'missing/f']]]);
+    const request = {
+      volumes: ['data', 'log'],
+      exclude,
+      maxPauseMs: 10_000,
+      signal: new AbortController().signal,
+    };
+    beforeFreeze = (directories) => directories.map((each) => sh('mv cache was; mv will cache', each));
+    for (const take of ['withSnapshot', 'withView'] as const) {
+      for (const name of request.volumes)
+        sh(
+          'rm -rf *; for d in cache will cache2 a a/b a/cache; do mkdir $d; touch $d/f; done',
+          volumes.sourceOf(name),
+        );
+      const found = await snapshots[take](request, async (snapshot) =>
+        snapshot.volumes.map(
+          ({ directory, files }) => `${files}: ${sh('find * -type f | LC_ALL=C sort | xargs', directory)}`,
+        ),
+      );
+      expect(found).to.deep.equal([
+        '3: a/cache/f cache2/f was/f\n',
+        '6: a/b/f a/cache/f a/f cache/f cache2/f was/f\n',
+      ]);
+    }
   });
 
   it('refuses volumes whose data is not here', async () => {

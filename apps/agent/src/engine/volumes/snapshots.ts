@@ -17,6 +17,8 @@ import { measureTree, removeVolumeTree } from './volume-tree.js';
 export interface SnapshotRequest {
   /** All are taken at the same instant. */
   volumes: readonly string[];
+  /** By volume: normalised relative paths that are left out, with all that is below them. */
+  exclude?: ReadonlyMap<string, readonly string[] | undefined>;
   maxPauseMs: number;
   signal: AbortSignal;
 }
@@ -47,7 +49,13 @@ export interface SnapshotDependencies {
 interface Work extends SnapshotRequest {
   /** Follows "cannot". */
   action: string;
-  trees: { name: string; source: string; identity: string; copy: string }[];
+  trees: {
+    name: string;
+    source: string;
+    identity: string;
+    copy: string;
+    exclude: readonly string[] | undefined;
+  }[];
   scratch: string;
 }
 
@@ -126,7 +134,12 @@ export class Snapshots {
       const work: Work = {
         ...request,
         action: `take a snapshot of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`,
-        trees: volumes.map((name) => ({ name, ...this.#sourceOf(name), copy: join(this.#directory, name) })),
+        trees: volumes.map((name) => ({
+          name,
+          ...this.#sourceOf(name),
+          copy: join(this.#directory, name),
+          exclude: request.exclude?.get(name),
+        })),
         scratch: join(this.#directory, `.${volumes[0]}`),
       };
       return run(work).finally(() => this.#discard(directoriesOf(work)));
@@ -286,8 +299,8 @@ async function makeEmpty(directories: readonly string[]): Promise<void> {
 /** The space for complete copies. Reflinks need next to none. */
 async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
   let bytes = 0;
-  for (const { source } of trees)
-    if (!(await canClone(source, scratch))) bytes += (await measureTree(source, signal)).diskBytes;
+  for (const { source, exclude } of trees)
+    if (!(await canClone(source, scratch))) bytes += (await measureTree(source, signal, exclude)).diskBytes;
   return bytes;
 }
 

@@ -2,8 +2,12 @@
 import { defaultUnpackProgram, removeTree, TreeMirror, type TreeSize } from '#libs/images';
 import { existsSync } from 'node:fs';
 
-export function measureTree(directory: string, signal?: AbortSignal): Promise<TreeSize> {
-  return TreeMirror.measure(directory, signal);
+export function measureTree(
+  directory: string,
+  signal?: AbortSignal,
+  exclude?: readonly string[],
+): Promise<TreeSize> {
+  return TreeMirror.measure(directory, signal, exclude);
 }
 
 export async function removeVolumeTree(directory: string): Promise<void> {
