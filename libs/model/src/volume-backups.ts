@@ -99,7 +99,7 @@ export interface BackupJob<Access> {
 
 export interface BackupResult {
   volume: string;
-  backup: Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'addedBytes' | 'pauseMs'>;
+  backup: Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'addedBytes' | 'pauseMs' | 'sequence'>;
   /** Why old backups could not be removed. The new one is good all the same. */
   cleanupError?: string;
   /** Something unusual that the user should know, such as the start of a new line. */

@@ -1,5 +1,5 @@
 /** Which backups to remove. The periods work like those of `restic forget`, in UTC, but only complete backups count. Pure. */
-import type { Retention, VolumeBackup } from '#libs/model';
+import { lineOf, type Retention, type VolumeBackup } from '#libs/model';
 
 type Dated = Pick<VolumeBackup, 'atMs'> & Partial<Pick<VolumeBackup, 'kind' | 'isManual' | 'isKept'>>;
 
@@ -14,6 +14,16 @@ const periodOf = {
   monthly: (atMs) => new Date(atMs).getUTCFullYear() * 12 + new Date(atMs).getUTCMonth(),
   yearly: (atMs) => new Date(atMs).getUTCFullYear(),
 } satisfies Record<keyof Retention, (atMs: number) => number>;
+
+/** What a volume's new backup lets go. Retention never crosses lines. */
+export function expiredInLine(
+  backups: readonly VolumeBackup[],
+  made: VolumeBackup,
+  { keep, keepsAllBelowBytes = 0 }: { keep: readonly Retention[]; keepsAllBelowBytes?: number },
+): VolumeBackup[] {
+  const line = backups.filter((backup) => lineOf(backup) === lineOf(made));
+  return made.sizeBytes < keepsAllBelowBytes ? [] : expiredBackups(line, made, keep);
+}
 
 /** `backups` are one line, and `made` is its new backup. Those of another kind stay, and so do those that a wrong clock has dated after it. */
 export function expiredBackups<T extends Dated>(

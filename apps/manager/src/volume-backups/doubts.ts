@@ -11,7 +11,12 @@ const lossBytesMin = 1_000_000;
 
 export const isFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + skewMsMax;
 
+/** Only backups of version 0.6.0 must be compared by their times, which a wrong clock can swap. */
+const isWrittenAfter = (a: Pick<KnownBackup, 'atMs' | 'sequence'>, b: typeof a): boolean =>
+  a.sequence && b.sequence ? a.sequence > b.sequence : a.atMs > b.atMs;
+
 export function knownBackup({
+  sequence,
   id,
   atMs,
   kind,
@@ -24,6 +29,7 @@ export function knownBackup({
     atMs,
     kind,
     sizeBytes,
+    ...(sequence && { sequence }),
     ...(volumeCreatedAtMs && { volumeCreatedAtMs }),
     ...(image && { image: image.reference }),
   };
@@ -41,9 +47,9 @@ export function collapseLimitOf(reference: KnownBackup | undefined, kind: KnownB
   return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
 }
 
-/** What the target has of a volume, or why it could not be read. `latest` is the backup that a restore would take. */
+/** What the target has of a volume, or why it could not be read. `latest` is the backup that a restore would take, and `own` are this cluster's. */
 export type Listed =
-  | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined }
+  | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined; own?: readonly VolumeBackup[] }
   | { error: string };
 
 export function afterListing(record: Knowledge | undefined, listed: Listed, nowMs: number): Knowledge {
@@ -56,11 +62,12 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
   if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
   if (doubt !== undefined)
     return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
-  // The record of a restored cluster may name a backup that has expired since, but then there is a later one.
+  // A backup may have expired since it was seen, but then there is a later one. Another cluster's cannot stand in for this cluster's.
+  const later = known?.atMs === record?.lastBackup?.atMs && listed.own ? listed.own.at(-1) : latest;
   const hasVanished =
     known !== undefined &&
     !backups.some(({ atMs }) => atMs === known.atMs) &&
-    (latest?.atMs ?? 0) < known.atMs;
+    !(later && isWrittenAfter(later, known));
   return { listing, doubt: hasVanished ? { kind: 'vanished', good: known } : undefined };
 }
 
@@ -79,10 +86,13 @@ export function afterInspection(
 /** The node has found `made` in the target's list. */
 export function afterBackup(
   record: Knowledge | undefined,
-  { atMs, kind, sizeBytes }: KnownBackup,
+  { atMs, kind, sizeBytes, sequence }: KnownBackup,
   { nowMs, accepts }: { nowMs: number; accepts: boolean },
 ): Knowledge {
-  const fields = { listing: { atMs: nowMs, latest: { atMs, kind, sizeBytes } }, baseline: undefined };
+  const fields = {
+    listing: { atMs: nowMs, latest: { atMs, kind, sizeBytes, ...(sequence && { sequence }) } },
+    baseline: undefined,
+  };
   const [good, doubt] = [referenceOf(record), record?.doubt];
   if (accepts) return { ...fields, doubt: undefined };
   if (doubt === undefined || doubt.kind === 'vanished')
@@ -101,7 +111,7 @@ export function afterBackup(
 export function afterRestore(record: Knowledge | undefined, restored: KnownBackup): Knowledge {
   const { doubt } = record ?? {};
   if (doubt === undefined || doubt.kind === 'vanished') return { baseline: restored };
-  if (restored.atMs <= doubt.good.atMs) return { baseline: restored, doubt: undefined };
+  if (!isWrittenAfter(restored, doubt.good)) return { baseline: restored, doubt: undefined };
   // The restored backup is itself in doubt. The volume no longer looks new, so its size must decide.
   return { doubt: { ...doubt, kind: 'collapsed' } };
 }

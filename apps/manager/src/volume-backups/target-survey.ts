@@ -1,6 +1,13 @@
 /** Reads from the target which backups it has of each scheduled volume, so that a loss shows before somebody needs them. */
 import type { Log } from '#libs/log';
-import { describeError, restoreCandidates, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
+import {
+  describeError,
+  ownBackups,
+  restoreCandidates,
+  writerOf,
+  type ClusterStore,
+  type ClusterView,
+} from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
@@ -19,7 +26,12 @@ const listEveryMs = 3_600_000;
 export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: string): Promise<Listed> {
   try {
     const backups = await jobs.list(view, volume);
-    return { backups, latest: restoreCandidates(backups, { writer: writerOf(requireCluster(view)) }).at(-1) };
+    const writer = writerOf(requireCluster(view));
+    return {
+      backups,
+      latest: restoreCandidates(backups, { writer }).at(-1),
+      own: ownBackups(backups, writer),
+    };
   } catch (error) {
     return { error: describeError(error) };
   }

@@ -12,7 +12,8 @@ import type { NodeReference } from './tables.js';
 export const protectionFeature = 'volume-protection';
 
 /** The ID and the image are known once the backup has been read from the target. */
-export interface KnownBackup extends Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'volumeCreatedAtMs'> {
+export interface KnownBackup
+  extends Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'volumeCreatedAtMs' | 'sequence'> {
   id?: string;
   image?: string;
 }

@@ -1,17 +1,10 @@
 /** Backs up volumes of this node, each to its own repository. */
-import {
-  describeError,
-  dumpFileName,
-  EnxameError,
-  lineOf,
-  type BackupJob,
-  type BackupResult,
-} from '#libs/model';
+import { describeError, dumpFileName, EnxameError, type BackupJob, type BackupResult } from '#libs/model';
 import {
   abandonedIn,
   backupsIn,
   damagedSnapshots,
-  expiredBackups,
+  expiredInLine,
   Repository,
   ResticError,
   tagsOf,
@@ -137,7 +130,7 @@ async function confirmAndCleanUp(
   setId: string,
   damaged: readonly string[],
 ): Promise<BackupResult> {
-  const { name: volume, repository, keep, keepsAllBelowBytes = 0, shouldPrune } = source;
+  const { name: volume, repository, shouldPrune } = source;
   const snapshots = await repository.snapshots();
   const backups = backupsIn(snapshots);
   const made = backups.find(({ set }) => set?.id === setId);
@@ -148,17 +141,13 @@ async function confirmAndCleanUp(
     : source.notice;
   const result: BackupResult = {
     volume,
-    backup: { atMs, kind, sizeBytes, addedBytes, pauseMs },
+    backup: { atMs, kind, sizeBytes, addedBytes, pauseMs, sequence: made.sequence },
     ...(notice && { notice }),
     ...(lostBackups.length > 0 && { lostBackups }),
   };
   if (isAppendOnly) return result;
-  const line = backups.filter((backup) => lineOf(backup) === lineOf(made));
-  const keepsAll = lostBackups.length > 0 || sizeBytes < keepsAllBelowBytes;
-  const unwanted = [
-    ...expiredBackups(line, made, keepsAll ? [] : keep),
-    ...abandonedIn(snapshots, writer?.id),
-  ];
+  const expired = lostBackups.length > 0 ? [] : expiredInLine(backups, made, source);
+  const unwanted = [...expired, ...abandonedIn(snapshots, writer?.id)];
   try {
     await repository.forget(unwanted.map(({ id }) => id));
     if (shouldPrune && lostBackups.length === 0) await repository.prune();
