@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Repository } from './repository.js';
+import { waitForLock, type Repository } from './repository.js';
 import { ResticError } from './restic-error.js';
 
 export interface Damage {
@@ -54,12 +54,12 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
 
 /** Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again. */
 export async function prepareReupload(repository: Repository, { brokenPacks }: Damage): Promise<void> {
-  await repository.run(['repair', 'index', '--quiet']);
+  await repository.run(['repair', 'index', '--quiet', waitForLock]);
   if (brokenPacks.length === 0) return;
   // restic saves a copy of each broken file in its working directory.
   const cwd = await mkdtemp(join(tmpdir(), 'enxame-repair-'));
   await repository
-    .run(['repair', 'packs', '--quiet', ...brokenPacks], { cwd })
+    .run(['repair', 'packs', '--quiet', waitForLock, ...brokenPacks], { cwd })
     .finally(() => rm(cwd, { recursive: true, force: true }));
 }
 

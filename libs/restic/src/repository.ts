@@ -34,7 +34,7 @@ interface Summary {
 type BackupMessage = Summary & { message_type?: string; snapshot_id?: string; bytes_done?: number };
 
 /** Another cluster may be using the repository. Shorter than restic may stay silent. */
-const waitForLock = '--retry-lock=20s';
+export const waitForLock = '--retry-lock=20s';
 
 export class Repository {
   readonly #access: RepositoryAccess;
@@ -70,7 +70,15 @@ export class Repository {
     };
     const time =
       atMs === undefined ? [] : ['--time', new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')];
-    const args = ['backup', '--json', '--host=enxame', '--group-by=host', ...tagged(tags), ...time];
+    const args = [
+      'backup',
+      '--json',
+      waitForLock,
+      '--host=enxame',
+      '--group-by=host',
+      ...tagged(tags),
+      ...time,
+    ];
     if (source.force) args.push('--force');
     try {
       if ('directory' in source) await this.run([...args, '.'], { cwd: source.directory, onLine });
