@@ -47,8 +47,6 @@ export const mainFiles = ['first-use', 'managers'];
 /** Few changes affect them, or a quicker file tests the same promise, so only `npm run test:release` runs them. */
 export const releaseFiles = [
   'api-versions',
-  'backup-restores',
-  'backup-targets',
   'build-sources',
   'buildkit',
   'certificates',

@@ -1,8 +1,13 @@
 /** The restic library against real servers. No cluster is needed. */
 import {
+  damagedSnapshots,
+  findDamage,
   hostKeyFingerprint,
   parseTarget,
+  prepareReupload,
+  probeAccess,
   Repository,
+  sharingConnections,
   withHostKey,
   type ResticError,
   type ResticOptions,
@@ -10,13 +15,14 @@ import {
 } from '#libs/restic';
 import { expect } from 'chai';
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { startS3, startSftp } from '../harness/backup-targets.js';
+import { restrictS3, s3Policies, startS3, startSftp } from '../harness/backup-targets.js';
 import { run } from '../harness/cluster.js';
 
 const accessTo = (target: Target) => ({ target, name: 'volumes/data', password: 'right' });
@@ -63,19 +69,68 @@ describe('backup targets', () => {
     expect(await failure(repository.snapshots())).to.match(/^unreachable: .*connection refused/);
   });
 
+  it('finds out what the credentials may do, and does not believe a refused deletion', async () => {
+    const s3 = await startS3();
+    cleanUps.push(s3.stop);
+    const under = async (policy: Parameters<typeof restrictS3>[1]): Promise<Repository> => {
+      const { address, credentialsFile, stop } = await restrictS3(s3, policy);
+      cleanUps.push(stop);
+      return open(parseTarget(address, readFileSync(credentialsFile, 'utf8')));
+    };
+    const [full, appendOnly] = [await under(() => true), await under(s3Policies.appendOnly)];
+    await full.ensure();
+    expect(await probeAccess(full)).to.equal('full');
+    expect(await probeAccess(await under(s3Policies.readOnly))).to.equal('read-only');
+    expect(await probeAccess(appendOnly)).to.equal('append-only');
+    const { id } = await appendOnly.backup({ stdin: Readable.from(['data']), filename: 'dump' });
+    await appendOnly.setTags(id, ['complete']);
+    expect(await appendOnly.snapshots(['complete'])).to.have.length(1);
+    expect(await failure(appendOnly.forget([id]))).to.match(/^not-removed: /);
+    expect(await failure(probeAccess(await under(s3Policies.noDeleting)))).to.contain(
+      "may not delete restic's locks",
+    );
+  });
+
+  it('finds a missing and a changed file, and names the backups that a new upload cannot make whole', async () => {
+    const repository = open(parseTarget(directory));
+    const store = (data: Buffer) =>
+      repository.backup({ stdin: Readable.from([data]), filename: 'dump', force: true });
+    const [gone, kept] = [randomBytes(200_000), randomBytes(400_000)];
+    await repository.run(['init']);
+    const { id } = await store(gone);
+    await store(kept);
+    const packs = join(directory, 'volumes/data/data');
+    const [large = '', small = ''] = readdirSync(packs, { recursive: true, encoding: 'utf8' })
+      .map((name) => join(packs, name))
+      .sort((a, b) => statSync(b).size - statSync(a).size);
+    writeFileSync(large, readFileSync(large).fill(0, 1_000, 1_100));
+    expect(await findDamage(repository)).to.equal(undefined);
+    rmSync(small);
+    expect(await findDamage(repository)).to.deep.include({ brokenPacks: [] });
+    await prepareReupload(repository, (await findDamage(repository, 1e8))!);
+    await store(kept);
+    expect(await damagedSnapshots(repository)).to.deep.equal([id.slice(0, 8)]);
+    await repository.forget([id]);
+    expect(await findDamage(repository, Infinity)).to.equal(undefined);
+  });
+
   it('stores over SFTP, and refuses another host key', async () => {
-    const { address, credentialsFile, hostKeyFile, stop } = await startSftp();
+    const { address, credentialsFile, hostKeyFile, logins, stop } = await startSftp();
     cleanUps.push(stop);
     const target = await withHostKey(parseTarget(address, readFileSync(credentialsFile, 'utf8')));
     expect((await run('ssh-keygen', ['-lf', `${hostKeyFile}.pub`])).stdout).to.contain(
       ` ${hostKeyFingerprint(target)} `,
     );
-    await roundTrip(open(target));
+    const before = logins();
+    await sharingConnections(() => roundTrip(open(target)));
+    expect(logins() - before).to.equal(1);
     expect(await failure(withHostKey(parseTarget(address, readFileSync(hostKeyFile, 'utf8'))))).to.match(
       /^denied: /,
     );
     for (const end of ['', '.pub']) writeFileSync(hostKeyFile + end, readFileSync(credentialsFile + end));
-    expect(await failure(open(target).snapshots())).to.contain('host key is not the expected one');
+    expect(await failure(sharingConnections(() => open(target).snapshots()))).to.contain(
+      'host key is not the expected one',
+    );
   });
 
   it('stores nothing from a broken stream, with a wrong key, or in a directory that is not mounted', async () => {

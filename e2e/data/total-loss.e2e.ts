@@ -2,7 +2,7 @@
 import { expect } from 'chai';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startS3, type TestTarget } from '../harness/backup-targets.js';
+import { restrictS3, s3Policies, startS3, type TestTarget } from '../harness/backup-targets.js';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from '../harness/cluster.js';
 import { copyExample, importExampleImages } from '../harness/example-images.js';
 import { GatewayClient } from '../harness/gateway.js';
@@ -18,23 +18,22 @@ describe('a cluster that loses every node', function () {
   const node = 2;
   let project: ProjectDirectory;
   let s3: TestTarget;
+  let appendOnly: TestTarget | undefined;
   let ca: string;
   let finished: string[];
 
-  const tryEnxame = (...args: string[]): Promise<CommandResult> =>
-    run(process.execPath, [enxameMain, ...args], {
-      env: cluster.dockerEnvironment(node),
-      timeoutMs: 500_000,
-    });
+  const tryEnxameOn = (on: number, ...args: string[]): Promise<CommandResult> =>
+    run(process.execPath, [enxameMain, ...args], { env: cluster.dockerEnvironment(on), timeoutMs: 500_000 });
+  const tryEnxame = (...args: string[]): Promise<CommandResult> => tryEnxameOn(node, ...args);
   async function enxame(...args: string[]): Promise<string> {
     const { code, stdout, stderr } = await tryEnxame(...args);
     expect(code, stdout + stderr).to.equal(0);
     return stdout;
   }
-  const restore = (keyFile = 'recovery.key'): string[] => [
+  const restore = (keyFile = 'recovery.key', { address } = s3): string[] => [
     'restore',
     '--from',
-    s3.address,
+    address,
     '--credentials',
     s3.credentialsFile,
     '--key-file',
@@ -49,6 +48,17 @@ describe('a cluster that loses every node', function () {
     void expect((await gateway.send(`${url}orders`, { node, ca, method: 'POST' })).status).to.equal(201);
   const orders = async (on = node): Promise<number> =>
     (JSON.parse((await gateway.until(url, 200, { node: on, ca })).body) as { orders: number }).orders;
+  /** The S3 server is outside the restored cluster. */
+  async function connectOutside(on: number): Promise<string> {
+    const { hostname, port } = new URL(s3.address.slice('s3:'.length));
+    const script = `net.connect(${port}, '${hostname}', () => process.exit(console.log('connected'))).on('error', ({ code }) => console.log(code))`;
+    const id = await eventually(
+      'the task',
+      120_000,
+      async () => (await docker('ps -q --filter name=scratch', on)) || undefined,
+    );
+    return cluster.docker(['exec', id, 'node', '-e', script], { node: on });
+  }
 
   before(async () => {
     project = new ProjectDirectory(cluster.dockerEnvironment());
@@ -59,6 +69,7 @@ describe('a cluster that loses every node', function () {
   });
   after(async () => {
     project.remove();
+    await appendOnly?.stop();
     await s3?.stop();
     await cluster.end();
   });
@@ -78,6 +89,9 @@ describe('a cluster that loses every node', function () {
     await project.deploy('--yes');
     await docker(
       'service create -d --name cache --no-resolve-image --mount source=cache,target=/data nginx:1.28-alpine',
+    );
+    await docker(
+      'service create -d --name scratch --no-resolve-image -l enxame.backup=off --stop-grace-period 0s --mount source=scratch,target=/data node:22-alpine node -e setInterval(Date,1e6)',
     );
     // One of its tasks is on the node whose ID the new machine takes.
     await docker(
@@ -126,15 +140,36 @@ describe('a cluster that loses every node', function () {
     );
   });
 
+  it('rehearses with read-only credentials, without a write to the target or a connection to the outside', async () => {
+    const readOnly = await restrictS3(s3, s3Policies.readOnly);
+    try {
+      const { stdout, stderr } = await tryEnxameOn(3, ...restore(undefined, readOnly), '--rehearse');
+      expect(stdout, stdout + stderr)
+        .to.contain('This is a rehearsal')
+        .and.contain('volume shop_db (');
+      expect(await orders(3)).to.equal(1);
+      expect(await connectOutside(3)).to.equal('ENETUNREACH');
+      await docker('service rm scratch cache', 3);
+      for (const words of ['backup now', 'volume backup shop_db'])
+        expect((await tryEnxameOn(3, ...words.split(' '))).stderr).to.contain('this cluster is a rehearsal');
+      await docker('swarm leave --force', 3);
+      expect(readOnly.denied).to.deep.equal([]);
+    } finally {
+      await readOnly.stop();
+    }
+  });
+
   it('gets the shop back with one command, and holds a service whose volume has no backup', async () => {
     const { code, stdout, stderr } = await tryEnxame(...restore());
     expect(stdout, stdout + stderr)
-      .to.match(/7 services, 1 secret, 1 config, 2 certificates, 6 images +from .* ago/)
+      .to.match(/8 services, 1 secret, 1 config, 2 certificates, 7 images +from .* ago/)
       .and.match(/volume shop_db \(.* MB\) +from .* ago/)
+      .and.contain('Volume scratch starts empty')
       .and.match(/valid again.*: ci \(admin\)/)
       .and.match(/Problems:\n {2}Volume cache was not restored: .*no backup.*enxame volume forget cache\n$/);
     expect(code).to.equal(1);
     expect(await orders()).to.equal(1);
+    expect(await connectOutside(node)).to.equal('connected');
     expect(await jobTasks()).to.deep.equal(finished);
     const [held, ...others] = await cluster.tasks('cache', node);
     expect([held?.Status.State, others]).to.deep.equal(['pending', []]);
@@ -145,9 +180,14 @@ describe('a cluster that loses every node', function () {
     await order();
     await enxame('volume', 'forget', 'cache');
     await enxame('token', 'rm', 'ci');
-    expect(await enxame(...restore()))
+    // The user may come back with other credentials, or another way to the bucket.
+    appendOnly = await restrictS3(s3, s3Policies.appendOnly);
+    expect(await enxame(...restore(undefined, appendOnly)))
       .to.contain('Continuing')
       .and.not.contain('Problems');
+    expect(await enxame('backup', 'target', 'show'))
+      .to.contain(appendOnly.address)
+      .and.match(/Access: +append-only/);
     expect(await orders()).to.equal(2);
   });
 
@@ -163,5 +203,31 @@ describe('a cluster that loses every node', function () {
     );
     expect(await orders(3)).to.equal(2);
     await enxame('backup', 'now');
+  });
+
+  it('writes lines of its own, so that the next restore must be told which one is meant', async () => {
+    const { code, stderr } = await tryEnxame('volume', 'backup', 'shop_db');
+    expect([code, stderr]).to.deep.equal([0, '']);
+    const lines = async (...volume: string[]) =>
+      (
+        JSON.parse(await enxame('backup', 'lines', ...volume, '--json')) as {
+          lines: { id: string; isCurrent: boolean }[];
+        }
+      ).lines;
+    const [states, volumes] = [await lines(), await lines('shop_db')];
+    for (const each of [states, volumes])
+      expect(each.map(({ isCurrent }) => isCurrent)).to.deep.equal([false, true]);
+    expect((await tryEnxame(...restore(), '--drill')).stderr).to.contain('Choose one with --line');
+    expect(await enxame(...restore(), '--drill', '--line', states[0]!.id))
+      .to.contain('Volume shop_db is whole')
+      .and.match(/Not tested:\n {2}Volume cache has no backup/);
+
+    await enxame('backup', 'target', 'set', s3.address, '--credentials', s3.credentialsFile);
+    const remove = (index: number) =>
+      tryEnxame('backup', 'rm', '--yes', '--volume', 'shop_db', volumes[index]!.id);
+    expect((await remove(1)).stderr).to.contain('current line');
+    expect((await remove(0)).stdout).to.contain('Deleted');
+    expect(await lines('shop_db')).to.deep.equal([volumes[1]]);
+    expect(await enxame('backup', 'check', 'shop_db')).to.contain('has all files');
   });
 });

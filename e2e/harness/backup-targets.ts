@@ -3,6 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpServer, request as httpRequest } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -71,8 +72,46 @@ export async function startS3(cluster?: TestCluster): Promise<TestTarget> {
   return { address: `s3:${url}/backups`, credentialsFile, stop };
 }
 
+/** The same bucket under a policy, as a provider would enforce it. `denied` lists the requests that it has refused. */
+export async function restrictS3(
+  { address, credentialsFile }: TestTarget,
+  allows: (method: string, path: string) => boolean,
+): Promise<TestTarget & { denied: string[] }> {
+  const url = new URL(address.slice('s3:'.length));
+  const denied: string[] = [];
+  const server = createHttpServer((request, response) => {
+    const { method = '', url: path = '', headers } = request;
+    if (allows(method, path)) {
+      const upstream = httpRequest({ host: url.hostname, port: url.port, method, path, headers }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+      );
+      return void request.pipe(upstream.on('error', () => response.destroy()));
+    }
+    denied.push(`${method} ${path}`);
+    request
+      .resume()
+      .on('end', () =>
+        response
+          .writeHead(403)
+          .end('<Error><Code>AccessDenied</Code><Message>Access Denied</Message></Error>'),
+      );
+  });
+  await once(server.listen(0, url.hostname), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const stop = async (): Promise<void> => server.close().closeAllConnections();
+  return { address: `s3:http://${url.hostname}:${port}${url.pathname}`, credentialsFile, denied, stop };
+}
+
+export const s3Policies = {
+  readOnly: (method: string): boolean => method === 'GET' || method === 'HEAD',
+  appendOnly: (method: string, path: string): boolean => method !== 'DELETE' || path.includes('/locks/'),
+  noDeleting: (method: string): boolean => method !== 'DELETE',
+};
+
 /** Each connection gets its own sshd, as with inetd. Its accounts exist only in its own mount namespace. */
-export async function startSftp(cluster?: TestCluster): Promise<TestTarget & { hostKeyFile: string }> {
+export async function startSftp(
+  cluster?: TestCluster,
+): Promise<TestTarget & { hostKeyFile: string; logins(): number }> {
   const directory = mkdtempSync(join(tmpdir(), 'enxame-sftp-'));
   const [credentialsFile, hostKeyFile] = [join(directory, 'key'), join(directory, 'host-key')];
   for (const file of [credentialsFile, hostKeyFile])
@@ -95,7 +134,9 @@ export async function startSftp(cluster?: TestCluster): Promise<TestTarget & { h
   const script =
     'mount --bind passwd /etc/passwd && mount -t tmpfs none /run && mkdir -m 755 /run/sshd && exec "$0" -i -f config';
   const sessions = new Set<() => void>();
+  let logins = 0;
   const server = createServer((socket) => {
+    logins++;
     const sshd = spawn('unshare', ['--mount', 'sh', '-c', script, join(tools, 'sshd')], {
       cwd: directory,
       stdio: ['pipe', 'pipe', 'ignore'],
@@ -119,6 +160,7 @@ export async function startSftp(cluster?: TestCluster): Promise<TestTarget & { h
     address: `sftp://backups@${host}:${port}/${directory}/backups`,
     credentialsFile,
     hostKeyFile,
+    logins: () => logins,
     stop,
   };
 }
