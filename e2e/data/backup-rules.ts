@@ -77,7 +77,7 @@ export const today: Rules = {
       keep: faults(member, nowMs).some(stopsRetention) ? [] : [keep],
       keepsAllBelowBytes: collapseLimitOf(referenceOf(record), 'files'),
     });
-    Object.assign(record, afterBackup(record, made, { nowMs, accepts: false }));
+    Object.assign(record, afterBackup(record, knownBackup(made), { nowMs, accepts: false }));
     Object.assign(record, { lastBackup: { ...made, durationMs: 0 }, failure: undefined });
     member.restoredFrom = undefined;
     return [...backups, made].filter((backup) => !expired.includes(backup));
