@@ -59,6 +59,7 @@ const files: Readonly<Record<string, Bound>> = {
 /** By the name of a core table, or of the constant that declares a feature's table. */
 const tables: Readonly<Record<string, Bound>> = {
   acmeTable: onePerCluster,
+  archivedRollouts: { limit: 'ageMsMax' },
   attachments: { onePer: 'container and network' },
   auditTable: { limit: 'auditEntriesMax' },
   backupOperations: { limit: 'resultLifeMs' },
@@ -73,6 +74,7 @@ const tables: Readonly<Record<string, Bound>> = {
   cronRuns: { limit: 'runsKeptMax' },
   cronSettings: onePerCluster,
   cronStarts: { onePer: 'service' },
+  deployments: { limit: 'recordsMax' },
   destinations: { limit: 'destinationsMax' },
   hostPaths: { onePer: 'host path that a service of that name was ever pinned to' },
   lostVolumes: { onePer: 'volume' },
@@ -86,6 +88,7 @@ const tables: Readonly<Record<string, Bound>> = {
   queuedMessages: { limit: 'queueLengthMax' },
   rebalanceStates: onePerCluster,
   replicaNodes: { onePer: 'replica' },
+  repositoryRecords: { onePer: 'restic repository' },
   requestCounts: { onePer: 'service' },
   revisions: { onePer: 'task template that a service or a task refers to' },
   secrets: { onePer: 'secret' },
@@ -96,6 +99,7 @@ const tables: Readonly<Record<string, Bound>> = {
   tasks: { limit: 'taskHistoryRetentionDefault' },
   tokenTable: { onePer: 'token' },
   traefikTable: onePerCluster,
+  usedChatKinds: { onePer: 'kind of chat destination' },
   volumeHomes: { onePer: 'volume' },
   volumeLocations: { onePer: 'volume and replica' },
   volumeLocks: { onePer: 'volume' },
