@@ -223,6 +223,12 @@ describe('the dashboard', function () {
     expect(
       await cluster.docker(['service', 'ls', '-f', 'name=notes_web', '--format', '{{.Image}}']),
     ).to.equal('enxame/demo:1');
+    await page.setViewportSize({ width: 375, height: 700 });
+    for (const each of ['services', 'stacks', 'stacks/notes']) {
+      await visit(page, each);
+      expect(await page.evaluate('document.documentElement.scrollWidth'), each).to.equal(375);
+    }
+    await page.setViewportSize({ width: 1440, height: 900 });
     await cluster.docker(['service', 'rm', 'notes_web']);
     await visit(page, 'services/shop_web');
   });

@@ -1,7 +1,7 @@
 /** What `enxame status` and the alerts say about deployments. Pure. */
 import type { ClusterView } from '#libs/model';
 import { about, problem, type Identified } from '#libs/status';
-import { latestDeployments } from './deployment-table.js';
+import { historyOf, latestDeployments } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
 import { servicesOf } from './stack-content.js';
 
@@ -15,10 +15,11 @@ export function deploymentFindings(view: ClusterView): Identified[] {
       ({ revisionId }) => (view.revisions.get(revisionId)?.version ?? 0) > row.version,
     );
     if (services.length === 0 || isTakenOver) return [];
+    const canUndo = historyOf(view, stack).some(({ state }) => state === 'succeeded');
     const found = problem(
       failureOf(row),
       `enxame stack status ${stack}`,
-      `enxame stack undo ${stack}   # to return to the last version that succeeded`,
+      ...(canUndo ? [`enxame stack undo ${stack}   # to return to the last version that succeeded`] : []),
     );
     const changed = steps.filter(({ state, hasWritten }) => state === 'done' && hasWritten);
     const details =

@@ -30,8 +30,12 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
   const rollout = findRollout(view, step.rolloutId ?? '');
   switch (rollout?.state) {
-    case 'running':
-      return progressOf(view, service, rollout);
+    case 'running': {
+      // There is no progress to show, and the leader has yet to look at the rollout.
+      const isAtRest =
+        isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
+      return isAtRest ? { state: 'running', text: 'checking' } : progressOf(view, service, rollout);
+    }
     case 'succeeded':
       return {
         state: 'done',
