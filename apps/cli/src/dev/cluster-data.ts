@@ -1,19 +1,17 @@
-/** A local cluster's directory is beside those of this machine's own node, and must never be mistaken for one of them. */
-import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+/** A local cluster's directory is beside those of this machine's own node. Earlier versions let it have the name of one. */
+import { readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { takenFolders } from './layout.js';
 
-/** Everything that a local cluster creates in its directory, with temporary and rotated files. */
-const ownEntry = /^(node-\d+$|\.?(cluster\.json|supervisor\.log))/;
+/** What a local cluster creates in its directory, with temporary and rotated files. */
+const ownEntry = /^(node-\d+$|cluster\.json|supervisor\.log|underlay\.nft)/;
 
-export function foreignEntriesIn(directory: string): string[] {
-  return existsSync(directory) ? readdirSync(directory).filter((name) => !ownEntry.test(name)) : [];
-}
-
-/** Removes the directory itself only if nobody else has put anything into it. */
+/** From a directory that the machine's node uses too, it removes only the cluster's own files. */
 export function removeClusterData(directory: string): void {
-  // The record goes last, so that an interrupted removal can be repeated.
-  const entries = readdirSync(directory).filter((name) => ownEntry.test(name));
-  for (const name of entries.sort().reverse())
-    rmSync(join(directory, name), { recursive: true, force: true });
-  if (readdirSync(directory).length === 0) rmdirSync(directory);
+  const paths = takenFolders.includes(basename(directory))
+    ? readdirSync(directory)
+        .filter((name) => ownEntry.test(name))
+        .map((name) => join(directory, name))
+    : [directory];
+  for (const path of paths) rmSync(path, { recursive: true, force: true });
 }

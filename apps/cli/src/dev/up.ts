@@ -11,7 +11,6 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { LogLimiter } from '#libs/files';
-import { foreignEntriesIn } from './cluster-data.js';
 import {
   claimClusterIndex,
   type ClusterRecord,
@@ -54,13 +53,6 @@ export function checkUpOptions(options: UpOptions): void {
   if (takenFolders.includes(options.name) && readClusterRecord(options.name) === undefined) {
     throw new UserError(
       `--name "${options.name}" is reserved: the cluster would be stored in ${stateRoot}/${options.name}, which this machine's node uses. Choose another name`,
-    );
-  }
-  const directory = `${stateRoot}/${options.name}`;
-  const [foreign] = readClusterRecord(options.name) === undefined ? foreignEntriesIn(directory) : [];
-  if (foreign !== undefined) {
-    throw new UserError(
-      `--name "${options.name}": ${directory} contains ${foreign}, which belongs to no local cluster. Choose another name`,
     );
   }
   if (options.managers < 1 || options.managers > managersMax || options.managers % 2 === 0) {

@@ -25,8 +25,9 @@ describe("BuildKit's control API", function () {
     last.begin();
     const deps = {
       faults: last.faults,
-      caches: { list: () => listCaches() },
-      images: { work: () => ({ end: async () => undefined }) },
+      caches: { list: () => listCaches(), disk: async () => ({}) },
+      cluster: { neededImages: async () => new Set() },
+      images: { list: () => [], work: () => ({ end: async () => undefined }) },
       nowMs: () => 0,
     } as unknown as BuildDependencies;
     const sessions = new ClientSessions();
