@@ -1,6 +1,6 @@
 /** The files of an image made of this machine's programs, so that tests need no registry. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 
@@ -21,7 +21,8 @@ export class ImageRoot {
   }
 
   copy(source: string, target = source): this {
-    cpSync(source, join(this.#root, target), { recursive: true, dereference: true });
+    // With a link as the source, Node.js 24.16 refuses to overwrite the earlier copy of a library.
+    cpSync(realpathSync(source), join(this.#root, target), { recursive: true, dereference: true });
     return this;
   }
 
