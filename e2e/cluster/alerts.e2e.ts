@@ -106,7 +106,7 @@ describe('alerts and events', function () {
     await create(
       'web',
       ['--update-failure-action=rollback', '--update-monitor=1m'],
-      '[ -z "$BAD" ] && sleep 1000',
+      '[ -z "$BAD" ] && sleep 1000; echo no such table; exit 4',
     );
     await cluster.allRunning('web', 1, 60_000);
     await cluster.docker(['service', 'update', '-d', '--no-resolve-image', '--env-add', 'BAD=1', 'web']);
@@ -121,7 +121,12 @@ describe('alerts and events', function () {
     dead.answer = 200;
     await enxame('alert test dead');
     await arrival('problem', stuck, dead);
-    await arrival('event', 'rollback/service/web');
+    await arrival('resolved', 'rollback/service/web');
+    const [started] = hook.notices().filter(({ key }) => key === 'rollback/service/web');
+    expect(started?.message).to.match(
+      /its rollback has started: task web\.1 exited with code 4 on node-\d\.$/,
+    );
+    expect(started?.details).to.deep.equal(['Last log line: no such table']);
     await arrival('event', 'failed-run/service/report');
     await eventually('repeated failures', 60_000, async () =>
       /code 3\. \(\d+ times/.test(await enxame('events report')),
@@ -151,7 +156,7 @@ describe('alerts and events', function () {
     await allDelivered(cluster);
     const history = await enxame('events');
     expect(history).to.match(/Service report was removed[^]*Node node-\d became the leader\./);
-    expect(history).to.contain('The update of web failed and was rolled back');
+    expect(history).to.contain('The update of web failed, and its rollback has started');
     expect(history.match(/Problem: Service stuck.*/g)?.join())
       .to.be.a('string')
       .and.not.contain('times');
@@ -162,6 +167,7 @@ describe('alerts and events', function () {
     ]);
     expect([...typesOf('rollback/service/web'), ...typesOf('failed-run/service/report')]).to.deep.equal([
       'event',
+      'resolved',
       'event',
     ]);
     expect(beats()).to.be.above(before);

@@ -7,7 +7,7 @@ export * from './findings.js';
 export * from './findings/finding.js';
 export { statusOnManager } from './findings/local-node.js';
 export { blockedPorts } from './findings/network.js';
-export { replicasOnOneNode, serviceStates, taskState } from './findings/services.js';
+export { evidenceLines, replicasOnOneNode, serviceStates, taskState } from './findings/services.js';
 export * from './read-cluster.js';
 export * from './problem.js';
 export * from './observations.js';

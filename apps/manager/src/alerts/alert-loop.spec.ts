@@ -39,6 +39,7 @@ describe('the alert loop', () => {
         current: () => problems,
         mayBeHidden: () => false,
       } as unknown as ProblemWatch,
+      {} as never,
     );
     const sentAfter = async (...found: Problem[]): Promise<string[]> => {
       problems = found;

@@ -1,13 +1,17 @@
 /** Queues messages after each of the leader's checks for problems. */
 import type { ClusterView } from '#libs/model';
 import { runsOf } from '#libs/orchestrator';
-import { about, problem, type Problem } from '#libs/status';
+import { about, evidenceLines, problem, type Problem } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { EngineClient } from '../api/engine/engine-client.js';
 import { ProblemWatch } from '../health/problem-watch.js';
+import { addEvidence } from '../health/task-evidence.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { destinations, openAlerts } from './alert-tables.js';
 import { AlertPlanner } from './plan-alerts.js';
+
+const tasksAskedMax = 32;
 
 @Injectable()
 export class AlertLoop extends LeaderLoop {
@@ -16,6 +20,7 @@ export class AlertLoop extends LeaderLoop {
   constructor(
     @Inject(dependenciesToken) private readonly deps: ApiDependencies,
     @Inject(ProblemWatch) private readonly watch: ProblemWatch,
+    @Inject(EngineClient) private readonly client: EngineClient,
   ) {
     super({ ...deps, name: 'alerts', failure: 'cannot queue alerts' });
     watch.addSource((view) =>
@@ -38,6 +43,8 @@ export class AlertLoop extends LeaderLoop {
 
   protected async run(): Promise<void> {
     const { leaderStore, clock, history } = this.deps;
+    const newest = history.incidents.at(-1)?.index ?? 0;
+    await this.#addEvidence();
     const view = leaderStore.view();
     const problems = this.watch.current();
     if (problems === undefined || destinations.rows(view).size + openAlerts.rows(view).size === 0) {
@@ -50,10 +57,27 @@ export class AlertLoop extends LeaderLoop {
       view,
       nowMs: clock.nowMs(),
       problems: problems.filter((each) => !isIncident(each, view)),
-      incidents: history.incidents,
+      incidents: history.incidents.filter(({ index }) => index <= newest),
       mayBeHidden: (key) => keys.has(key) || this.watch.mayBeHidden(key),
     });
     if (changes.length > 0) await leaderStore.propose(changes);
+  }
+
+  /** Asks the nodes for the last words of the tasks that unsent incidents blame. Each is asked once. */
+  async #addEvidence(): Promise<void> {
+    const { leaderStore, history } = this.deps;
+    const told = [...destinations.rows(leaderStore.view()).all()].filter(({ kind }) => kind !== 'heartbeat');
+    const handledIndex = Math.min(...told.map((each) => each.handledIndex));
+    const unsent = history.incidents.filter(
+      ({ index, task, details }) => index > handledIndex && task && !details,
+    );
+    await Promise.all(
+      unsent.slice(0, tasksAskedMax).map(async (incident) => {
+        const task = { ...incident.task! };
+        await addEvidence(this.client, task);
+        incident.details = evidenceLines(task);
+      }),
+    );
   }
 }
 

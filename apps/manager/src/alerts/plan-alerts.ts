@@ -100,14 +100,29 @@ class Pass {
     const { view, incidents } = this.#input;
     for (const destination of this.#destinations) {
       let { handledIndex } = destination;
-      for (const { index, key, message, commands, service, stack, atMs } of incidents) {
+      for (const {
+        index,
+        key,
+        message,
+        details = [],
+        commands,
+        service,
+        stack,
+        atMs,
+        resolvesSinceMs,
+      } of incidents) {
         if (index <= destination.handledIndex) continue;
         // The incidents of one log entry go together, because the index cannot tell them apart.
         if (index > handledIndex && !this.#hasRoom(destination)) break;
         handledIndex = index;
-        const subject = { key, message, details: [], commands, service, stack };
+        const subject = { key, message, details, commands, service, stack };
         if (concerns(subject, destination.stacks) && mutedUntilMs(view, subject, destination.name) <= atMs)
-          this.#queue(destination, { ...subject, type: 'event', sinceMs: atMs, atMs });
+          this.#queue(destination, {
+            ...subject,
+            type: resolvesSinceMs === undefined ? 'event' : 'resolved',
+            sinceMs: resolvesSinceMs ?? atMs,
+            atMs,
+          });
       }
       if (handledIndex !== destination.handledIndex)
         this.changes.push(destinations.patch(destination, { handledIndex }));

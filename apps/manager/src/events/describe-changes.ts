@@ -22,12 +22,13 @@ import { describeDeployment } from '../deployments/describe-deployment.js';
 import type { Deployment } from '../deployments/deployment-table.js';
 import { crashOf } from '../health/observations/crashes.js';
 import { essence } from '../services/admission/scaled-spec.js';
+import { describeRollback, type EventAlert } from './describe-rollback.js';
 import { describeVolumeWork } from './describe-volume-work.js';
 import { shortened, type EventRecord } from './event-record.js';
 
 export interface DescribedChange extends EventRecord {
   /** Set if the event is sent to alert destinations. */
-  alert?: { key: string; commands: string[] };
+  alert?: EventAlert;
 }
 
 type Described = Omit<DescribedChange, 'id' | 'atMs'>;
@@ -61,7 +62,7 @@ function describe(change: AppliedChange, view: ClusterView): Described[] {
       const { Name: name, Labels } = (change.after ?? change.before)!.spec;
       if (isCommandRun({ Labels })) return [];
       const subject = { kind: 'service', name, service: name, stack: ownerStackOf(Labels) };
-      return [...ofService(name, change)].map((sentence) => ({ ...subject, ...sentence }));
+      return [...ofService(name, change, view)].map((sentence) => ({ ...subject, ...sentence }));
     }
     case 'nodes': {
       const name = (change.after ?? change.before)!.description.hostname || change.id;
@@ -87,7 +88,11 @@ function describe(change: AppliedChange, view: ClusterView): Described[] {
   }
 }
 
-function* ofService(name: string, { before, after }: RowChange<Service>): Generator<Sentence> {
+function* ofService(
+  name: string,
+  { before, after }: RowChange<Service>,
+  view: ClusterView,
+): Generator<Sentence> {
   if (after === undefined) return yield info(`Service ${name} was removed.`);
   const author = after.release?.number === before?.release?.number ? undefined : after.release?.author;
   const by = author === undefined ? '' : ` by ${author}`;
@@ -97,20 +102,11 @@ function* ofService(name: string, { before, after }: RowChange<Service>): Genera
   const hasNewSpec = !isDeepStrictEqual(before.spec, after.spec);
   const isNewState = status?.state !== before.updateStatus?.state;
   const isNewRollout = isNewState || status?.startedAtMs !== before.updateStatus?.startedAtMs;
+  const automatic = describeRollback(view, before, after);
+  if (automatic) return yield automatic;
   // A rollback that has no task to replace is complete in the entry that starts it.
-  if (hasNewSpec && isNewRollout && status?.state.startsWith('rollback')) {
-    if (author !== 'enxame') return yield info(`Service ${name} was rolled back${by}.`);
-    const reason = status.reason ?? /due to (.*)/s.exec(status.message)?.[1];
-    const commands = [
-      `enxame rollout history ${name}`,
-      `enxame events ${name}`,
-      `enxame logs ${name} --tail 50`,
-    ];
-    return yield {
-      ...bad(`The update of ${name} failed and was rolled back${because(reason)}`),
-      alert: { key: `rollback/service/${name}`, commands },
-    };
-  }
+  if (hasNewSpec && isNewRollout && status?.state.startsWith('rollback'))
+    return yield info(`Service ${name} was rolled back${by}.`);
   const [from, to] = [wantedReplicas(before), wantedReplicas(after)];
   if (before.revisionId !== after.revisionId || (hasNewSpec && from === to)) {
     const image = imageOf(after) === imageOf(before) ? '' : ` to ${imageOf(after)}`;

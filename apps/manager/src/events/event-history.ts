@@ -7,15 +7,14 @@ import { throttled, type Log } from '#libs/log';
 import type { ClusterStore } from '#libs/model';
 import type { Clock } from '../clock.js';
 import { describeChanges } from './describe-changes.js';
+import type { EventAlert } from './describe-rollback.js';
 import { EventFiles, hourOf } from './event-files.js';
 import type { EventRecord } from './event-record.js';
 
 /** A rollback or a failed run, which alert destinations are told about once. */
-export interface Incident extends EventRecord {
+export interface Incident extends EventRecord, EventAlert {
   /** Of the log entry that it comes from. */
   index: number;
-  key: string;
-  commands: string[];
 }
 
 /** The Raft log shares the disk, so the history is synced rarely. */

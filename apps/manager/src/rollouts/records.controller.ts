@@ -36,7 +36,7 @@ export class RolloutRecordsController {
     const rollout = found?.rollouts.find((each) => each.id === id);
     if (found === undefined || rollout === undefined)
       throw new EnxameError('not-found', `rollout ${id} not found`);
-    requireInScope(access, 'service', found.owner);
+    requireInScope(access, 'service', { TaskTemplate: {}, ...found.owner });
     return presentRecord(view, rollout);
   }
 

@@ -144,10 +144,15 @@ function commandsFor(service: ServiceFacts): string[] {
 }
 
 function taskLines(task: TaskTrouble): string[] {
-  const { healthCheck, lastLogLine, refusals = [] } = task;
   return [
     `Task ${task.name} ${taskState(task)}`,
-    ...refusals.map(({ hostname, reason }) => `  ${hostname}: ${reason}`),
+    ...(task.refusals ?? []).map(({ hostname, reason }) => `  ${hostname}: ${reason}`),
+    ...evidenceLines(task),
+  ];
+}
+
+export function evidenceLines({ healthCheck, lastLogLine }: TaskTrouble): string[] {
+  return [
     ...(healthCheck === undefined
       ? []
       : [`Health check exited with code ${healthCheck.exitCode}${because(healthCheck.output)}`]),
@@ -155,9 +160,12 @@ function taskLines(task: TaskTrouble): string[] {
   ];
 }
 
-export function taskState({ state, node, sinceMs, error = '', failure }: TaskTrouble): string {
+export function taskState(
+  { state, node, sinceMs, error = '', failure }: TaskTrouble,
+  { withAge = true } = {},
+): string {
   const where = node === undefined ? '' : ` on ${node.hostname}`;
-  const when = `${where} ${formatSpan(sinceMs)} ago`;
+  const when = withAge ? `${where} ${formatSpan(sinceMs)} ago` : where;
   if (state === 'complete') return `exited with code 0${when}. A service's command must keep running.`;
   if (state === 'rejected') return `could not start${when}${because(error)}`;
   if (state === 'pending' && error) return `cannot be scheduled: ${error}`;
