@@ -12,7 +12,7 @@ import { nodeAvailability } from './node-availability.js';
 import { stopGraceMs } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isStoppingWriter } from './stopping-writers.js';
-import { dataMountsOf, isWriter, writeSameData } from './task-data.js';
+import { dataMountsOf, dependsOnNode, isWriter, writeSameData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
 
 /** Time for a removed node to hear of its removal, and for SIGKILL to work. */
@@ -83,7 +83,9 @@ export function findPredecessor(
     if (nodeAvailability(view, other.nodeId!) === 'down') return true;
     const taken = slotTasks()
       .filter(isWanted)
-      .flatMap((next) => dataMountsOf(view, next));
+      .flatMap((next) =>
+        dataMountsOf(view, next).filter((mount) => next.nodeId === other.nodeId || !dependsOnNode(mount)),
+      );
     return shared.some((mount) => !writeSameData([mount], taken));
   })?.task;
 }

@@ -81,6 +81,11 @@ export function mayHaveData(revision: Readonly<Revision>): boolean {
   return dataOfRevision(revision).fixed?.length !== 0;
 }
 
+/** True if a template gives the mount another name on each node. */
+export function dependsOnNode({ key }: DataMount): boolean {
+  return key.includes(anyNode);
+}
+
 export function isWriter(view: ClusterView, task: TaskIdentity): boolean {
   return dataMountsOf(view, task).some(({ isWritable }) => isWritable);
 }
