@@ -71,6 +71,7 @@ function isShownAlike(
     shown(before) === shown(after) &&
     before.networks === after.networks &&
     before.genericResources === after.genericResources &&
+    before.reportAfterMs === after.reportAfterMs &&
     isTold(before) === isTold(after)
   );
 }

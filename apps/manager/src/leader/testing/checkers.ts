@@ -137,10 +137,12 @@ export const neverTwoWriters: Checker = (before, after) => {
       if (state === undefined || (state === 'down' && holdsPlace(task))) continue;
       // Replicas of one service write side by side. The task that refills the slot may be in a part of the plan that was lost.
       const isRefilled =
-        other.serviceId === task.serviceId && other.slot > 0 && other.slot <= ((service && wantedReplicas(service)) ?? 0);
-      const isReplaced = isRefilled || tasks.some(
-        (next) => !isStopping(next) && slotOf(next) === slotOf(other) && share(next, other),
-      );
+        other.serviceId === task.serviceId &&
+        other.slot > 0 &&
+        other.slot <= ((service && wantedReplicas(service)) ?? 0);
+      const isReplaced =
+        isRefilled ||
+        tasks.some((next) => !isStopping(next) && slotOf(next) === slotOf(other) && share(next, other));
       if (slotOf(other) === slotOf(task) || (isStopping(other) && !isReplaced))
         broken('two tasks write to the same data', { task, other });
     }
