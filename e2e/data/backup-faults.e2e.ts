@@ -35,7 +35,11 @@ describe('failures during volume backups', function () {
     await db.enxame(`backup target set ${db.target}`);
     await db.client.query('create table kept as select 42 as id');
     await db.label('add', 'enxame.backup=@every 24h', 'enxame.backup.keep=1');
-    await eventually('the first backup', 300_000, async () => (await db.state()).lastBackup);
+    await eventually('the first backup', 300_000, async () => {
+      const { lastBackup, failure } = await db.state();
+      return lastBackup ?? failure;
+    });
+    expect((await db.state()).failure).to.equal(undefined);
   });
   after(() => db.end());
 

@@ -132,8 +132,10 @@ describe('backups of a volume', function () {
       await cluster.docker(['volume', 'create', 'notes'], { node: 3 });
       writeFileSync(await file('orders'), orders);
       writeFileSync(await file('format'), '1');
+      writeFileSync(await file('cache'), 'in no backup');
       const options = '--constraint node.hostname==node-3 --stop-grace-period 0s --restart-delay 0s';
-      const labels = '-l enxame.volumes=pinned -l enxame.backup=@yearly -l enxame.backup.keep=1';
+      const labels =
+        '-l enxame.volumes=pinned -l enxame.backup=@yearly -l enxame.backup.keep=1 -l enxame.backup.exclude=/d/cache';
       await cluster.docker([
         ...`service create -d --no-resolve-image --name notes ${options} ${labels} --mount source=notes,target=/d`.split(
           ' ',

@@ -47,6 +47,8 @@ export interface VolumeBackup {
   isEmpty?: boolean;
   /** Tells copies of a volume apart, also those of a cluster and its restored clone, which have the same ID. */
   volumeCreatedAtMs?: number;
+  /** Paths from the top of the volume that were left out. */
+  excluded?: string[];
   /** The volume's labels. */
   labels: Record<string, string>;
   service?: string;
@@ -72,6 +74,8 @@ export interface BackupJob<Access> {
     repository: Access;
     /** A backup stays if any of these keeps it. Empty: all stay. */
     keep: Retention[];
+    /** Paths from the top of the volume that are left out. */
+    exclude?: string[];
     /** An earlier job may have died with a lock on the repository. */
     mayBeLocked: boolean;
     shouldPrune: boolean;

@@ -2,6 +2,7 @@
 import { isJob, scaleRangeOf, serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
 import { fixedVolumesOf, homeOf, isPerNode, isScheduled, needsSeveralNodes } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
+import { locate } from './exclusions.js';
 import { schedulesOf } from './schedule.js';
 
 const labels = serviceLabels.backup;
@@ -44,6 +45,12 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
       );
     if (fixed.length > 1)
       yield `the output of ${labels.command.name} is stored as the backup of volume ${fixed[0]}. The files in ${fixed.slice(1).join(', ')} are not backed up`;
+  }
+  for (const path of settingsOf(spec).backup.exclude ?? []) {
+    if (labels.command.isSetOn(spec))
+      yield `${labels.exclude.name} has no effect on the output of ${labels.command.name}`;
+    else if (locate(spec, path) === undefined)
+      yield `${labels.exclude.name} has no effect on ${path}, which is not inside a named volume. Use the path in the container`;
   }
   for (const mount of mounts) {
     const { Type, Source = '', Target, ReadOnly } = mount;

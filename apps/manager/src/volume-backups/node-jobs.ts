@@ -29,6 +29,7 @@ import { requireCluster } from '../swarm/swarm.presenter.js';
 import { payloadsOf } from '../sessions/assignment-items.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
+import { exclusionsOf } from './exclusions.js';
 import { isPruneDue } from './operation-rules.js';
 import { chooseNode } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
@@ -96,6 +97,7 @@ export class NodeJobs {
       volumes: volumes.map((name) => ({
         name,
         repository: repositoryOf(view, name),
+        exclude: exclusionsOf(view, name),
         ...retentionOf(view, name, operation, atMs),
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
         shouldPrune: isPruneDue(view, name, atMs),

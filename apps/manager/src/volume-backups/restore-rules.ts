@@ -159,6 +159,10 @@ export function restoreWarnings(view: ClusterView, volume: string, backup: Volum
         : `set "image: ${made}" in the Compose file, and deploy again`;
     return `the backup of ${volume} was made by image ${made}, but service ${spec.Name} now runs ${image}. If that cannot read the files, go back to the image: ${fix}`;
   });
+  if (backup.excluded !== undefined)
+    others.push(
+      `this backup of ${volume} leaves out ${backup.excluded.join(', ')}, so the restored volume will not have that`,
+    );
   if (!isDoubted) return others;
   const good = volumeDataOf(view, volume).backup!;
   return [

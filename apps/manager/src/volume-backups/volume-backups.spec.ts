@@ -20,6 +20,7 @@ import { backupRule } from './backup-rule.js';
 import { sourceNodeOf } from './backup-sources.js';
 import { backupStates, protectionOf } from './backup-states.js';
 import { afterListing } from './doubts.js';
+import { exclusionsOf } from './exclusions.js';
 import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
 import {
   checkRestore,
@@ -359,6 +360,23 @@ describe('volume backups on the leader', () => {
       restoreWarnings(world.view, 'data', { atMs: 0, image: { reference } } as VolumeBackup).join();
     expect(['db:1', 'docker.io/library/db:1', 'db:1@sha256:ab'].map(warnings)).to.deep.equal(['', '', '']);
     expect(warnings('db:0')).to.contain('made by image db:0, but service db now runs db:1');
+  });
+
+  it('leaves out the paths that all services of a volume exclude', () => {
+    const excluding = (paths: string) => ({ ...hourly, ...pinned, 'enxame.backup.exclude': paths });
+    deploy(excluding('/at-data/cache/, /at-data//tmp,/at-data2/x,/at-data,/at-walTaskSlot/old'), [
+      'data',
+      'wal-{{.Task.Slot}}',
+    ]);
+    expect(['data', 'wal-1'].map((name) => exclusionsOf(world.view, name))).to.deep.equal([
+      ['cache', 'tmp'],
+      ['old'],
+    ]);
+    world.createService({ ...specOf(excluding('/at-data/tmp')), Name: 'other' });
+    expect(exclusionsOf(world.view, 'data')).to.deep.equal(['tmp']);
+    for (const paths of ['cache', '/', '/at-data/*.log', '/at-data/../x', '/at-data/a,'])
+      expect(objections(specOf(excluding(paths)))).to.match(/^invalid label enxame.backup.exclude/);
+    expect(objections(specOf(excluding('/cache')))).to.match(/^warning.*no effect on \/cache/);
   });
 
   it('finds a backup by the start of its ID', () => {

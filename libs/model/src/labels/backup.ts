@@ -19,6 +19,20 @@ function retention(text: string): Retention {
   return Object.values(counts).some((count) => count > 0) ? counts : expected('at least one backup to keep');
 }
 
+const exclusionsMax = 32;
+
+function paths(text: string): readonly string[] {
+  const form = `up to ${exclusionsMax} absolute paths without wildcards or "..", separated by commas, such as /data/cache,/data/tmp`;
+  const listed = text.split(',').map((path) => path.trim());
+  if (listed.length > exclusionsMax) expected(form);
+  return listed.map((path) => {
+    const parts = path.split('/').filter((part) => part !== '' && part !== '.');
+    if (!path.startsWith('/') || parts.length === 0 || parts.includes('..') || /[*?\p{Cc}]/u.test(path))
+      expected(form);
+    return `/${parts.join('/')}`;
+  });
+}
+
 const unlessOff = (text: string): string | undefined =>
   /^(off|never|false)$/i.test(text) ? undefined : text;
 
@@ -56,6 +70,17 @@ export const backup = {
       scope: 'service',
       role: 'deployer',
       isSensitive: true,
+    }),
+    exclude: label({
+      name: 'enxame.backup.exclude',
+      summary:
+        'Files and directories to leave out, by their paths in the container, separated by commas. A restore does not bring them back.',
+      parse: paths,
+      samples: ['/data/cache,/data/tmp'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.backup',
+      feature: 'volume-protection',
     }),
     maxPauseMs: label({
       name: 'enxame.backup.max-pause',

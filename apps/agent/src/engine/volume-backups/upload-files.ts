@@ -23,7 +23,8 @@ export function uploadFiles(
   { maxPauseMs }: Pick<BackupJob<unknown>, 'maxPauseMs'>,
   signal: AbortSignal,
 ): Promise<Upload[]> {
-  const request = { volumes: sources.map(({ name }) => name), maxPauseMs, signal };
+  const exclude = new Map(sources.map((source) => [source.name, source.exclude]));
+  const request = { volumes: sources.map(({ name }) => name), exclude, maxPauseMs, signal };
   return deps.snapshots.withView(request, async ({ takenAtMs, pauseMs, volumes }) => {
     const replaced = sources.find(
       ({ name, volume }) => deps.volumes.get(name)?.createdAtMs !== volume.createdAtMs,
@@ -74,6 +75,7 @@ export function uploadFiles(
         pauseMs: Math.round(pauseMs),
         root,
         isEmpty,
+        ...(source.exclude?.length && { excluded: source.exclude }),
       });
     }
     return uploads;
