@@ -83,14 +83,14 @@ async function measure(
         .map(Number);
       return now.every((each, index) => each > writes[index]!) ? now : undefined;
     });
+    // Only root can enter a view, and a database must write to recover.
     const writable = join(stateDir, 'writable');
     const { exitCode, output } = await snapshots.withView(request, async ({ pauseMs, volumes: [view] }) => {
       pauses.push(pauseMs);
       bytes = view!.bytes;
       rmSync(writable, { recursive: true, force: true });
-      if (workload.checkWrites) await promisify(execFile)('cp', ['-a', view!.directory, writable]);
-      const directory = workload.checkWrites ? writable : view!.directory;
-      return fixture.result(container(`set -- ${writes.join(' ')}; ${workload.check}`, directory));
+      await promisify(execFile)('cp', ['-a', view!.directory, writable]);
+      return fixture.result(container(`set -- ${writes.join(' ')}; ${workload.check}`, writable));
     });
     if (exitCode === 0) sound++;
     else console.log(`Snapshot ${taken + 1} failed its check: ${output}`);

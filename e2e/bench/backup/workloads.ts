@@ -11,8 +11,6 @@ export interface Workload {
   progress: string;
   /** Succeeds if the copy is sound and has the writes in its arguments, which are the output of `progress`. */
   check: string;
-  /** The check needs a copy that it can write to. */
-  checkWrites?: true;
 }
 
 export const workloadUid = 999;
@@ -40,7 +38,6 @@ export function postgres(scale: number): Workload {
       pgbench -h /tmp -iq -s ${scale}; ${query} checkpoint; touch /tmp/ready; sleep 1d`,
     client: 'pgbench -h 127.0.0.1 -n -c 4 -R 300 -T 86400 > /dev/null',
     progress: `${query} 'select count(*) from pgbench_history'`,
-    checkWrites: true,
     // In a new container, the old process ID may belong to anything.
     check: `rm /data/db/postmaster.pid; ${start('-c fsync=off')} || { tail /tmp/log; exit 1; }
       [ "$(${query} "select count(*) >= $1 and ${sums.join(' and ')} from pgbench_history")" = t ]`,
@@ -60,7 +57,6 @@ export const sqlite: Workload = {
     done
     touch /tmp/ready; until [ -e /tmp/failed ]; do sleep 0.1; done`,
   progress: 'for mode in wal delete; do wc -l < /tmp/$mode; done',
-  checkWrites: true,
   check: `for mode in wal delete; do
       [ "$(sqlite3 /data/$mode "pragma integrity_check; select n >= $1 and n = (select sum(n) from rows) from counter" | xargs)" = 'ok 1' ]
       shift
