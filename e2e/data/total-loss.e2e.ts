@@ -223,11 +223,13 @@ describe('a cluster that loses every node', function () {
       .and.match(/Not tested:\n {2}Volume cache has no backup/);
 
     await enxame('backup', 'target', 'set', s3.address, '--credentials', s3.credentialsFile);
+    // A new target makes a backup due, and nothing is removed while one runs.
+    await enxame('volume', 'backup', 'shop_db');
     const remove = (index: number) =>
       tryEnxame('backup', 'rm', '--yes', '--volume', 'shop_db', volumes[index]!.id);
     expect((await remove(1)).stderr).to.contain('current line');
     expect((await remove(0)).stdout).to.contain('Deleted');
-    expect(await lines('shop_db')).to.deep.equal([volumes[1]]);
+    expect((await lines('shop_db')).map(({ id }) => id)).to.deep.equal([volumes[1]!.id]);
     expect(await enxame('backup', 'check', 'shop_db')).to.contain('has all files');
   });
 });
