@@ -111,6 +111,8 @@ export interface BalancerProgram {
   flowTable?: 'open' | 'closed';
   /** No container may connect to anything outside the cluster. */
   blocksOutside?: boolean;
+  /** The node is in no cluster, so the overlay's port is not its own to guard: another program, such as dockerd, may use it. */
+  isStandalone?: boolean;
   /** UDP port of the overlay. */
   dataPathPort: number;
   /** The device by which encrypted packets come, and the numbers of the networks that have no others. Absent: there is none. */

@@ -313,8 +313,9 @@ export function masquerade(match: string, { dataPathPort }: Pick<BalancerProgram
 /** `family`: of the addresses at which the nodes reach each other. */
 export function overlayGuard(
   family: 'ip' | 'ip6',
-  program: Pick<BalancerProgram, 'dataPathPort' | 'encrypted'>,
+  program: Pick<BalancerProgram, 'dataPathPort' | 'encrypted' | 'isStandalone'>,
 ): string {
+  if (program.isStandalone) return '';
   return `  # The overlay is trusted, so only nodes of the cluster may speak it.
   chain overlay_guard {
     type filter hook input priority filter; policy accept;

@@ -46,6 +46,13 @@ describe('diffPrograms', () => {
     expect(diffPrograms(base, { ...base, generation: 8 })).to.equal('');
   });
 
+  it("leaves the overlay's port to other programs while the node is in no cluster", () => {
+    const guard = `udp dport ${base.dataPathPort} ip saddr != @peers drop`;
+    const standalone = { ...base, isStandalone: true };
+    expect(diffPrograms(undefined, standalone)).to.not.contain(guard);
+    expect(diffPrograms(standalone, base)).to.contain(guard);
+  });
+
   it('has a zone for each of 65,534 nodes, or of 4,094 where the marks begin in between', () => {
     const zoneOf = (markBase: number, index: number): string => {
       const peer = { address: '192.0.2.3', macAddress: '02:65:6e:78:ff:fe', mark: markBase | index };

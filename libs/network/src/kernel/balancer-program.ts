@@ -294,6 +294,7 @@ export function balancerProgramOf(
     outsideMark: linkMarks(options.markBase).plain,
     ...(local.adoptsConnections ? { adoptsConnections: true } : {}),
     ...(local.flowTable === undefined ? {} : { flowTable: local.flowTable }),
+    ...(program.self === '' ? { isStandalone: true } : {}),
     dataPathPort: program.settings.dataPathPort,
     ...(program.settings.blocksOutside ? { blocksOutside: true } : {}),
     ...(encrypted.length === 0 && !local.linked?.size

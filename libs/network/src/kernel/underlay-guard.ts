@@ -25,11 +25,11 @@ export class UnderlayGuard {
   /** `fresh`: whatever the kernel has is of an earlier run, or was spoiled by others. `address`: of this node. */
   async reconcile(
     { peers, self }: NetworkProgram,
-    { dataPathPort, encrypted }: BalancerProgram,
+    { dataPathPort, encrypted, isStandalone }: BalancerProgram,
     state: { address: string; linked: ReadonlySet<string>; fresh: boolean },
   ): Promise<void> {
     const before = state.fresh ? undefined : this.#ruleset;
-    if (!isIpv6(state.address)) {
+    if (!isIpv6(state.address) || isStandalone) {
       if (state.fresh || before !== undefined) await this.remove();
       return;
     }
