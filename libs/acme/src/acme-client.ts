@@ -1,4 +1,7 @@
-/** The requests of ACME, signed with one account's key. The caller decides their order and stores what must last. */
+/**
+ * Sends ACME requests, signed with one account's key. The caller decides their order and stores any state that must
+ * persist.
+ */
 import { createHash, createHmac, createPrivateKey, createPublicKey, sign, type KeyObject } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AcmeError, type Problem } from './acme-error.js';
@@ -11,7 +14,7 @@ export interface AcmeAccount {
   email: string;
   /** ECDSA P-256. The CA finds the account by this key. */
   keyPem: string;
-  /** The root of the directory's own certificate. Absent: the machine's CAs are trusted. */
+  /** The root certificate that verifies the ACME server's TLS certificate. If absent, the machine's CAs are trusted. */
   caPem?: string;
 }
 
@@ -37,7 +40,7 @@ export interface AcmeAuthorization {
 export interface RenewalWindow {
   startMs: number;
   endMs: number;
-  /** When to ask again. */
+  /** How long to wait before asking the CA again. */
   retryAfterMs: number | undefined;
 }
 
@@ -58,13 +61,13 @@ export class AcmeClient {
   readonly #account: AcmeAccount;
   readonly #signal: AbortSignal;
   readonly #key: KeyObject;
-  /** With its members in the order of RFC 7638. */
+  /** The public key, with its members in the order that RFC 7638 requires. */
   readonly #jwk: object;
   readonly #nonces: string[] = [];
   #directory: Directory | undefined;
   #accountUrl: Promise<string> | undefined;
 
-  /** `signal` ends all requests. */
+  /** `signal` aborts all requests. */
   constructor(account: AcmeAccount, signal: AbortSignal) {
     this.#account = account;
     this.#signal = signal;
@@ -73,7 +76,7 @@ export class AcmeClient {
     this.#jwk = { crv, kty, x, y };
   }
 
-  /** Finds or creates the account, which accepts the CA's terms of service. Returns their URL. */
+  /** Finds or creates the account and accepts the CA's terms of service. Returns the URL of the terms. */
   async register(external?: ExternalAccount): Promise<string | undefined> {
     await this.#createAccount(external);
     return (await this.#readDirectory()).meta?.termsOfService;
@@ -97,7 +100,7 @@ export class AcmeClient {
     }
   }
 
-  /** Reads an order or an authorization, again and again while its status is one of `busy` and no challenge has failed. */
+  /** Reads an order or an authorization. Polls while its status is one of `busy` and no challenge has failed. */
   async read<T extends AcmeOrder | AcmeAuthorization>(url: string, busy: readonly string[] = []): Promise<T> {
     let waitedMs = 0;
     for (let restMs = pollMs.first; ; restMs = Math.min(2 * restMs, pollMs.max)) {
@@ -124,7 +127,10 @@ export class AcmeClient {
     await this.#advance('the CA refused to issue the certificate', order.finalize, { csr }, url);
   }
 
-  /** If the answer to a step was lost, the CA refuses its repetition. That is no failure when the status has moved on. */
+  /**
+   * Posts one step of an order. If the response was lost, the CA refuses the retry. That refusal is ignored if the
+   * status shows that the first request arrived.
+   */
   async #advance(what: string, url: string, payload: object, statusUrl: string): Promise<void> {
     try {
       await this.#post(what, url, payload);
@@ -140,7 +146,7 @@ export class AcmeClient {
     return (await this.#post('the CA refused to send the certificate', certificateUrl)).text;
   }
 
-  /** When the CA wants a certificate renewed. Undefined if the CA does not offer ARI. */
+  /** Returns the period in which the CA wants the certificate renewed. Undefined if the CA does not offer ARI. */
   async renewalWindow(renewalId: string): Promise<RenewalWindow | undefined> {
     const { renewalInfo } = await this.#readDirectory();
     if (renewalInfo === undefined) return undefined;
@@ -194,7 +200,7 @@ export class AcmeClient {
       },
     );
     const kid = locationOf(answer);
-    // For a key that it knows, the CA returns the account unchanged.
+    // If the CA already knows the key, it returns the account unchanged, so a new email address needs a second request.
     const [known] = parsed<{ contact?: string[] }>(answer.text)?.contact ?? contact;
     if (known !== contact[0]) await this.#signed(what, kid, { kid }, { contact });
     return kid;
@@ -205,7 +211,7 @@ export class AcmeClient {
     try {
       return await this.#signed(what, url, { kid: await this.accountUrl() }, payload);
     } catch (error) {
-      // A private CA that lost its database: the next request registers again.
+      // A private CA may have lost its database. The next request registers the account again.
       if (error instanceof AcmeError && error.type === 'accountDoesNotExist') this.#accountUrl = undefined;
       throw error;
     }
@@ -254,7 +260,10 @@ function bindingOf({ keyId, hmacKey }: ExternalAccount, url: string, jwk: object
   return { protected: header, payload, signature };
 }
 
-/** step-ca leaves a failed challenge pending, with an error. A CA that will try again says `processing` (RFC 8555, 8.2). */
+/**
+ * step-ca leaves a failed challenge `pending`, with an error. A CA that will retry the challenge reports `processing`
+ * (RFC 8555, 8.2).
+ */
 function hasFailedChallenge(resource: AcmeOrder | AcmeAuthorization): boolean {
   return (
     'challenges' in resource && resource.challenges.some(({ status, error }) => status === 'pending' && error)

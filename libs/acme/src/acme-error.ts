@@ -4,13 +4,13 @@ export interface Problem {
   detail?: string;
 }
 
-/** The CA answered, and refused. */
+/** An error response from the CA. */
 export class AcmeError extends Error {
-  /** Without the common prefix: `rateLimited`. */
+  /** The problem type without its URN prefix, such as `rateLimited`. */
   readonly type: string;
   /** How long the CA asked us to wait. */
   readonly retryAfterMs: number | undefined;
-  /** The refusal says nothing about the order, and the same request may succeed later. */
+  /** True if the error says nothing about the order, so the same request may succeed later. */
   readonly isTemporary: boolean;
 
   constructor(

@@ -34,7 +34,10 @@ export async function exchange(url: string, { method, body, caPem, signal }: Exc
   }
 }
 
-/** `Retry-After` is seconds or a date. The date counts from the CA's own clock. */
+/**
+ * `Retry-After` is a number of seconds or a date. A date is compared with the CA's `Date` header, not with this
+ * machine's clock.
+ */
 export function retryAfterMsOf({
   'retry-after': value = '',
   date = '',

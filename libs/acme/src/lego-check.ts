@@ -1,6 +1,7 @@
 /**
- * Checks that lego is installed, has the DNS provider and finds the provider's variables. `lego dnshelp` cannot tell: Debian's
- * lego lists providers that it was built without. So lego begins an order with a CA on loopback, which refuses it.
+ * Checks that lego is installed, supports the DNS provider and finds the provider's variables. `lego dnshelp` is not
+ * enough: Debian's lego lists providers that it was built without. So lego is made to start an order with a fake CA on
+ * loopback, and is stopped once it has set up the provider.
  */
 import { createCertificateRequest, createRootCa, issueApiCertificate } from '#libs/pki';
 import { once } from 'node:events';
@@ -10,7 +11,7 @@ import { installAdvice, orderWithLego, type LegoOrder } from './lego.js';
 
 const timeoutMs = 20_000;
 
-/** Rejects with the reason. Only a real order shows whether the provider accepts the credentials. */
+/** Throws if the check fails. Only a real order shows whether the provider accepts the credentials. */
 export async function checkLego({
   dns,
   folder,

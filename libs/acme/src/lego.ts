@@ -1,4 +1,7 @@
-/** Orders a certificate with DNS-01 by running lego, which knows the DNS providers' APIs. It never sees the certificate's key. */
+/**
+ * Orders a certificate with DNS-01 by running lego, which knows the DNS providers' APIs. lego never sees the
+ * certificate's private key.
+ */
 import { outsideVariables } from '#libs/http';
 import { execFile, type ExecFileException } from 'node:child_process';
 import { createPrivateKey } from 'node:crypto';
@@ -13,10 +16,13 @@ export interface LegoOrder {
   accountUrl: string;
   /** lego's code for the provider, and the environment variables that it reads. */
   dns: { provider: string; credentials: Record<string, string> };
-  /** The DNS server that lego asks. Absent: the machine's. */
+  /** The DNS server that lego queries. Defaults to the machine's resolver. */
   resolver?: string | undefined;
   requestPem: string;
-  /** Created and removed here. It holds the account's key, so it belongs on a file system in memory. */
+  /**
+   * A working directory that is created and removed for each order. It holds the account's key, so it should be on an
+   * in-memory file system.
+   */
   folder: string;
   signal: AbortSignal;
   timeoutMs?: number;
@@ -46,7 +52,8 @@ export async function orderWithLego(order: LegoOrder): Promise<string> {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     await writeFile(join(folder, 'request.pem'), requestPem);
     await writeFile(join(folder, 'ca.pem'), account.caPem ?? '');
-    // lego 5 moved the options behind the command. `--version` does not help: Debian's lego calls itself "dev".
+    // In lego 5, the options come after the command. `--version` cannot tell the versions apart, because Debian's lego
+    // reports "dev".
     const isVersion4 = (await runLego(order, ['--help'])).includes('--accept-tos');
     await writeAccount(order, isVersion4);
     await runLego(order, isVersion4 ? [...options, 'run'] : ['run', ...options]);
@@ -119,7 +126,10 @@ function reasonOf({ code, killed, stdout = '', stderr = '' }: ExecFileException,
   return entries.at(-1)?.trim() || `lego exited with code ${code}`;
 }
 
-/** Providers quote URLs and requests in their errors, and viewers can read those. Short values are settings such as a TTL. */
+/**
+ * Redacts credentials. Providers quote URLs and requests in their errors, which users with the viewer role can read.
+ * Short values are left alone, because they are settings such as a TTL.
+ */
 function withoutCredentials(message: string, credentials: Record<string, string>): string {
   return Object.entries(credentials)
     .filter(([, value]) => value.length >= 6)

@@ -1,4 +1,7 @@
-/** Repeats a request while the CA is busy. Longer waits are left to the caller, which stores the order and comes back to it. */
+/**
+ * Retries a request while the CA is busy. Longer waits are left to the caller, which stores the order and resumes it
+ * later.
+ */
 import { TimeoutError } from '#libs/http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AcmeError } from './acme-error.js';
@@ -20,7 +23,7 @@ export async function repeatWhileBusy<T>(signal: AbortSignal, request: () => Pro
   }
 }
 
-/** Infinity for an error that a quick repetition would not change. */
+/** Returns the minimum wait before a retry, or Infinity if a quick retry would not help. */
 function leastPauseMs(error: unknown): number {
   if (error instanceof AcmeError)
     return error.isTemporary

@@ -1,4 +1,7 @@
-/** Delays that double up to a limit, each spread at random over its upper half, so that nodes do not come in step. */
+/**
+ * Delays that double up to a limit. Each delay is randomly cut by up to half, so that nodes do not all retry at the
+ * same time.
+ */
 export class Backoff {
   readonly #firstMs: number;
   readonly #maxMs: number;

@@ -1,4 +1,4 @@
-/** Order and limits for work that runs at the same time. */
+/** Helpers that order and limit concurrent work. */
 export { untilAborted } from './aborted.js';
 export { Backoff } from './backoff.js';
 export { forEachLimited, Limiter } from './limiter.js';

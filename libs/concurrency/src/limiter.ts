@@ -1,4 +1,4 @@
-/** Semaphore: at most `limit` tasks run at once; the others wait in the order they came. `limit` may be a function. */
+/** A semaphore: at most `limit` tasks run at once, and the others wait in arrival order. `limit` may be a function. */
 export class Limiter {
   #running = 0;
   readonly #waiting: (() => void)[] = [];
@@ -13,7 +13,7 @@ export class Limiter {
   }
 
   async run<T>(work: () => Promise<T>): Promise<T> {
-    // A resumed caller has already been counted, below.
+    // A caller that had to wait is counted by the loop below, which wakes it.
     if (this.isFull) await new Promise<void>((fulfil) => this.#waiting.push(fulfil));
     else this.#running++;
     try {

@@ -4,7 +4,10 @@ interface Timed {
 }
 
 export interface TimedSource<Item> {
-  /** No item is earlier. The source is not read before the merge gets there, so thousands of sources cost little memory. */
+  /**
+   * A lower bound for the times of the items. The source is not read until the merge reaches this time, so thousands of
+   * sources cost little memory.
+   */
   from: string;
   batches: AsyncIterator<Item[], void>;
 }
@@ -21,7 +24,7 @@ export async function* mergeByTime<Item extends Timed>(
   const held = new Map<TimedSource<Item>, Item[]>();
   try {
     while (waiting.length > 0 || held.size > 0) {
-      // Up to this time, no source that is being read has more items.
+      // Items up to this time can be yielded: no open source has an earlier item that is still unread.
       let horizon: string | undefined;
       for (const [source, rest] of held) {
         const items = rest.length > 0 ? rest : await nextItems(source);

@@ -1,15 +1,15 @@
 /**
- * Work that brings something to what it should be: one run at a time, one more for all that came up meanwhile, and again after
- * a rest where it failed.
+ * A loop that makes the actual state match the desired state. Runs never overlap. All changes during a run lead to one
+ * more run, and a failed run is retried after a delay.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import { Backoff } from './backoff.js';
 
 export interface ReconcilerOptions {
   name: string;
-  /** Returns how many milliseconds the next run waits at least; nothing: it may follow at once. */
+  /** May return the minimum delay before the next run, in milliseconds. Otherwise the next run can start at once. */
   run(): Promise<number | void>;
-  /** Rest after a failure; it doubles up to the maximum until a run succeeds. */
+  /** The delay after a failure. It doubles up to the maximum until a run succeeds. */
   retryMs: { first: number; max: number };
   failed(error: unknown): void;
   nowMs(): number;
@@ -35,7 +35,7 @@ export class Reconciler {
   readonly #backoff: Backoff;
   readonly #counts = { runs: 0, failures: 0 };
   #isOn = false;
-  /** Why the next run is due; the first of several reasons. */
+  /** Why the next run is due. If there are several reasons, the first is kept. */
   #cause: string | undefined;
   #working: Promise<void> | undefined;
   #endRest: (() => void) | undefined;
@@ -44,7 +44,7 @@ export class Reconciler {
   constructor(options: ReconcilerOptions) {
     this.#options = options;
     const { first: firstMs, max: maxMs } = options.retryMs;
-    // No jitter: a process has one reconciler of a kind, so none retry in step.
+    // No jitter is needed: a process has only one reconciler of each kind, so retries cannot synchronize.
     this.#backoff = new Backoff({ firstMs, maxMs, fraction: () => 1 });
   }
 
@@ -57,7 +57,7 @@ export class Reconciler {
     this.kick('start');
   }
 
-  /** Resolves when no run is under way. */
+  /** Resolves once the current run, if any, has finished. */
   async stop(): Promise<void> {
     this.#isOn = false;
     this.#cause = undefined;
@@ -65,7 +65,9 @@ export class Reconciler {
     await this.#working;
   }
 
-  /** Something may have changed. Kicks of one turn of the event loop become one run. */
+  /**
+   * Requests a run because something may have changed. Calls in the same turn of the event loop lead to a single run.
+   */
   kick(cause: string): void {
     if (!this.#isOn) return;
     this.#cause ??= cause;
@@ -93,7 +95,7 @@ export class Reconciler {
       const restMs = await this.#runOnce(cause);
       if (this.#isOn && restMs >= 1) await this.#rest(restMs);
     }
-    // In the same turn as the look at the cause: a later kick must begin anew.
+    // This must happen in the same turn as the check of `#cause`, so that a later kick starts a new loop.
     this.#working = undefined;
   }
 

@@ -6,12 +6,15 @@ const pauseMsMax = 1_000;
 const defaultTimeoutMs = 30_000;
 
 type Probe<T> = () => T | undefined | false | Promise<T | undefined | false>;
-/** What is awaited. A function is called after the timeout, so it can describe the last state. */
+/**
+ * Describes the awaited condition. If it is a function, it is called after the timeout, so it can describe the last
+ * state.
+ */
 type Subject = string | (() => string);
 
 /**
- * Calls the probe until it returns something other than undefined or false. A probe that throws is called again, except after
- * a failed assertion: a later try must not hide it. The error for a timeout says what the last try saw.
+ * Calls the probe until it returns something other than undefined or false. A probe that throws is retried, unless an
+ * assertion failed: a later attempt must not hide that. The timeout error includes the result of the last attempt.
  */
 export function eventually<T>(probe: Probe<T>): Promise<T>;
 export function eventually<T>(what: Subject, probe: Probe<T>): Promise<T>;
@@ -36,7 +39,8 @@ export async function eventually<T>(...args: (Subject | number | Probe<T>)[]): P
       const subject = typeof what === 'string' ? what : what();
       throw new Error(`${subject}: not within ${timeoutMs} ms (last: ${String(last)})`);
     }
-    // A probe that starts a program would take a whole processor from what it waits for, so it runs less often in a long wait.
+    // A probe that starts a program could take a whole CPU away from the work it is waiting for, so slow probes run
+    // less often during a long wait.
     await delay(Math.max(pauseMs, Math.min(5 * (now - probedAt), (now - startedAt) / 6, pauseMsMax)));
   }
 }

@@ -1,11 +1,11 @@
 type Contain = <T>(work: () => Promise<T>) => Promise<T>;
 
-/** Queue of tasks that run one at a time, in the order they came. */
+/** A queue of tasks that run one at a time, in arrival order. */
 export class Turns {
   readonly #contain: Contain;
   #last: Promise<unknown> = Promise.resolve();
 
-  /** `contain`: around the work of each turn. */
+  /** `contain` wraps the work of each turn. */
   constructor(contain: Contain = (work) => work()) {
     this.#contain = contain;
   }
@@ -16,7 +16,7 @@ export class Turns {
     return turn;
   }
 
-  /** Resolves when every turn taken so far has ended. */
+  /** Resolves when all work queued so far has finished. */
   async idle(): Promise<void> {
     await this.#last;
   }

@@ -1,10 +1,10 @@
-/** Long work in one thread, done in parts. */
+/** Runs long computations in slices, so that they do not block the event loop. */
 import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
 
-/** Noticed by nobody, and long enough that the pauses cost little. */
+/** Short enough that nobody notices the delay, and long enough that the pauses cost little. */
 const partMs = 10;
 
-/** Takes the steps of a generator to their end, and lets others have their turn every few milliseconds. */
+/** Runs a generator to completion, yielding to the event loop every few milliseconds. */
 export async function unhurried<Result>(steps: Iterator<unknown, Result>): Promise<Result> {
   for (;;) {
     const pauseAt = performance.now() + partMs;
@@ -16,7 +16,7 @@ export async function unhurried<Result>(steps: Iterator<unknown, Result>): Promi
   }
 }
 
-/** The same at once, for few of them. */
+/** Runs a generator to completion without pausing. Use it when there are few steps. */
 export function atOnce<Result>(steps: Iterator<unknown, Result>): Result {
   for (;;) {
     const { done, value } = steps.next();

@@ -1,4 +1,4 @@
-/** Counts overlapping work on something, for those who must wait until nobody uses it. */
+/** Tracks concurrent uses of a resource, so that a caller can wait until it is no longer in use. */
 export class Users {
   readonly #running = new Set<Promise<unknown>>();
 

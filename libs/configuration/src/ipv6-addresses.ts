@@ -1,22 +1,28 @@
-/** IPv6 addresses of the machine and the ways out, as the kernel lists them: also those of interfaces without a carrier. */
+/**
+ * The machine's IPv6 addresses and default routes, as the kernel lists them. Includes the addresses of interfaces
+ * without a carrier.
+ */
 import { readFileSync } from 'node:fs';
 import { SocketAddress } from 'node:net';
 
 export interface Ipv6Address {
   address: string;
   device: string;
-  /** Other machines may know it: neither link-local nor loopback. */
+  /** The address has global scope: it is neither link-local nor loopback. */
   isGlobal: boolean;
-  /** For connections that this machine begins (RFC 8981); another one takes its place soon. */
+  /** A short-lived address for outgoing connections (RFC 8981). */
   isTemporary: boolean;
 }
 
 const flags = { temporary: 0x01, duplicate: 0x08, tentative: 0x40 } as const;
-/** Of a line: metric, flags and device. */
+/** Matches a default route in /proc/net/ipv6_route, and captures its metric, flags and device. */
 const defaultRoute = /^0{32} 00 0{32} 00 [0-9a-f]{32} ([0-9a-f]{8}) \S+ \S+ ([0-9a-f]{8}) +(\S+)$/gm;
 const rejected = 0x200;
 
-/** `listing`: /proc/net/if_inet6. An address that the kernel still looks for elsewhere cannot be used yet, and is not there. */
+/**
+ * Parses /proc/net/if_inet6. Skips addresses that have not passed duplicate address detection, because they cannot be
+ * used.
+ */
 export function parseIpv6Addresses(listing: string): Ipv6Address[] {
   return listing.split('\n').flatMap((line) => {
     const [digits = '', , , scope, flagText = '', device = ''] = line.trim().split(/\s+/);
@@ -32,7 +38,10 @@ export function readIpv6Addresses(): Ipv6Address[] {
   return parseIpv6Addresses(readOrNothing('/proc/net/if_inet6'));
 }
 
-/** A machine's lasting address on the device of its preferred default route. `routes`: /proc/net/ipv6_route. */
+/**
+ * Returns the machine's global, non-temporary address on the device of its preferred default route. `routes` is the
+ * content of /proc/net/ipv6_route.
+ */
 export function routedIpv6Address(
   routes = readOrNothing('/proc/net/ipv6_route'),
   addresses = readIpv6Addresses(),

@@ -1,4 +1,4 @@
-/** The machine's own node: its file and that of Docker, read and completed. */
+/** Builds the configuration of this machine's node from Enxame's settings file, Docker's daemon.json and defaults. */
 import { describeError, EnxameError, type NodeConfig } from '#libs/model';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,20 +12,20 @@ const dockerFile = '/etc/docker/daemon.json';
 
 export interface MachineNode {
   config: NodeConfig;
-  /** Fields without effect, by name and place. */
+  /** Warnings about fields that have no effect, each with the field's name and position. */
   warnings: string[];
 }
 
 export interface SettingsPlaces {
-  /** Absent: `/etc/enxame/config.json`, which need not be there. */
+  /** Defaults to `/etc/enxame/config.json`, which does not have to exist. */
   file?: string | undefined;
   docker?: string;
   machine?: Machine;
 }
 
 /**
- * `file` may be a whole `NodeConfig`, too, as whoever makes several nodes on a machine writes it. Where it is silent,
- * Docker's daemon.json counts.
+ * `file` holds either settings or a complete `NodeConfig`, which is what tools that run several nodes on one machine
+ * write. Settings that `file` omits are taken from Docker's daemon.json.
  */
 export function machineNode(places: SettingsPlaces = {}): MachineNode {
   const { machine = readMachine(), docker = dockerFile } = places;
@@ -62,12 +62,15 @@ function asWholeConfig(text: string): NodeConfig | undefined {
       ? (value as NodeConfig)
       : undefined;
   } catch {
-    // Settings, or faults that are told by their places.
+    // Not plain JSON. The text is then parsed as settings, which reports errors with their positions.
     return undefined;
   }
 }
 
-/** A file that is Docker's must not keep this node down: what is wrong in it is told, and the rest counts. */
+/**
+ * An error in Docker's file must not stop this node from starting. Invalid settings become warnings, and the others
+ * apply.
+ */
 function readDockerSettings(file: string, machine: Machine): Pick<SettingsText, 'values' | 'warnings'> {
   let given: SettingsText;
   try {
@@ -79,7 +82,7 @@ function readDockerSettings(file: string, machine: Machine): Pick<SettingsText, 
     machine.hasDockerd && isSetting(name) && (settings[name] as Setting).exclusive === true;
   const values = Object.fromEntries(Object.entries(given.values).filter(([name]) => !isLeftToDocker(name)));
   const root = values['data-root'];
-  // Docker's own state may lie there, in folders of the same names.
+  // Use a subdirectory: Docker's own state may be in `data-root`, in directories with the same names as Enxame's.
   return {
     values: typeof root === 'string' ? { ...values, 'data-root': join(root, 'enxame') } : values,
     warnings: given.warnings,

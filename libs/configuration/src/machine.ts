@@ -1,4 +1,4 @@
-/** Facts of the machine, as defaults for settings that a node's configuration leaves out. */
+/** Facts about the machine, used as defaults for settings that a node's configuration omits. */
 import { existsSync, readFileSync } from 'node:fs';
 import os from 'node:os';
 import { readIpv6Addresses, routedIpv6Address } from './ipv6-addresses.js';
@@ -6,15 +6,18 @@ import { readIpv6Addresses, routedIpv6Address } from './ipv6-addresses.js';
 export interface Machine {
   hostname: string;
   /**
-   * IPv4 address of the interface of the default route; without one any that others may reach, else that of the IPv6 way out, or
-   * loopback.
+   * The first of these that exists: the IPv4 address of the default route's interface, any other IPv4 address that
+   * other machines may reach, the address of the IPv6 default route's interface, and loopback.
    */
   address: string;
-  /** A dockerd starts with the machine. */
+  /** True if systemd starts dockerd at boot. */
   hasDockerd: boolean;
-  /** Enxame was installed before any dockerd, which therefore listens at another socket. */
+  /**
+   * True if Enxame was installed before dockerd and keeps Docker's default socket. dockerd then listens on another
+   * socket.
+   */
   keepsUsualSocket?: boolean;
-  /** The address of an interface, that of IPv4 if it has one. */
+  /** Returns the address of an interface, preferring IPv4. */
   addressOf(device: string): string | undefined;
 }
 
@@ -35,7 +38,7 @@ export function readMachine(): Machine {
   };
 }
 
-/** The links by which systemd starts Docker with the machine. */
+/** The symlinks that make systemd start Docker at boot. */
 const dockerUnits = [
   '/etc/systemd/system/sockets.target.wants/docker.socket',
   '/etc/systemd/system/multi-user.target.wants/docker.service',
@@ -46,12 +49,17 @@ const containerBridge = /^e[a-z0-9]{4}-b-/;
 
 type Interfaces = NodeJS.Dict<Pick<os.NetworkInterfaceInfo, 'address' | 'family' | 'internal'>[]>;
 
-/** `routes`: as in /proc/net/route, whose numbers are hexadecimal. `ipv6`: for a machine that has no other. */
+/**
+ * `routes` is the content of /proc/net/route, whose numbers are hexadecimal. `ipv6` is the fallback for a machine
+ * without an IPv4 address.
+ */
 export function usualAddress(routes: string, interfaces: Interfaces, ipv6?: string): string {
   return ipv4Address(routes, interfaces) ?? ipv6 ?? '127.0.0.1';
 }
 
-/** That of the default route; without one any that others may reach. */
+/**
+ * Returns the IPv4 address of the default route's interface, or else any IPv4 address that other machines may reach.
+ */
 export function ipv4Address(
   routes = readFileSync('/proc/net/route', 'utf8'),
   interfaces: Interfaces = os.networkInterfaces(),
@@ -61,8 +69,9 @@ export function ipv4Address(
 }
 
 /**
- * As it is now. Undefined while no interface has a default route and an address: it may still come. `before`: what the node's
- * cluster knows it by, whose other nodes may have no way to the other family.
+ * Returns the current address of the default route's interface. Undefined if there is none yet. `before` is the address
+ * by which the cluster knows this node. The result stays in the same address family, because the other nodes may have
+ * no route to the other family.
  */
 export function routedAddress(before?: string): string | undefined {
   if (before?.includes(':')) return routedIpv6Address();

@@ -1,4 +1,4 @@
-/** The node of this machine: what its settings say, and what follows from the machine where they are silent. */
+/** Builds a node's configuration from its settings, with defaults from the machine for omitted settings. */
 import {
   parseBytes,
   type ApiListener,
@@ -9,7 +9,7 @@ import {
 import type { Machine } from './machine.js';
 import { parseApiAddress, type SettingName } from './settings.js';
 
-/** Checked by the rules of the table, one by one. What they say together is checked here. */
+/** Each value has already passed its rule in `settings.ts`. This file checks how the values fit together. */
 export type Settings = Partial<Record<SettingName, unknown>>;
 
 export type Fault = { setting: SettingName; words: string };
@@ -23,7 +23,10 @@ export const usualSocket = '/run/docker.sock';
 /** The node always listens here, whatever else is installed or configured. */
 export const nodeSocket = '/run/enxame/docker.sock';
 
-/** Names and marks of the machine's own node in the kernel; local clusters (`enxame dev up`) have others. */
+/**
+ * The tag, gateway and packet marks that this machine's node uses in the kernel. Local clusters (`enxame dev up`) use
+ * different ones.
+ */
 const network = { tag: 'node', linkLocalGateway: '169.254.1.254', markBase: 0x0df00000 };
 
 export function nodeConfigOf(settings: Settings, machine: Machine): NodeConfig {
@@ -138,7 +141,7 @@ interface BuilderSettings {
   gc?: Record<string, unknown> & { enabled?: boolean; policy?: Record<string, unknown>[] };
 }
 
-/** Docker has had two names for each size. */
+/** Accepts both the old and the new name that Docker has for a size, such as `keepStorage` and `reservedSpace`. */
 function buildCacheOf({ gc }: BuilderSettings = {}): BuildCacheLimit[] | undefined {
   if (gc === undefined) return undefined;
   if (gc.enabled === false) return [];
@@ -162,7 +165,7 @@ function buildCacheOf({ gc }: BuilderSettings = {}): BuildCacheLimit[] | undefin
   return Object.keys(usual).length === 0 ? undefined : [{ filters: {}, ...usual }];
 }
 
-/** `["unused-for=48h"]`, or as the API has filters: `{"unused-for": {"48h": true}}`. */
+/** Accepts `["unused-for=48h"]`, or the API's encoding of filters: `{"unused-for": {"48h": true}}`. */
 function filtersOf(given: unknown = []): Record<string, string[]> {
   const pairs = Array.isArray(given)
     ? given.map((one: string) => [one.slice(0, one.indexOf('=')), one.slice(one.indexOf('=') + 1)] as const)
@@ -183,7 +186,7 @@ function secondsOf(value: unknown): number | undefined {
   return value === undefined ? undefined : (value as number) * 1000;
 }
 
-/** As HostConfig of Docker's create, for what a container does not say itself. */
+/** Returns the defaults for options that a container does not set, in the form of Docker's `HostConfig`. */
 function containerDefaultsOf(settings: Settings): Record<string, unknown> {
   const log = { Type: settings['log-driver'] ?? 'json-file', Config: settings['log-opts'] ?? {} };
   const profile = textOf(settings['seccomp-profile']);
@@ -214,7 +217,10 @@ function ulimitsOf(given: unknown): { Name: string; Soft: number; Hard: number }
   );
 }
 
-/** The setting was validated. Unlike other sizes, it may have any spaces before its unit, and an `i` without one. */
+/**
+ * The setting has already been validated. Unlike other sizes, it may have any whitespace before its unit, or an `i`
+ * without a unit.
+ */
 function bytesOf(size: unknown): number {
   return typeof size === 'number' ? size : (parseBytes(String(size).replace(/[\si]/gi, '')) ?? 0);
 }
@@ -222,7 +228,7 @@ function bytesOf(size: unknown): number {
 function listenersOf(settings: Settings, usual: string): ApiListener[] {
   const hosts = (settings.hosts as string[] | undefined) ?? [];
   return (hosts.length > 0 ? hosts : ['fd://']).map((host) => {
-    // systemd's socket unit of Docker has the usual path: who asks for it finds the node there.
+    // `fd://` means Docker's systemd socket, which is at the default path, so the node listens on its default path.
     if (host.startsWith('fd://')) return { kind: 'unix', path: usual };
     if (host.startsWith('unix://')) return { kind: 'unix', path: host.slice('unix://'.length) };
     return tcpListener(host, settings);

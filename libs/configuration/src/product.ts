@@ -1,13 +1,19 @@
-/** The product's version, read once from what its build wrote beside the programs, or from the package it is part of. */
+/**
+ * The product's version. It is read once, from the `build.json` next to the programs, or else from Enxame's
+ * package.json.
+ */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const productName = 'Enxame';
-/** The Docker Engine whose API this is. Clients compare it: Ansible wants 1.3, Testcontainers for Java 1.6. */
+/**
+ * The Docker Engine version whose API Enxame implements. Clients check it: Ansible requires at least 1.3, and
+ * Testcontainers for Java 1.6.
+ */
 export const dockerVersion = '29.0.0';
 
-/** Of `dist/programs/build.json`. A released build has no commit. */
+/** The content of `dist/programs/build.json`. A released build has no commit. */
 interface Build {
   version: string;
   commit?: string;
@@ -21,12 +27,12 @@ export const productBuiltAtMs: number = statSync(ownFile).mtimeMs;
 /** Version in `docker node ls`: a semantic version that differs between builds. */
 export const engineVersion: string = engineVersionOf(productVersion);
 
-/** A semantic version. */
+/** Returns a semantic version, with the commit as build metadata. */
 export function describeBuild({ version, commit }: Build): string {
   return commit === undefined ? version : `${version}+${commit}`;
 }
 
-/** Semantic versions have one `+`, and dots in what follows. */
+/** A semantic version allows only one `+`, so the `+` in `version` becomes a dot. */
 export function engineVersionOf(version: string): string {
   return `${dockerVersion}+enxame.${version.replace('+', '.')}`;
 }

@@ -1,17 +1,17 @@
-/** Reads a file of settings as people save it, and names what is wrong by its place in the file. */
+/** Parses a hand-edited settings file, and reports errors with their line and column. */
 import { EnxameError } from '#libs/model';
 import { getNodeValue, parseTree, printParseErrorCode, type Node, type ParseError } from 'jsonc-parser';
 import { isSetting, settings, type Setting } from './settings.js';
 
 export interface SettingsText {
   values: Record<string, unknown>;
-  /** `path:line:column`, of a field's name. */
+  /** Returns the position of a field's name as `path:line:column`. */
   placeOf(name: string): string;
-  /** Settings without effect, by name. */
+  /** Warnings about settings that have no effect. */
   warnings: string[];
 }
 
-/** Windows' editors mark their files, and PowerShell writes UTF-16. */
+/** Windows editors add a byte order mark, and PowerShell writes UTF-16. */
 export function decodeText(bytes: Uint8Array): string {
   const isUtf16 = (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
   const encoding = isUtf16 ? (bytes[0] === 0xff ? 'utf-16le' : 'utf-16be') : 'utf-8';
@@ -19,8 +19,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * Comments and a comma behind the last value are read as if they were not there. Throws with every fault of the file;
- * `isOthers`: fields with a wrong value are left out with a warning.
+ * Allows comments and trailing commas. Throws one error that lists the file's problems. With `isOthers` (the file
+ * belongs to another program), an invalid value is skipped with a warning instead.
  */
 export function parseSettings(file: string, text: string, { isOthers = false } = {}): SettingsText {
   const place = (offset: number): string => {
@@ -76,7 +76,7 @@ function wordsOf({ error, offset, length }: ParseError, text: string): string {
   return `not JSON: ${words}${found === '' ? '' : ` at ${JSON.stringify(found)}`}`;
 }
 
-/** For `data_root`, `dataRoot` and `Data-Root`. */
+/** Suggests the correct name for spellings such as `data_root`, `dataRoot` and `Data-Root`. */
 function likeness(name: string): string {
   const plain = (word: string): string => word.toLowerCase().replaceAll(/[^a-z]/g, '');
   const meant = Object.keys(settings).find((known) => plain(known) === plain(name));

@@ -1,12 +1,12 @@
 /**
- * The fields of `/etc/enxame/config.json`, which are those of Docker's daemon.json: what each does here, and what a right
- * value is. `docs/reference/configuration.md` has the same table.
+ * The fields of `/etc/enxame/config.json`, which follow Docker's daemon.json, each with its meaning and its valid
+ * values. `docs/reference/configuration.md` has the same table.
  */
 import { drivers, parseGenericResources, trafficEncryptions } from '#libs/model';
 import { isIP, isIPv4 } from 'node:net';
 
 export interface Rule {
-  /** `must be ...` */
+  /** The text of the error, starting with "must be". */
   words: string;
   holds(value: unknown): boolean;
 }
@@ -14,13 +14,14 @@ export interface Rule {
 export interface Setting {
   rule: Rule;
   /**
-   * `works`: has the effect that Docker gives it. `own`: Docker has no such field. `always`: is so in any case.
+   * `works`: has the same effect as in Docker. `own`: exists only in Enxame. `always`: Enxame behaves the same whatever
+   * the value is.
    */
   state: 'works' | 'own' | 'always';
   meaning: string;
-  /** Followed on SIGHUP, without a start. */
+  /** Applied on SIGHUP, without a restart. */
   reloads?: true;
-  /** Warning for the log when the value asks for what this node does not do. */
+  /** Returns a warning for the log if the value asks for something that Enxame does not do. */
   objection?(value: unknown): string | undefined;
   /** Not taken from daemon.json while a dockerd uses that file: two engines cannot share the value. */
   exclusive?: true;
@@ -68,7 +69,7 @@ const size = rule(
   'a size such as 64M',
   (value) => typeof value === 'number' || (isText(value) && /^\d+(\.\d+)?\s*([kmgt]?i?b?)$/i.test(value)),
 );
-/** Docker's own that are not here; every other name is a plugin's. */
+/** Docker's built-in log drivers that Enxame lacks. Any other unknown name is assumed to be a plugin. */
 const absentLogDrivers = ['awslogs', 'gcplogs', 'splunk'];
 const logDriver = rule(
   `${drivers.Log.map((name) => `"${name}"`).join(', ')} or the name of a plugin`,
@@ -417,5 +418,5 @@ export const settings = {
 } as const satisfies Record<string, Setting>;
 
 export type SettingName = keyof typeof settings;
-/** Docker's other fields have no effect here, and the log names them. */
+/** Docker's other fields have no effect in Enxame, and are logged with a warning. */
 export const isSetting = (name: string): name is SettingName => Object.hasOwn(settings, name);

@@ -5,7 +5,10 @@ import { fileURLToPath } from 'node:url';
 export const findHaproxy = (): string | undefined => findShipped('haproxy');
 export const findRestic = (): string | undefined => findShipped('restic');
 
-/** A program that came with this installation. Never the machine's own: other versions behave differently. */
+/**
+ * Finds a program that was shipped with this installation. Never falls back to the machine's copy, because other
+ * versions behave differently.
+ */
 function findShipped(name: string): string | undefined {
   // Relative to Enxame's package.json: in the .deb and the tarball, in an npm package, and in a clone.
   const places = [`bin/${name}`, `dist/package/${name}/${name}`, `build/tools/bin/${name}`];

@@ -1,4 +1,4 @@
-/** A route handler's view of an exchange: the request, and ways to answer it. */
+/** Wraps an exchange in the request and response objects that route handlers receive. */
 import { EnxameError } from '#libs/model';
 import type { IncomingHttpHeaders } from 'node:http';
 import { Readable, type Duplex } from 'node:stream';
@@ -6,7 +6,7 @@ import type { Exchange } from './exchange.js';
 import { whyNotJson } from './json-syntax.js';
 import type { ApiRequest, ApiResponse } from './contract.js';
 
-/** Far above any spec a person writes, far below what would hurt the process. */
+/** Far larger than any hand-written spec, yet small enough not to strain the process. */
 export const jsonBodyBytesMax = 4 * 1024 * 1024;
 
 const exchanges = new WeakMap<ApiRequest, Exchange>();
@@ -39,7 +39,7 @@ export function requestOf(exchange: Exchange, params: Record<string, string>): A
   return request;
 }
 
-/** A body that says it is something else than JSON is refused before it is looked at, as Docker does. */
+/** Like Docker, rejects a body without reading it if its Content-Type is missing or is not JSON. */
 function requireJson(headers: IncomingHttpHeaders): void {
   if (!hasBody(headers)) return;
   if (mediaTypeOf(headers) === '') {
@@ -56,7 +56,7 @@ function mediaTypeOf(headers: IncomingHttpHeaders): string {
   return (headers['content-type'] ?? '').split(';')[0]?.trim().toLowerCase() ?? '';
 }
 
-/** Takes a body that does not say what it is for JSON. */
+/** Throws if the body's Content-Type is not JSON. A body without a Content-Type is assumed to be JSON. */
 export function refuseOtherTypes(headers: IncomingHttpHeaders): void {
   const type = mediaTypeOf(headers);
   if (type === '' || type === 'application/json' || !hasBody(headers)) return;
@@ -66,24 +66,30 @@ export function refuseOtherTypes(headers: IncomingHttpHeaders): void {
   );
 }
 
-/** The whole body as JSON; undefined when empty. `invalid-argument` when it is over the limit or not JSON. */
+/**
+ * Reads the whole body as JSON. Returns undefined if it is empty. Throws `invalid-argument` if it is too large or not
+ * JSON.
+ */
 export async function readJson(body: Readable, contentLength: string | undefined): Promise<unknown> {
   return parseJson(await readBytes(body, contentLength));
 }
 
-/** The body as JSON, and the exchange as if nobody had read it: for a handler that may have to pass it on. */
+/**
+ * Returns the body as JSON, and a copy of the exchange whose body can be read again. For handlers that may have to
+ * forward the request.
+ */
 export function peekJson(request: ApiRequest): Promise<{ body: unknown; exchange: Exchange }> {
   return peekJsonOf(exchangeOf(request));
 }
 
-/** The same, before any route. */
+/** Like `peekJson`, for use before the request is routed. */
 export async function peekJsonOf(exchange: Exchange): Promise<{ body: unknown; exchange: Exchange }> {
   requireJson(exchange.request.headers);
   const bytes = await readBytes(exchange.body, exchange.request.headers['content-length']);
   return { body: parseJson(bytes), exchange: { ...exchange, body: Readable.from([bytes]) } };
 }
 
-/** Refuses a body that is over the limit by its own account, before any of it is read or passed on. */
+/** Throws if the Content-Length is over the limit, so that none of the body is read or forwarded. */
 export function requireJsonSize(contentLength: string | undefined): void {
   if (Number(contentLength ?? 0) > jsonBodyBytesMax) throw tooLarge();
 }
@@ -101,7 +107,7 @@ async function readBytes(body: Readable, contentLength: string | undefined): Pro
 }
 
 function parseJson(bytes: Buffer): unknown {
-  // Go's decoder takes spaces alone for an empty body, too.
+  // Like Go's decoder, treat a body of only whitespace as empty.
   if (/^\s*$/.test(bytes.toString('latin1', 0, 64)) && bytes.toString('utf8').trim() === '') return undefined;
   try {
     return JSON.parse(bytes.toString('utf8'));
@@ -145,7 +151,7 @@ export function responseOf(exchange: Exchange): ApiResponse {
 
 function hijack(exchange: Exchange, contentType: string): Duplex {
   const connection = exchange.takeConnection();
-  // Node wants `Connection: Upgrade` besides; Docker does not.
+  // Node sees an upgrade only if `Connection: Upgrade` is also set. For Docker, the `Upgrade` header is enough.
   const upgrades = exchange.upgrade || exchange.request.headers.upgrade !== undefined;
   const head = upgrades
     ? ['HTTP/1.1 101 UPGRADED', `Content-Type: ${contentType}`, 'Connection: Upgrade', 'Upgrade: tcp']

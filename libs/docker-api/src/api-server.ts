@@ -1,4 +1,4 @@
-/** Routes, errors and connection take-over on top of Node's HTTP server, for any number of listeners. */
+/** Adds routing, error responses and connection hijacking to Node's HTTP server, for any number of listeners. */
 import {
   EnxameError,
   errorCodeHeader,
@@ -26,31 +26,37 @@ import { createRouteTable } from './route-table.js';
 
 export interface ApiServerOptions {
   routes: readonly Route[];
-  /** Sees every request before the routes; true when it has answered (or will). */
+  /** Called for every request before routing. Returns true if it handles the request. */
   before?: (exchange: Exchange) => Promise<boolean>;
-  /** Sees requests that no route answers; true when it has answered (or will). */
+  /** Called for requests that match no route. Returns true if it handles the request. */
   fallback?: (exchange: Exchange) => Promise<boolean>;
-  /** Identifies the client of a connection. A throw is answered to the client. */
+  /** Identifies the client of a connection. If it throws, the client receives the error. */
   caller?: (connection: Duplex) => Caller;
-  /** Headers of every answer, such as Docker's `Api-Version`. */
+  /** Headers added to every response, such as Docker's `Api-Version`. */
   headers?: () => Record<string, string>;
-  /** Unexpected errors, with what was being answered. */
+  /** Receives unexpected errors, with the request's method and URL. */
   log?: (error: unknown, what: string) => void;
-  /** Every request gets a domain, with the connection that it takes over. Default: a fault ends the process. */
+  /**
+   * Gives each request its own fault domain, which also owns the connection if the request hijacks it. By default, an
+   * uncaught error ends the process.
+   */
   faults?: FaultDomains;
 }
 
 export interface ApiServer {
   /** Answers the requests of this server and sets its timeouts. Call it once for each listener. */
   attach(server: Server | TlsServer): void;
-  /** Closes every attached server and cuts what is open, connections that were taken over included. */
+  /** Closes every attached server and all open connections, including hijacked ones. */
   close(): Promise<void>;
 }
 
 const headersWaitMs = 60_000;
-/** Longer than the idle time of the clients' pools, so that it is never the server that closes first. */
+/** Longer than the idle timeout of the clients' connection pools, so that the server never closes first. */
 const keepAliveMs = 90_000;
-/** Go's: lists are asked for with as many filters, and credentials are long. Node reads it where a connection begins. */
+/**
+ * The same limit as Go's: list requests can have many filters, and credentials are long. Node reads the limit when a
+ * connection opens.
+ */
 const limits = { maxHeaderSize: 1024 * 1024 };
 const unreadBodyBytesMax = 256 * 1024;
 const unreadBodyWaitMs = 500;
@@ -133,7 +139,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     else {
       const status = isEnxameError(error) ? error.httpStatus : 500;
       const message = error instanceof Error ? error.message : String(error);
-      // A body that nobody reads must not be taken for the next request.
+      // Close the connection, so that the unread body is not parsed as the next request.
       if (!request.complete) response.setHeader('Connection', 'close');
       response.setHeader(errorCodeHeader, errorCodeOf(error));
       sendJson(response, status, { message });
@@ -178,7 +184,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       const closed = [...servers].map(
         (server) => new Promise<void>((resolve) => server.close(() => resolve())),
       );
-      // Node forgets connections that were taken over, and those still shaking hands.
+      // Node does not track hijacked connections, or those still in the TLS handshake.
       for (const connection of connections) connection.destroy();
       await Promise.all(closed);
     },
@@ -186,8 +192,8 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
 }
 
 /**
- * A client that still sends its body when the answer and the end of the connection come may see only a broken pipe, so
- * what is left of a short body is taken first. A long one is not waited for.
+ * Discards the rest of a short request body. If the server responds and closes while the client is still sending, the
+ * client may see only a broken pipe. Gives up on a long or slow body.
  */
 function restOfBody(request: IncomingMessage): Promise<void> {
   if (request.complete || request.destroyed) return Promise.resolve();

@@ -4,8 +4,8 @@ import { EnxameError } from '#libs/model';
 export const apiVersion = '1.52';
 export const apiVersionMin = '1.24';
 /**
- * The version that skopeo, buildah and podman of Debian 12 ask with (containers/image before 5.30). They load and save
- * images, which is as it was then.
+ * Accepted despite the minimum, because Debian 12's skopeo, buildah and podman use it (containers/image before 5.30).
+ * They only load and save images, and those routes have not changed since.
  */
 const stillSpoken = '1.22';
 
@@ -15,7 +15,10 @@ const newest: Version = parseVersion(apiVersion);
 const oldest: Version = parseVersion(apiVersionMin);
 const prefixPattern = /^\/v(\d{1,4})\.(\d{1,4})(?=\/|$)/;
 
-/** Splits `/v1.45/containers/json` into its version and `/containers/json`; without a prefix the newest is meant. */
+/**
+ * Splits `/v1.45/containers/json` into its version and `/containers/json`. A path without a prefix gets the newest
+ * version.
+ */
 export function splitVersion(path: string): { version: Version; path: string } {
   const match = prefixPattern.exec(path);
   if (match === null) return { version: newest, path };
@@ -37,8 +40,8 @@ export function splitVersion(path: string): { version: Version; path: string } {
 }
 
 /**
- * The same request for a node that may run an earlier release, which refuses versions after 1.50. The cluster's routes answer those
- * versions alike.
+ * Removes a 1.51 or 1.52 prefix, because a node that runs an earlier release rejects versions after 1.50. The cluster
+ * routes behave the same in all of these versions.
  */
 export function forEarlierNode(url: string): string {
   return url.replace(/^\/v1\.5[12](?=\/)/, '');

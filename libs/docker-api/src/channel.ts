@@ -33,7 +33,7 @@ export interface ChannelOptions {
 export const channelPingMs = 10_000;
 const missedPingsMax = 6;
 const frameBytesMax = 64 * 1024;
-/** The most data that may be on its way in each direction. */
+/** The most unacknowledged data allowed in each direction. */
 const windowBytes = 2 * 1024 * 1024;
 
 export function messageFrame(message: ChannelMessage): Buffer {
@@ -48,7 +48,7 @@ export class Channel {
   readonly #frames = new Demultiplexer();
   readonly #waitingSenders: (() => void)[] = [];
   #unacknowledgedBytes = 0;
-  /** Received, and not yet taken by the output. */
+  /** Bytes that were received but not yet written to the output. */
   #heldBytes = 0;
   #missedPings = 0;
   #isStarted = false;

@@ -1,9 +1,12 @@
-/** Bodies of `Transfer-Encoding: chunked` (RFC 9112, 7.1), where Node's own parser has let go of the connection. Pure. */
+/**
+ * Decodes `Transfer-Encoding: chunked` bodies (RFC 9112, 7.1) on connections that Node's HTTP parser has released. Does
+ * no I/O.
+ */
 import { EnxameError } from '#libs/model';
 
 const sizeLineLengthMax = 1024;
 
-/** Undefined while the body is not whole. `rest`: what follows it. */
+/** Returns undefined if the body is still incomplete. `rest` holds the bytes that follow the body. */
 export function decodeChunks(received: Buffer, bytesMax: number): { body: Buffer; rest: Buffer } | undefined {
   const chunks: Buffer[] = [];
   let length = 0;

@@ -1,6 +1,6 @@
 /**
- * The Docker Engine API's wire conventions, shared by the agent's front door and the manager: how a route is
- * declared, what a handler gets, how it answers, streams and takes over a connection.
+ * The wire conventions of the Docker Engine API, shared by the API servers of the agent and the manager: how a route is
+ * declared, what a handler receives, and how it responds, streams or hijacks the connection.
  */
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
@@ -14,25 +14,28 @@ export interface ApiRequest {
   params: Record<string, string>;
   query: URLSearchParams;
   headers: IncomingHttpHeaders;
-  /** The whole body as JSON. `invalid-argument` when it is not JSON or over the limit; undefined when empty. */
+  /**
+   * Reads the whole body as JSON. Returns undefined if it is empty. Throws `invalid-argument` if it is too large or not
+   * JSON.
+   */
   json(): Promise<unknown>;
   /** The body as a stream, for tar uploads. Use either this or `json`. */
   raw: Readable;
   /** Aborts when the client is gone. */
   signal: AbortSignal;
-  /** The local socket (root), or a node by its certificate. */
+  /** Either a client of the local socket, which counts as root, or a node identified by its certificate. */
   caller: { kind: 'local' } | { kind: 'node'; nodeId: string; role: 'manager' | 'worker' };
 }
 
 export interface ApiResponse {
   json(status: number, body: unknown, headers?: Record<string, string>): void;
   empty(status: number, headers?: Record<string, string>): void;
-  /** Sends the head now and returns the response to write chunks to; each write is flushed. */
+  /** Sends the headers now and returns the response to write chunks to. Each write is flushed. */
   stream(status: number, headers: Record<string, string>): ServerResponse;
   /**
-   * Takes over the connection: `101 UPGRADED` when the client asked to upgrade, `200` otherwise; what the client has
-   * already sent after its request body comes out of the duplex first. The duplex is half-open: the client may end
-   * its side and still receive.
+   * Takes over the connection. Responds with `101 UPGRADED` if the client asked to upgrade, and with `200` otherwise.
+   * Any bytes that the client already sent after its request body are read from the duplex first. The duplex is
+   * half-open: the client may end its side and still receive.
    */
   hijack(
     contentType: 'application/vnd.docker.raw-stream' | 'application/vnd.docker.multiplexed-stream',

@@ -28,7 +28,7 @@ export async function streamEvents(
   const end = new AbortController();
   const leave = (): void => end.abort();
   request.signal.addEventListener('abort', leave, { once: true });
-  // A range that is past ends with its last event, however long its history takes to come.
+  // A range in the past needs no timer. It ends with its last event, however long reading the history takes.
   const { untilNano, follow } = range;
   const timer = untilNano === undefined || !follow ? undefined : setTimeout(leave, waitMs(untilNano, nowMs));
   try {
@@ -41,7 +41,7 @@ export async function streamEvents(
       if (!mayGoOn) await once(output, 'drain', { signal: end.signal });
     }
   } catch (error) {
-    // The end of the range and a client that left are how this stream is meant to end.
+    // The stream normally ends with an abort, when the range ends or the client disconnects.
     if (!end.signal.aborted) throw error;
   } finally {
     clearTimeout(timer);
@@ -51,7 +51,7 @@ export async function streamEvents(
   }
 }
 
-/** From API 1.52 on a client may choose, by the first type in `Accept` that is served. */
+/** Since API 1.52, the client can choose the format: the first supported type in `Accept` is used. */
 function contentTypeFor({ version, headers }: ApiRequest): string {
   const accepted =
     version[1] < 52 ? [] : (headers.accept ?? '').split(',').map((type) => type.split(';')[0]!.trim());

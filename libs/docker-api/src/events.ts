@@ -1,4 +1,4 @@
-/** Query and answer of `GET /events`: shared by a node's own events and those of the whole cluster. */
+/** The query and response of `GET /events`, for both a node's own events and the whole cluster's. */
 import { EnxameError, type ClusterEvent } from '#libs/model';
 import { anyValue, labelsMatch, parseFilters } from './filters.js';
 import type { Filters } from './contract.js';
@@ -38,7 +38,7 @@ const objectFilters = [
 export interface EventQuery {
   sinceNano?: bigint;
   untilNano?: bigint;
-  /** False when only what is past is asked for. */
+  /** False if the requested range is entirely in the past. */
   follow: boolean;
   filters: Filters;
 }
@@ -46,7 +46,7 @@ export interface EventQuery {
 /** Reads `since`, `until` and `filters`. `nowMs` tells whether `until` lies in the future. */
 export function parseEventQuery(query: URLSearchParams, nowMs: number): EventQuery {
   const untilNano = parseTimestamp(query.get('until'), 'until');
-  // `until` alone, or `since=0`, asks for everything that is still known.
+  // `until` alone, or `since=0`, asks for all events that are still stored.
   const isFromTheFirst = query.get('since') === '0' || (!query.get('since') && untilNano !== undefined);
   const sinceNano = isFromTheFirst ? 0n : parseTimestamp(query.get('since'), 'since');
   if (untilNano !== undefined && sinceNano !== undefined && sinceNano > untilNano) {
@@ -66,8 +66,8 @@ export function parseEventQuery(query: URLSearchParams, nowMs: number): EventQue
 }
 
 /**
- * Docker's timestamps: seconds since the epoch with up to nine decimals, or RFC 3339. Nanoseconds since the epoch;
- * undefined for none and for `0`.
+ * Parses a Docker timestamp: seconds since the epoch with up to nine decimals, or RFC 3339. Returns nanoseconds since
+ * the epoch, or undefined if the text is missing, empty or `0`.
  */
 export function parseTimestamp(text: string | null, field: string): bigint | undefined {
   if (text === null || text === '' || text === '0') return undefined;
@@ -89,7 +89,7 @@ export function eventMatches(event: ClusterEvent, filters: Filters): boolean {
   return (
     anyValue(filters, 'type', (type) => event.Type === type) &&
     anyValue(filters, 'scope', (scope) => event.scope === scope) &&
-    // `exec_start: ls -l` is an `exec_start`, `health_status: healthy` a `health_status`.
+    // The filter `exec_start` also matches `exec_start: ls -l`, and `health_status` matches `health_status: healthy`.
     anyValue(
       filters,
       'event',
@@ -102,8 +102,8 @@ export function eventMatches(event: ClusterEvent, filters: Filters): boolean {
 }
 
 /**
- * Matches an id or name, or the beginning of one, as Docker does. Containers of a service match it, and local events their
- * node.
+ * Matches an id or a name by prefix, as Docker does. A `service` filter also matches the service's containers, and a
+ * `node` filter also matches the node's local events.
  */
 function isObject(event: ClusterEvent, type: string, value: string): boolean {
   const { ID, Attributes } = event.Actor;
@@ -118,7 +118,7 @@ function isObject(event: ClusterEvent, type: string, value: string): boolean {
   return named.some((each) => each?.startsWith(value));
 }
 
-/** Containers carry the image they came from; images are known by id and by name with or without tag. */
+/** Matches a container event by the container's image, and an image event by id or name. The tag may be omitted. */
 function isImage(event: ClusterEvent, image: string): boolean {
   const untagged = (name: string): string => name.replace(/(:[^/:]*)?(@.*)?$/, '');
   const { ID, Attributes } = event.Actor;
@@ -130,7 +130,7 @@ function isImage(event: ClusterEvent, image: string): boolean {
   return event.Type === 'container' && (from === image || untagged(from) === image);
 }
 
-/** The line of an event as Docker's clients read it, with the older fields that some still look for. */
+/** Returns an event in Docker's format, including the deprecated fields that some clients still read. */
 export function presentEvent(event: ClusterEvent): Record<string, unknown> {
   const { nodeId, ...shown } = event;
   const older =
@@ -146,7 +146,7 @@ export function presentEvent(event: ClusterEvent): Record<string, unknown> {
 
 /** RFC 3339 with nanoseconds as Go prints it: no trailing zeros in the fraction. */
 export function rfc3339Nano(ms: number): string {
-  // `...:56.780Z`. Lists have several of these in every line, so this goes by position.
+  // The text ends like `:56.780Z`. Lists format several times per item, so the zeros are trimmed by index for speed.
   const text = new Date(ms).toISOString();
   const point = text.length - 5;
   let end = text.length - 1;
@@ -154,5 +154,5 @@ export function rfc3339Nano(ms: number): string {
   return `${text.slice(0, end)}Z`;
 }
 
-/** Go's zero time, which Docker shows where there is none. */
+/** Go's zero time, which Docker shows for a time that is not set. */
 export const zeroTime = '0001-01-01T00:00:00Z';

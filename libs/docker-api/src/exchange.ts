@@ -1,6 +1,6 @@
 /**
- * An exchange is one request on a connection, before any route: plain requests and those that ask to upgrade look alike, so
- * that routing, errors and proxying are written once.
+ * An exchange is one request on a connection, before routing. Plain requests and upgrade requests have the same shape,
+ * so routing, error handling and proxying are written once.
  */
 import { EnxameError } from '#libs/model';
 import { type IncomingMessage, ServerResponse } from 'node:http';
@@ -13,9 +13,8 @@ export type Caller = ApiRequest['caller'];
 
 export interface Exchange {
   readonly request: IncomingMessage;
-  /** Answers on the same connection, also for a request that asked to upgrade. */
+  /** Writes to the same connection. Also available for an upgrade request. */
   readonly response: ServerResponse;
-  /** The request's body. */
   readonly body: Readable;
   /** The client asked to upgrade; its body has been read already. */
   readonly upgrade: boolean;
@@ -24,9 +23,9 @@ export interface Exchange {
   readonly path: string;
   readonly query: URLSearchParams;
   readonly caller: Caller;
-  /** Aborts when the client is gone before the answer is whole. */
+  /** Aborts if the client disconnects before the response is complete. */
   readonly signal: AbortSignal;
-  /** Takes the connection away from HTTP: nothing has been written to it yet. */
+  /** Takes the connection over from the HTTP server. Nothing has been written to it yet. */
   takeConnection(): Duplex;
 }
 
@@ -77,11 +76,11 @@ export function plainExchange(
   };
 }
 
-/** An answer on a connection that Node's HTTP server has let go of. */
+/** Creates a response on a connection that Node's HTTP server has released. */
 export function responseOn(request: IncomingMessage, socket: Duplex): ServerResponse {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;
-  // Node types it for net.Socket; TLS sockets and duplexes serve as well.
+  // Node's types require a net.Socket, but TLS sockets and other duplex streams work too.
   response.assignSocket(socket as Socket);
   response.once('finish', () => {
     response.detachSocket(socket as Socket);
@@ -155,8 +154,8 @@ function readExactly(socket: Duplex, length: number): Promise<Buffer> {
 }
 
 /**
- * Node's clients send `Transfer-Encoding: chunked` where they know no length, and those that keep writing (`attach`) end
- * the body only after the answer: then nothing comes at first, and the body is empty.
+ * Node clients send `Transfer-Encoding: chunked` when the length is unknown. Those that keep writing (`attach`) end the
+ * body only after the response. So if nothing arrives at first, the body is treated as empty.
  */
 async function readChunked(socket: Duplex): Promise<Buffer> {
   const first = await readUntil(socket, firstChunkWaitMs, () =>
@@ -178,7 +177,7 @@ async function readChunked(socket: Duplex): Promise<Buffer> {
   });
 }
 
-/** Calls `take` whenever there is something to read, until it gives a value. */
+/** Calls `take` whenever there is something to read, until it returns a value. */
 function readUntil<T>(socket: Duplex, waitMs: number, take: () => T | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const deadline = setTimeout(
@@ -214,9 +213,9 @@ function readUntil<T>(socket: Duplex, waitMs: number, take: () => T | undefined)
 }
 
 /**
- * Clients that hijack without asking to upgrade (Docker before 1.21) keep writing to the connection as if it were
- * raw. Node's server would parse those bytes as another request, so its listeners are taken off; adding a `data`
- * listener first makes it hand reading back from its native parser.
+ * Clients that hijack without asking to upgrade (Docker before 1.21) keep writing raw bytes to the connection. Node's
+ * server would parse them as another request, so its listeners are removed. Adding a `data` listener first makes Node
+ * detach its native parser from the socket.
  */
 function releaseFromParser(socket: Socket): void {
   const nothing = (): void => undefined;
@@ -224,7 +223,8 @@ function releaseFromParser(socket: Socket): void {
   for (const event of ['data', 'end', 'drain', 'timeout', 'error', 'close']) socket.removeAllListeners(event);
   socket.on('error', nothing);
   socket.setTimeout(0);
-  // Node hands over upgraded connections neither flowing nor paused: paused, the first reader starts them.
+  // Leave the socket neither flowing nor paused, as Node does for upgraded connections, so that the first reader starts
+  // the flow.
   socket.pause();
   (socket as { readableFlowing: boolean | null }).readableFlowing = null;
 }

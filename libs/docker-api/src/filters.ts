@@ -56,7 +56,7 @@ export function anyValue(filters: Filters, name: string, accepts: (value: string
   return values === undefined || values.some(accepts);
 }
 
-/** Docker's label filter: every `key` must be there, every `key=value` must be equal. */
+/** Docker's label filter: every `key` must be present, and every `key=value` must match. */
 export function labelsMatch(
   filters: Filters,
   name: string,

@@ -1,10 +1,10 @@
-/** Why a text is no JSON, in the words of Go's decoder: clients and their tests look for them. */
+/** Describes JSON syntax errors with the messages of Go's decoder, because clients and their tests look for them. */
 
 class SyntaxProblem extends Error {}
 
 /**
- * The first offence, as Docker's server tells it. A value with something behind it is `unexpected content after JSON`.
- * Call it for texts that `JSON.parse` refuses.
+ * Returns the message that Docker gives for the first syntax error. A valid value followed by more text gives
+ * `unexpected content after JSON`. Call it only for text that `JSON.parse` rejects.
  */
 export function whyNotJson(text: string): string {
   const scanner = new Scanner(text);
@@ -17,7 +17,10 @@ export function whyNotJson(text: string): string {
   return 'unexpected content after JSON';
 }
 
-/** Walks over one value. Nesting is bounded by the body's size; the walk keeps its own stack. */
+/**
+ * Scans one JSON value. Only the body's size limits the nesting, so the scanner keeps its own stack instead of
+ * recursing.
+ */
 class Scanner {
   readonly #text: string;
   #at = 0;
@@ -37,7 +40,7 @@ class Scanner {
     }
   }
 
-  /** The beginning of a value: a bracket that opens, or the whole of a plain one. */
+  /** Consumes and returns an opening bracket, or consumes a whole scalar value. */
   #begin(): '{' | '[' | undefined {
     const next = this.#peek();
     if (next === '{' || next === '[') {
@@ -53,7 +56,9 @@ class Scanner {
     return undefined;
   }
 
-  /** Goes on after `{` to the first value, or closes an empty object. False: the outermost value has ended. */
+  /**
+   * After `{`, advances to the first value or closes an empty object. Returns false if the outermost value has ended.
+   */
   #firstKey(open: ('{' | '[')[]): boolean {
     if (this.#peek() === '}') return this.#closed(open);
     this.#key();
@@ -67,7 +72,10 @@ class Scanner {
     this.#at++;
   }
 
-  /** Goes on after a value: closes what ends here and finds the next value. False when the outermost one has ended. */
+  /**
+   * After a value, consumes any closing brackets and advances to the next value. Returns false if the outermost value
+   * has ended.
+   */
   #closed(open: ('{' | '[')[]): boolean {
     for (;;) {
       const inside = open.at(-1);
@@ -129,7 +137,7 @@ class Scanner {
     while (isDigit(this.#text[this.#at] ?? '')) this.#at++;
   }
 
-  /** The next character that is no space, not taken. */
+  /** Skips whitespace and returns the next character without consuming it. */
   #peek(): string {
     while (/[ \t\r\n]/.test(this.#text[this.#at] ?? '')) this.#at++;
     return this.#here();

@@ -1,4 +1,4 @@
-/** Log drivers that send lines elsewhere: where to, from `--log-opt`. Pure. */
+/** Parses `--log-opt` into a destination, for log drivers that forward logs. Does no I/O. */
 import { EnxameError, invalidArgument } from '#libs/model';
 
 export type LogEndpoint =
@@ -6,7 +6,7 @@ export type LogEndpoint =
   | { kind: 'unix' | 'unixgram'; path: string }
   | { kind: 'plugin'; name: string };
 
-/** Paths of the node. */
+/** `ca`, `cert` and `key` are file paths on the node. */
 export interface LogTls {
   ca?: string;
   cert?: string;
@@ -27,11 +27,11 @@ export type LogDestination = { tag: string } & (
 type Options = Readonly<Record<string, string>>;
 
 const defaultTag = '{{.ID}}';
-/** Of the node itself: whichever program keeps its logs, systemd's or another. */
+/** The node's local syslog socket, whether journald or another daemon listens on it. */
 const syslogSocket = '/dev/log';
 const journalSocket = '/run/systemd/journal/socket';
 
-/** Facilities in the order of their numbers (RFC 5424, 6.2.1); those without a name cannot be asked for by one. */
+/** Facilities indexed by their number (RFC 5424, 6.2.1). The empty entries cannot be selected by name. */
 const facilities = [
   'kern',
   'user',
@@ -52,10 +52,10 @@ const facilities = [
   ...Array.from({ length: 8 }, (_, i) => `local${i}`),
 ];
 
-/** Drivers that send nothing. Every name that is no driver's is a plugin's. */
+/** Drivers that do not forward logs. A name that is not a built-in driver is assumed to be a plugin. */
 const ownDrivers = ['', 'json-file', 'local', 'none'];
 
-/** Undefined: the driver sends nothing. Throws `invalid-argument` in Docker's words. */
+/** Returns undefined if the driver does not forward logs. Throws `invalid-argument` with Docker's messages. */
 export function logDestinationOf(driver: string, options: Options): LogDestination | undefined {
   const tag = options['tag'] || defaultTag;
   switch (driver) {
@@ -94,15 +94,15 @@ function syslogOf(options: Options): Omit<Extract<LogDestination, { driver: 'sys
       ...(ca === undefined ? {} : { ca }),
       ...(cert === undefined ? {} : { cert }),
       ...(key === undefined ? {} : { key }),
-      // Docker takes any value for yes.
+      // As in Docker, any non-empty value means true.
       skipVerify: (options['syslog-tls-skip-verify'] ?? '') !== '',
     },
   };
 }
 
 /**
- * How long Docker's drivers try again and how much they keep meanwhile. Here lines wait on the node until they are sent, so these
- * change nothing; a value that Docker refuses is refused.
+ * Options for the retries and buffers of Docker's drivers. They have no effect in Enxame, where lines stay on the node
+ * until they are sent. Values that Docker rejects are still rejected.
  */
 const retryOptions: Readonly<Record<string, { pattern: RegExp; words: string }>> = {
   'fluentd-async-reconnect-interval': duration(),
@@ -158,7 +158,7 @@ function fluentdOf(options: Options): Omit<Extract<LogDestination, { driver: 'fl
   return { endpoint, hasFractions };
 }
 
-/** `kinds`: schemes with the port that is meant without one; undefined: it must be named. */
+/** `kinds` maps each allowed scheme to its default port, or to undefined if the port is required. */
 function endpointOf(
   text: string,
   option: string,

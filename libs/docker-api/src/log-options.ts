@@ -1,9 +1,9 @@
-/** `--log-driver` and `--log-opt`, of containers and of services. */
+/** Validates `--log-driver` and `--log-opt` for containers and services. */
 import { EnxameError } from '#libs/model';
 import { logDestinationOf } from './log-destinations.js';
 import { sizeOf } from './size.js';
 
-/** Limits of a log whose options name none: no log may fill the disk. */
+/** Default limits, so that no log can fill the disk. */
 const fileBytesDefault = 10 * 1024 * 1024;
 const filesDefault = 3;
 const localFileBytesDefault = 20 * 1024 * 1024;
@@ -11,7 +11,10 @@ const localFilesDefault = 5;
 
 const sharedOptions = ['max-size', 'max-file', 'compress', 'mode', 'max-buffer-size'];
 const describing = ['labels', 'labels-regex', 'env', 'env-regex', 'tag'];
-/** Of drivers that send: lines wait on this node until then, and `docker logs` reads them there. Others take them, too. */
+/**
+ * Options for the local cache of a forwarding driver. Lines stay in the cache until they are sent, and `docker logs`
+ * reads them there. The other drivers accept these options too.
+ */
 const cacheOptions = ['cache-disabled', 'cache-max-size', 'cache-max-file', 'cache-compress'];
 const sentOptions = ['mode', 'max-buffer-size', ...describing];
 const knownOptions: Readonly<Record<string, readonly string[]>> = {
@@ -48,7 +51,7 @@ export interface LogLimits {
   filesMax: number;
 }
 
-/** `isPlugin`: whether there is a plugin of this name, which has options of its own. */
+/** `isPlugin` tells whether a plugin with this name exists. A plugin defines its own options. */
 export function logLimitsOf(
   driver = 'json-file',
   options: Readonly<Record<string, string>> = {},

@@ -1,4 +1,4 @@
-/** Docker's way to name an object: its id, its name, or the beginning of an id that no other begins with. */
+/** Finds objects as Docker does: by id, by name or by a unique id prefix. */
 import {
   EnxameError,
   taskNameOf,
@@ -18,13 +18,13 @@ export function findService(view: ClusterView, reference: string): Readonly<Serv
   return exact ?? byPrefix(view.services, reference, 'service');
 }
 
-/** Undefined where there is none: the node may have one. */
+/** Returns undefined if the cluster has no such network. The node may still have a local network with that name. */
 export function findNetwork(view: ClusterView, reference: string): Readonly<Network> | undefined {
   const exact = view.networks.get(reference) ?? view.networkByName(reference);
   return exact ?? onlyOne(prefixMatches(view.networks, reference), reference, 'network');
 }
 
-/** `self` is the manager's own node, as the docker CLI says it. */
+/** The docker CLI uses the reference `self` for the manager's own node. */
 export function findNode(view: ClusterView, reference: string, self: NodeId | undefined): Readonly<Node> {
   const id = reference === 'self' && self !== undefined ? self : reference;
   const exact = view.nodes.get(id);
@@ -41,7 +41,7 @@ export function findTask(view: ClusterView, reference: string): Readonly<Task> {
   return byPrefix(view.tasks, reference, 'task');
 }
 
-/** `web.1.<task id>`, `agent.<node id>.<task id>`: also the name of the task's container. */
+/** Returns `web.1.<task id>` or `agent.<node id>.<task id>`. The task's container has the same name. */
 export function taskName(view: ClusterView, task: Readonly<Task>): string {
   const service =
     view.services.get(task.serviceId)?.spec.Name ??
@@ -81,7 +81,7 @@ function prefixMatches<T>(table: TableView<T>, reference: string): readonly Read
   return reference === '' ? [] : table.startingWith(reference);
 }
 
-/** The `version` query of updates: the object's `Version.Index` that the client read. */
+/** Parses the `version` parameter of an update, which is the `Version.Index` that the client last read. */
 export function parseObjectVersion(text: string | undefined): number {
   if (text === undefined || !/^\d{1,16}$/.test(text)) {
     throw new EnxameError(

@@ -14,7 +14,9 @@ export interface DemultiplexedFrame {
 
 const frameBytesMax = 64 * 1024 * 1024;
 
-/** Cuts a multiplexed stream back into frames, whatever the chunks it comes in. Throws when the bytes are no frames. */
+/**
+ * Splits a multiplexed stream into frames, wherever its chunks begin and end. Throws if the bytes are not valid frames.
+ */
 export class Demultiplexer {
   #buffered: Buffer = Buffer.alloc(0);
 

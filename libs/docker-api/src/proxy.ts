@@ -1,7 +1,7 @@
 /**
- * Passes an exchange on to another HTTP server, raw: bodies stream both ways, an upgraded connection becomes two
- * pipes with each direction ending on its own. The agent uses it towards its manager, the manager towards the engine
- * port of any node.
+ * Forwards an exchange to another HTTP server without interpreting it. Bodies stream in both directions, and each
+ * direction of an upgraded connection ends independently. The agent uses this to reach its manager, and the manager to
+ * reach any node's engine port.
  */
 import { openRequest } from '#libs/http';
 import { EnxameError } from '#libs/model';
@@ -21,7 +21,7 @@ interface TargetTls {
 }
 
 export interface ProxyOptions {
-  /** Path and query to ask for instead of the client's own. */
+  /** The path and query to request instead of the client's. */
   path?: string;
   /** Headers to add to the request. */
   headers?: Record<string, string>;
@@ -30,7 +30,9 @@ export interface ProxyOptions {
 
 const connectWaitMsDefault = 5_000;
 
-/** Logs that are followed may be silent for ever: of a machine that lost its power or its cable nothing else tells. */
+/**
+ * A followed log can be silent indefinitely, so only TCP keep-alive detects a peer that lost its power or its network.
+ */
 export const keepAliveDelayMs = 15_000;
 /** Headers that belong to one connection (RFC 9110 section 7.6.1). */
 const hopByHop = new Set([
@@ -45,8 +47,8 @@ const hopByHop = new Set([
 ]);
 
 /**
- * Resolves when the exchange is over. Rejects with `unavailable` when the target cannot be reached; nothing has been
- * answered to the client then.
+ * Resolves when the exchange is over. Rejects with `unavailable` if the target cannot be reached, in which case nothing
+ * has been sent to the client.
  */
 export async function proxyTo(
   target: ProxyTarget,
@@ -70,7 +72,10 @@ export async function proxyTo(
   }
 }
 
-/** Opens the connection: half-open, since a client without input closes its side at once and still reads. */
+/**
+ * Opens a connection that allows half-open use, because a client without input closes its side at once and keeps
+ * reading.
+ */
 export function connectTo(target: ProxyTarget, waitMs: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = open(target);
@@ -104,7 +109,10 @@ function open(target: ProxyTarget): Socket {
 
 let latest: { tls: TargetTls; context: SecureContext } | undefined;
 
-/** Reading keys and certificates costs more than the rest of a connection: a process has one certificate at a time. */
+/**
+ * Caches the latest TLS context, because parsing keys and certificates is the most expensive part of connecting. One
+ * entry is enough: a process has one certificate at a time.
+ */
 function contextOf(tls: TargetTls): SecureContext {
   const { ca, cert, key } = tls;
   if (latest?.tls.key !== key || latest.tls.cert !== cert || latest.tls.ca !== ca)
@@ -164,7 +172,7 @@ function passAnswer(exchange: Exchange, answer: IncomingMessage): Promise<void> 
       answer.destroy();
       return resolve();
     }
-    // The names that this server sets by itself give way to the answer's own.
+    // The upstream's headers replace those that this server sets itself.
     for (const [name, value] of Object.entries(answer.headers)) {
       if (value !== undefined && !hopByHop.has(name)) response.setHeader(name, value);
     }
@@ -184,7 +192,7 @@ function passAnswer(exchange: Exchange, answer: IncomingMessage): Promise<void> 
   });
 }
 
-/** An answer to a hijack without upgrade has no length and no chunks: it ends with the connection. */
+/** The response to a hijack without an upgrade has no length and is not chunked. It ends when the connection closes. */
 function isRawStream(answer: IncomingMessage): boolean {
   return (
     (answer.headers['content-type'] ?? '').startsWith('application/vnd.docker.') &&
@@ -209,13 +217,16 @@ function joinConnections(
   return joinDuplexes(client, upstream);
 }
 
-/** Each direction ends by itself; an error or an early close of one side ends the other. */
+/**
+ * Pipes two streams into each other. Each direction ends independently, but an error or an early close on one side
+ * closes the other.
+ */
 export function joinDuplexes(a: Duplex, b: Duplex): Promise<void> {
   return new Promise((resolve) => {
     let open = 2;
     const closed = (other: Duplex) => () => {
       open -= 1;
-      // A side that closed without having ended its own output leaves nothing to wait for.
+      // Once one side has closed, the other only needs to flush its pending writes.
       destroyWhenFlushed(other);
       if (open === 0) resolve();
     };

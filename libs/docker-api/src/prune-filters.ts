@@ -1,4 +1,4 @@
-/** The filters that every `docker ... prune` has: labels, and an age. */
+/** The filters common to all `docker ... prune` commands: labels and age. */
 import { EnxameError, parseDurationMs } from '#libs/model';
 import { parseTimestamp } from './events.js';
 import { labelsMatch } from './filters.js';
@@ -11,10 +11,11 @@ export interface PruneCandidate {
   createdAtMs: number;
 }
 
-/** Every `label` is there, no `label!` is, and it is older than `until`. */
+/** Returns a predicate that accepts objects that match every `label`, match no `label!`, and are older than `until`. */
 export function prunableBy(filters: Filters, nowMs: number): (candidate: PruneCandidate) => boolean {
   const untilMs = untilMsOf(filters, nowMs) ?? Number.POSITIVE_INFINITY;
-  // Docker prunes what has one of several `label!` and not the other; what a user names here stays.
+  // With several `label!` filters, Docker keeps only the objects that match all of them. Here, matching any of them
+  // keeps an object.
   const excluded = (filters.get('label!') ?? []).map((label) => new Map([['label', [label]]]));
   return ({ labels, createdAtMs }) =>
     createdAtMs < untilMs &&
@@ -22,7 +23,7 @@ export function prunableBy(filters: Filters, nowMs: number): (candidate: PruneCa
     !excluded.some((one) => labelsMatch(one, 'label', labels));
 }
 
-/** A time, or how long ago it was as Go writes durations: `24h`, `1h30m`, `1.5h`. */
+/** Parses `until`: either a timestamp, or an age as a Go duration such as `24h`, `1h30m` or `1.5h`. */
 export function untilMsOf(filters: Filters, nowMs: number): number | undefined {
   const values = filters.get('until') ?? [];
   if (values.length > 1) throw new EnxameError('invalid-argument', "filter 'until' takes one value");

@@ -4,14 +4,14 @@ import type { RegistryAuth } from '#libs/model';
 const fields = ['username', 'password', 'identitytoken', 'registrytoken'] as const;
 
 /**
- * Undefined when the header is absent, names nobody (`e30=` is `{}`), or cannot be read: as with Docker's engine, whoever
- * sends anything else there asks as nobody, and hears from the registry if that is not enough.
+ * Returns undefined if the header is absent, has no credentials (`e30=` is `{}`) or is malformed. As in Docker, the
+ * request is then anonymous, and the registry rejects it if it requires credentials.
  */
 export function parseRegistryAuth(header: string | undefined): RegistryAuth | undefined {
   if (header === undefined || header === '') return undefined;
   let document: unknown;
   try {
-    // Node's base64 reads both alphabets.
+    // Node's base64 decoder accepts both alphabets.
     document = JSON.parse(Buffer.from(header, 'base64').toString('utf8'));
   } catch {
     return undefined;

@@ -1,15 +1,21 @@
-/** Fault domain of one HTTP request: a fault is answered with an error, or cuts the connection once the answer has begun. */
+/**
+ * The fault domain of one HTTP request. A fault produces an error response, or closes the connection if the response
+ * has already begun.
+ */
 import type { FaultDomain } from '#libs/model';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 
-/** Callbacks that run later than this after the response belong to something that outlives the request and serves others. */
+/**
+ * A callback that runs later than this after the response is assumed to belong to something shared that outlives the
+ * request.
+ */
 const lateCallbackMsMax = 10_000;
 
 export class RequestDomain implements FaultDomain {
   readonly kind = 'request';
   readonly name: string;
-  /** Aborts when the client leaves before the response has ended, and after a fault. */
+  /** Aborts if the client disconnects before the response has ended, or after a fault. */
   readonly abort = new AbortController();
   readonly #connection: Duplex;
   #response: ServerResponse | undefined;
@@ -40,18 +46,18 @@ export class RequestDomain implements FaultDomain {
     if (when === 'after' && this.#response?.writableFinished !== true) this.#refuse(error);
   }
 
-  /** The error response is sent. A handler that faulted may wait for ever, so its signal aborts. */
+  /** Called once the error response is sent. A handler that faulted may wait forever, so its signal is aborted. */
   answered(error: unknown): void {
     if (this.#hasFaulted) this.abort.abort(error);
   }
 
-  /** Cuts the connection, the only way left to show that the response is incomplete. */
+  /** Destroys the connection, which is the only way left to show that the response is incomplete. */
   cut(): void {
     if (this.isTaken) this.#connection.destroy();
     else this.#response?.destroy();
   }
 
-  /** Whether the handler has taken over the connection, which leaves no place for a response. */
+  /** Whether the handler has taken over the connection, so that no HTTP response can be sent. */
   get isTaken(): boolean {
     return this.#response !== undefined && this.#response.socket === null && !this.#response.writableEnded;
   }

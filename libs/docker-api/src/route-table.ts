@@ -1,4 +1,7 @@
-/** Which handler answers a path. Literal segments win over parameters, parameters over those that take slashes. */
+/**
+ * Finds the route for a path. Literal segments take precedence over parameters, and plain parameters over those that
+ * can contain slashes.
+ */
 import { EnxameError } from '#libs/model';
 import type { Route } from './contract.js';
 
@@ -6,7 +9,7 @@ type Routed = Pick<Route, 'method' | 'path'>;
 
 export interface RouteTable<R extends Routed = Route> {
   find(method: string, path: string): { route: R; params: Record<string, string> } | undefined;
-  /** True when some method is answered at this path. */
+  /** True if any method has a route for this path. */
   knows(path: string): boolean;
 }
 
@@ -36,7 +39,7 @@ export function createRouteTable<R extends Routed>(routes: readonly R[]): RouteT
       const match = entry.pattern.exec(path);
       if (match !== null) return { route: entry.route, params: paramsOf(entry, match) };
     }
-    // HEAD is answered by GET's route: the server leaves the body out.
+    // HEAD falls back to the GET route. The server omits the body.
     return method === 'HEAD' ? find('GET', path) : undefined;
   }
   return { find, knows: (path) => compiled.some((entry) => entry.pattern.test(path)) };
@@ -61,7 +64,7 @@ function compile<R extends Routed>(route: R): CompiledRoute<R> {
   return { route, names, rank, pattern: new RegExp(`^/${parts.join('/')}$`) };
 }
 
-/** Segment by segment; where one path is the beginning of the other, the longer one comes first. */
+/** Compares ranks segment by segment. If one rank is a prefix of the other, the longer path comes first. */
 function bySpecificity(a: CompiledRoute, b: CompiledRoute): number {
   const length = Math.min(a.rank.length, b.rank.length);
   for (let i = 0; i < length; i++) {

@@ -1,7 +1,7 @@
-/** Sizes as Docker's options have them. */
+/** Parses the sizes in Docker's options. */
 import { EnxameError, parseBytes } from '#libs/model';
 
-/** `64m` in bytes. */
+/** Converts a size such as `64m` to bytes. */
 export function sizeOf(text: string, what: string): number {
   const bytes = parseBytes(text);
   if (bytes === undefined) throw new EnxameError('invalid-argument', `invalid size: '${what}'`);

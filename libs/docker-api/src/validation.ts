@@ -1,4 +1,7 @@
-/** Request bodies become instances of decorated classes, or one error that names the field and the rule. */
+/**
+ * Validates request bodies into instances of decorated classes. An invalid body produces one error that names the field
+ * and the rule.
+ */
 import { EnxameError } from '#libs/model';
 import { plainToInstance } from 'class-transformer';
 import {
@@ -13,12 +16,13 @@ import 'reflect-metadata';
 
 const bodyDepthMax = 32;
 const problemsShownMax = 5;
-/** More than any declared class has. */
+/** More fields than any DTO class declares, so a larger object must be a map. */
 const fieldsMax = 256;
 
 /**
- * Checks `body` against the class-validator rules of `Dto` and returns it without the fields the class does not
- * declare, as Docker ignores what it does not know. Throws `invalid-argument` naming each field's path and rule.
+ * Checks `body` against the class-validator rules of `Dto`. Returns it without the fields that the class does not
+ * declare, because Docker ignores unknown fields. Throws `invalid-argument` with the path and rule of each invalid
+ * field.
  */
 export function validateBody<T extends object>(Dto: new () => T, body: unknown): T {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {
@@ -31,7 +35,7 @@ export function validateBody<T extends object>(Dto: new () => T, body: unknown):
   const problems = validateSync(instance, {
     whitelist: true,
     forbidUnknownValues: false,
-    // One message a field: "must be a number", without "must not be less than 0" after it.
+    // One message per field: "must be a number", without "must not be less than 0" after it.
     stopAtFirstError: true,
     validationError: { target: false, value: false },
   }).flatMap((problem) => sentencesOf(problem, ''));
@@ -44,17 +48,20 @@ export function validateBody<T extends object>(Dto: new () => T, body: unknown):
 const readerKey = Symbol('reader');
 type Reader = (value: unknown) => unknown;
 
-/** For a field whose members have no class: `read` makes of its value what Go reads there, and leaves what is wrong to the rules. */
+/**
+ * Decorates a field whose members have no DTO class. `read` converts the value as Go would decode it, and leaves
+ * invalid values for the validation rules to reject.
+ */
 export function ReadAs(read: Reader): PropertyDecorator {
   return (target, property) => Reflect.defineMetadata(readerKey, read, target, property);
 }
 
-/** A map of texts, which may be left out: null in it is no text, as Go reads it. */
+/** An optional map of strings. As in Go, a null value becomes the empty string. */
 export function OptionalTexts(): PropertyDecorator {
   return optionalMap('');
 }
 
-/** A map whose names alone count, which may be left out: `{"80/tcp": {}}`. */
+/** An optional map in which only the keys matter, such as `{"80/tcp": {}}`. */
 export function OptionalNames(): PropertyDecorator {
   return optionalMap({});
 }
@@ -73,8 +80,8 @@ function optionalMap(empty: unknown): PropertyDecorator {
 }
 
 /**
- * A map of labels, options or the like; null is the empty string, as Go reads it. Throws `invalid-argument` naming
- * `field` unless every other value is a string.
+ * Reads a map of strings, such as labels or options. As in Go, a null value becomes the empty string. Throws
+ * `invalid-argument` for `field` if any other value is not a string.
  */
 export function stringsOf(
   map: Record<string, unknown> | null | undefined,
@@ -91,9 +98,9 @@ export function stringsOf(
 }
 
 /**
- * Go reads a field whatever the case of its name, and the Docker SDK for Python relies on it (`{"replicated": ...}`).
- * Objects below such a name get their class only once the name is right, so names are corrected level by level, and with
- * them nulls in lists.
+ * Go matches field names case-insensitively, and the Docker SDK for Python relies on that (`{"replicated": ...}`). A
+ * nested object gets its class only once its field is spelled correctly, so names are corrected one level at a time.
+ * Nulls in lists are replaced in the same pass.
  */
 function instanceOf<T extends object>(Dto: new () => T, body: object): T {
   let plain = body;
@@ -104,7 +111,7 @@ function instanceOf<T extends object>(Dto: new () => T, body: object): T {
   }
 }
 
-/** Go reads null as "not given". Maps keep theirs: a null there belongs to a key. */
+/** Removes null fields, which Go treats as not set. Nulls in maps stay, because their keys matter. */
 function dropNulls(value: unknown): void {
   if (typeof value !== 'object' || value === null) return;
   const isDeclared = namesOf(value).size > 0;
@@ -118,7 +125,7 @@ function dropNulls(value: unknown): void {
 
 const itemsByClass = new Map<unknown, ReadonlyMap<string, () => unknown>>();
 
-/** What Go makes of a null in a list, by the list's name: an object without members, no text, or 0. */
+/** Maps each list field to the value that Go decodes from a null item: an empty object, string or list, or 0. */
 function emptyItemsOf(instance: object): ReadonlyMap<string, () => unknown> {
   const constructor = (Object.getPrototypeOf(instance) as object).constructor;
   const known = itemsByClass.get(constructor);
@@ -143,9 +150,12 @@ function hasNullItems(instance: object, name: string, value: unknown): boolean {
 
 const namesByClass = new Map<unknown, ReadonlyMap<string, string>>();
 
-/** Declared names of an instance's class by their lower case; none for plain objects, whose names are data. */
+/**
+ * Maps lower-case names to the field names that the instance's class declares. Empty for plain objects, whose keys are
+ * data.
+ */
 function namesOf(instance: object): ReadonlyMap<string, string> {
-  // The prototype's constructor, since a body may have a field of that name.
+  // Read the constructor from the prototype, because a body may have a field named `constructor`.
   const constructor = (Object.getPrototypeOf(instance) as object).constructor;
   const known = namesByClass.get(constructor);
   if (known !== undefined) return known;
@@ -158,7 +168,10 @@ function namesOf(instance: object): ReadonlyMap<string, string> {
   return names;
 }
 
-/** The declared name that `name` means, when it is written otherwise and not there as declared. */
+/**
+ * Returns the declared spelling of `name`. Returns `name` itself if it is unknown, or if the object also has the
+ * declared spelling.
+ */
 function properName(names: ReadonlyMap<string, string>, object: object, name: string): string {
   const proper = names.get(name.toLowerCase());
   return proper === undefined || Object.hasOwn(object, proper) ? name : proper;
@@ -207,15 +220,15 @@ function sentencesOf(problem: ValidationError, parentPath: string): string[] {
         ? `${parentPath}[${problem.property}]`
         : `${parentPath}.${problem.property}`;
   const own = Object.values(problem.constraints ?? {}).map((text) => {
-    // class-validator's words begin with the bare property; the path says where it is.
+    // class-validator's messages start with the bare property name. Replace it with the full path.
     return `invalid ${path}: ${text.startsWith(`${problem.property} `) ? text.slice(problem.property.length + 1) : text}`;
   });
   return [...own, ...(problem.children ?? []).flatMap((child) => sentencesOf(child, path))];
 }
 
 /**
- * class-transformer compares each key of an object with all others: of a map of ports or labels it gets a symbol, and the
- * map comes back into the instance.
+ * class-transformer takes quadratic time in an object's number of keys. So large maps, such as ports or labels, are
+ * replaced with symbols here, and `giveBack` restores them in the instance.
  */
 function holdMaps(value: object, held: Map<symbol, object>): object {
   if (Array.isArray(value)) return value.map((item: unknown) => holdMap(item, held));
@@ -238,8 +251,8 @@ function giveBack(value: object, held: ReadonlyMap<symbol, object>): void {
 }
 
 /**
- * class-transformer recurses; a body nested thousands deep would end the stack. `for in`, since lists of all members take twice the
- * time where a container publishes every port.
+ * Limits the nesting, because class-transformer recurses and a very deep body would overflow the stack. Uses `for in`,
+ * because building lists of members takes twice as long when a container publishes every port.
  */
 function checkNesting(value: object, depth = 0): { hasLargeMaps: boolean } {
   if (depth > bodyDepthMax)

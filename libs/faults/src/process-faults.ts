@@ -1,6 +1,7 @@
 /**
- * Fault domains on Node's AsyncLocalStorage, which carries the domain from the code that sets up a callback to its run. The
- * handlers of `uncaughtException` and `unhandledRejection` ask `take` whether a domain owns the error.
+ * Implements fault domains with Node's AsyncLocalStorage, which carries the domain from the code that registers a
+ * callback to the callback itself. The `uncaughtException` and `unhandledRejection` handlers call `take` to find out
+ * whether a domain owns the error.
  */
 import type { Emitter, FaultDomain, FaultDomains } from '#libs/model';
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -11,7 +12,10 @@ interface Scope {
   reject?: ((error: unknown) => void) | undefined;
 }
 
-/** From Node 24 on the context of a callback that threw stays current, and later callbacks without one would inherit it. */
+/**
+ * Since Node 24, the context of a callback that threw stays current, and later callbacks without a context would
+ * inherit it.
+ */
 const contextLeaks = Number(process.versions.node.split('.')[0]) >= 24;
 
 export class ProcessFaults implements FaultDomains {
@@ -63,7 +67,10 @@ export class ProcessFaults implements FaultDomains {
     };
   }
 
-  /** Call it in the context of the error. False: no domain owns the error, and the process must end. */
+  /**
+   * Must be called in the async context of the error. Returns false if no domain owns the error, in which case the
+   * process must exit.
+   */
   take(error: unknown): boolean {
     const scope = this.#scopes.getStore();
     if (contextLeaks) this.#scopes.enterWith(undefined);

@@ -1,4 +1,4 @@
-/** Error handlers for tests, as the programs install them, except that the process goes on. */
+/** Installs the programs' uncaught error handlers in a test, except that the process never exits. */
 import { describeError } from '#libs/model';
 import { ProcessFaults } from './process-faults.js';
 

@@ -1,4 +1,4 @@
-/** Failed file operations in words. */
+/** Classifies the errors of file operations. */
 import { EnxameError } from '#libs/model';
 
 export function isMissing(error: unknown): boolean {

@@ -1,7 +1,7 @@
 /**
- * Files that matter: after a power cut at any moment there is the old content or the new one, and the new one for sure
- * once the write has returned. Written beside the file, synced, renamed over it; then the folder is synced, without
- * which the new name could be lost.
+ * Replaces files durably. A power cut at any moment leaves either the old or the new content, and always the new
+ * content once the write has returned. The data is written to a temporary file, synced and renamed. Then the directory
+ * is synced, because otherwise the rename could be lost.
  */
 import { close, closeSync, fsync, fsyncSync, mkdirSync, open, openSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,11 +10,11 @@ import { writeNew } from './whole.js';
 
 export interface ReplaceOptions {
   mode?: number;
-  /** Where it is written before it has its name: on the same file system. Absent: beside the file. */
+  /** The path of the temporary file, which must be on the same file system. By default it is next to the target. */
   temporary?: string;
 }
 
-/** Holds the thread for as long as the disk needs, some milliseconds: for what is written rarely. */
+/** Blocks the thread until the disk has synced, typically for a few milliseconds. Use it only for rare writes. */
 export function replaceDurablySync(
   path: string,
   data: string | Uint8Array,
@@ -31,7 +31,7 @@ export function replaceDurablySync(
   }
 }
 
-/** Writes to one path follow each other: the last call's content stays. */
+/** Serializes the writes to each path, so that the last call wins. */
 const writing = new Map<string, Promise<void>>();
 
 export function replaceDurably(
@@ -52,7 +52,7 @@ export function replaceDurably(
 async function replace(path: string, data: string | Uint8Array, options: ReplaceOptions): Promise<void> {
   const { mode = 0o600, temporary = `${path}.new` } = options;
   try {
-    // Into the page cache: quicker than the way to another thread and back.
+    // A synchronous write only reaches the page cache, which is faster than a round trip to the thread pool.
     writeNew(temporary, data, mode);
     await syncPath(temporary);
     renameSync(temporary, path);
@@ -64,8 +64,8 @@ async function replace(path: string, data: string | Uint8Array, options: Replace
 }
 
 /**
- * Makes a folder for files that matter, unless it is there: what is synced in a folder is lost with the folder's own name.
- * Holds the thread only where there was none.
+ * Creates a directory durably, if it is missing. The parents are synced, because synced files are still lost if their
+ * directory's own entry is. Waits for the disk only if a directory was created.
  */
 export function makeFolderSync(path: string, mode = 0o700): void {
   const first = mkdirSync(path, { recursive: true, mode });
@@ -76,7 +76,7 @@ export function makeFolderSync(path: string, mode = 0o700): void {
   }
 }
 
-/** Makes new names in a folder, and their absence, outlive a power cut. */
+/** Makes the creation, renaming and removal of files in a directory survive a power cut. */
 export function syncFolder(path: string): Promise<void> {
   return syncPath(path);
 }
@@ -90,7 +90,7 @@ export function syncFolderSync(path: string): void {
   }
 }
 
-/** Linux syncs a file through any descriptor, whoever has written to it. */
+/** On Linux, fsync on any descriptor of a file also flushes what was written through other descriptors. */
 export function syncPath(path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     open(path, 'r', (openError, descriptor) => {

@@ -1,4 +1,7 @@
-/** Size limit for a log file that child processes append to. Their descriptors stay valid: the file is emptied, not replaced. */
+/**
+ * Limits the size of a log file that child processes append to. The file is truncated instead of replaced, so their
+ * descriptors stay valid.
+ */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rm, stat, truncate } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -26,7 +29,10 @@ export class LogLimiter {
     this.#timer = undefined;
   }
 
-  /** Moves the newest lines of a file over the limit to `<file>.1`, or drops them where the disk has no room. */
+  /**
+   * If the file is over the limit, copies its newest part to `<file>.1` and truncates it. If the disk is full, that
+   * part is lost.
+   */
   async check(): Promise<void> {
     const size = await stat(this.#file).then(
       (status) => status.size,

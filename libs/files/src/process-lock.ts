@@ -1,6 +1,6 @@
 /**
- * A lock that the kernel releases however its process ends: an abstract unix socket. It excludes the processes of one network
- * namespace, and does not keep its own process running.
+ * A lock that the kernel releases however its process exits, implemented as an abstract unix socket. It works among the
+ * processes of one network namespace, and does not keep its process alive.
  */
 import { createServer, type Server } from 'node:net';
 

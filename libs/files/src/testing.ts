@@ -1,2 +1,2 @@
-/** For specs of whatever keeps records on disk. */
+/** Helpers for testing code that stores records on disk. */
 export { PowerCuts, quickPlace, type Cut } from './testing/power-cuts.js';

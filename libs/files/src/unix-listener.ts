@@ -1,4 +1,4 @@
-/** Listening on a unix socket where an earlier process may have left its file. */
+/** Listens on unix sockets, where an earlier process may have left a stale socket file. */
 import { EnxameError } from '#libs/model';
 import {
   chmodSync,
@@ -13,16 +13,16 @@ import {
 import { createConnection, type Server } from 'node:net';
 import { dirname } from 'node:path';
 
-/** The kernel's limit for a socket address, its closing zero taken off. */
+/** The kernel's limit for a socket address, without the terminating zero. */
 const socketPathBytesMax = 107;
 
 export interface SocketAccess {
   mode: number;
-  /** Name or number of a group; a missing group leaves the socket to root. */
+  /** The name or id of the socket's group. If the group does not exist, the socket's owner is not changed. */
   group?: string | undefined;
 }
 
-/** Takes over a socket file that nobody listens at; `conflict` when somebody does. */
+/** Replaces a stale socket file. Throws `conflict` if another process is listening on it. */
 export async function listenUnix(server: Server, path: string, { mode, group }: SocketAccess): Promise<void> {
   if (Buffer.byteLength(path) > socketPathBytesMax) {
     throw new EnxameError(
@@ -39,7 +39,7 @@ export async function listenUnix(server: Server, path: string, { mode, group }: 
   }
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    // The file exists from bind on: the mask keeps others out until its mode is set.
+    // The file exists as soon as it is bound, so the umask keeps other users out until its mode is set.
     const mask = process.umask(0o177);
     try {
       server.listen(path, () => {
@@ -81,7 +81,7 @@ export async function removeDeadSocket(path: string): Promise<void> {
 
 const inodeAt = (path: string): number | undefined => lstatSync(path, { throwIfNoEntry: false })?.ino;
 
-/** `groups`: as in /etc/group. */
+/** `groups` is the content of /etc/group. */
 function groupIdOf(group: string, groups: string): number | undefined {
   if (/^\d+$/.test(group)) return Number(group);
   const line = groups.split('\n').find((one) => one.startsWith(`${group}:`));

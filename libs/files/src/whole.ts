@@ -1,7 +1,7 @@
 /**
- * The cheap way to replace a file: readers see the old content or the new one, also when this process is killed halfway.
- * A power cut can leave either, an empty file or none. For records that the next start can do without or make again;
- * the writer of each says beside it why its loss is harmless.
+ * Replaces a file atomically, but without syncing. Readers see the old or the new content, even if this process is
+ * killed halfway. A power cut can also leave an empty file or no file. Use it only for records that the next start can
+ * rebuild or do without, and say at the call why losing them is harmless.
  */
 import { closeSync, openSync, renameSync, rmSync, writeSync } from 'node:fs';
 import { diskError } from './disk-error.js';
@@ -17,7 +17,7 @@ export function replaceWhole(path: string, data: string | Uint8Array, mode = 0o6
   }
 }
 
-/** `use` gets the open file once all of it is written. */
+/** `use` is called with the open descriptor after all data is written. */
 export function writeNew(
   path: string,
   data: string | Uint8Array,

@@ -1,7 +1,7 @@
 /**
- * Records that change too often to wait for the disk at each change. The next process reads the newest one, whenever this
- * one is killed; a power cut can take back the changes of the last `delayMs`, and never more: until the new content is
- * synced, the synced one before it stays beside it under a second name.
+ * Stores records that change too often to sync every change. If this process is killed, the next one reads the newest
+ * content. A power cut loses at most the changes of the last `delayMs`, because the previous synced content is kept
+ * under a second name until the new content is synced.
  */
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -11,7 +11,7 @@ import { writeNew } from './whole.js';
 
 export interface WriteBehindOptions {
   delayMs: number;
-  /** A sync that failed: the earlier content stays as well. */
+  /** Called when a sync fails. The previous content is then kept too. */
   failed(error: unknown, path: string): void;
 }
 
@@ -19,7 +19,7 @@ const syncedCopy = (path: string): string => `${path}.synced`;
 
 export class WriteBehind {
   readonly #options: WriteBehindOptions;
-  /** Written and not synced yet. True: its folder is new as well. */
+  /** Files that are written but not yet synced. The value is true if the file's directory is also new. */
   readonly #waiting = new Map<string, boolean>();
   #timer: NodeJS.Timeout | undefined;
   #syncing: Promise<void> = Promise.resolve();
@@ -28,7 +28,7 @@ export class WriteBehind {
     this.#options = options;
   }
 
-  /** `inNewFolder`: the folder's own name is to be synced, too. */
+  /** With `inNewFolder`, the directory's own entry in its parent is synced too. */
   write(path: string, data: string, { inNewFolder = false } = {}): void {
     const temporary = `${path}.new`;
     try {
@@ -48,13 +48,13 @@ export class WriteBehind {
   }
 
   /**
-   * The newest whole content of a record in JSON. Undefined when there is neither the file nor a copy of before; throws
-   * when what is there cannot be understood.
+   * Returns the newest intact content of a JSON record. Returns undefined if neither the file nor a usable synced copy
+   * exists. Throws if the file cannot be parsed and there is no such copy.
    */
   read(path: string): unknown {
     try {
       const record = parsed(path);
-      // The process before this one was killed before it had synced the file.
+      // If the copy exists, the previous process was killed before it synced the file.
       if (existsSync(syncedCopy(path))) this.#syncSoon(path, false);
       return record;
     } catch (error) {
@@ -75,18 +75,18 @@ export class WriteBehind {
     try {
       this.write(path, JSON.stringify(record));
     } catch (error) {
-      // A full disk: the copy goes on serving.
+      // The disk may be full. The copy stays, and is read again next time.
       this.#options.failed(error, path);
     }
     return record;
   }
 
-  /** Files of a record on the disk, which are removed together. */
+  /** Returns the paths of a record's files, which must be removed together. */
   namesOf(path: string): string[] {
     return [path, syncedCopy(path)];
   }
 
-  /** All that was written before is on the disk, or is gone. */
+  /** Syncs all pending writes now. Resolves when that has finished. Failures are reported to `failed`. */
   settled(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -94,12 +94,12 @@ export class WriteBehind {
     return this.#syncing;
   }
 
-  /** Syncs one file after the other: other work needs libuv's threads, too. */
+  /** Syncs one file at a time, to leave libuv's threads free for other work. */
   async #syncAll(): Promise<void> {
     const all = [...this.#waiting];
     this.#waiting.clear();
     for (const [path] of all) await this.#try(path, () => this.#sync(path));
-    // Many new folders lie in one parent: it is synced once.
+    // Many new directories share a parent, which is synced only once.
     const parents = new Map(all.flatMap(([path, isNew]) => (isNew ? [[dirname(dirname(path)), path]] : [])));
     for (const [parent, path] of parents) await this.#try(path, () => syncFolder(parent));
   }
@@ -107,7 +107,7 @@ export class WriteBehind {
   async #sync(path: string): Promise<void> {
     await syncPath(path);
     await syncFolder(dirname(path));
-    // Written again meanwhile: the copy is still what a power cut falls back to.
+    // If the file was written again meanwhile, the copy is still needed as the fallback after a power cut.
     if (!this.#waiting.has(path)) rmSync(syncedCopy(path), { force: true });
   }
 
@@ -115,15 +115,16 @@ export class WriteBehind {
     try {
       await work();
     } catch (error) {
-      // Removed meanwhile, with its folder.
+      // The file may have been removed meanwhile, along with its directory.
       if (!isMissing(error)) this.#options.failed(error, path);
     }
   }
 }
 
 /**
- * A copy that is there is of an earlier content that is synced; what has the file's name may not be. Moved and not linked: where
- * a file is replaced, ext4 first writes out the new one, which takes milliseconds.
+ * Keeps the synced content under its second name. An existing copy is left alone, because it is synced and the current
+ * file may not be. The file is renamed instead of linked, because when a rename replaces a file, ext4 first writes out
+ * the new one, which takes milliseconds.
  */
 function setAside(path: string): void {
   const copy = syncedCopy(path);

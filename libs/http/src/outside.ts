@@ -46,14 +46,14 @@ export function useProxies(proxies: ProxySettings | undefined): void {
 
 export function proxyFor(url: URL): URL | undefined {
   const proxy = (rules ??= new ProxyRules(proxySettings(configured, process.env))).proxyFor(url);
-  // The node's own addresses lead to the published ports of the cluster's services.
+  // The node's own addresses bypass the proxy, because they serve the published ports of the cluster's services.
   return proxy && !isOwnAddress(hostOf(url)) ? proxy : undefined;
 }
 
 /** For the `ca` option of connections that never use a proxy. */
 export const machineCas = (): string[] => trust.authorities();
 
-/** Gives a child process the same proxies and CAs. */
+/** Returns the environment variables that give a child process the same proxies and CAs. */
 export function outsideVariables(): Record<string, string | undefined> {
   const { SSL_CERT_FILE, SSL_CERT_DIR } = process.env;
   return { SSL_CERT_FILE, SSL_CERT_DIR, ...proxyVariables(proxySettings(configured, process.env)) };
@@ -82,9 +82,13 @@ export async function tunnelOutside(server: Server, timeoutMs: number): Promise<
 
 const proxyOf = (server: Server): URL | undefined => proxyFor(new URL(`https://${authorityOf(server)}`));
 
-/** A pool of HTTPS connections that trust the machine's CAs. A subclass would load TLS for commands that use none. */
+/**
+ * Returns a pool of HTTPS connections that trust the machine's CAs. It is not a subclass of `Agent`, which would load
+ * TLS even for commands that do not use it.
+ */
 export function createTlsAgent({ usesProxy }: { usesProxy: boolean }): Agent {
-  // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
+  // The timeout is shorter than any server's idle timeout, so that no request reuses a connection that the server is
+  // closing.
   return Object.assign(new Agent({ keepAlive: true, timeout: 1_000 }), {
     createConnection(server: TlsServer, done: (error: unknown, socket?: Socket) => void): void {
       const opening = usesProxy ? connectOutside(server) : openTls(server, undefined, connectTimeoutMs);

@@ -1,6 +1,6 @@
 /**
- * Chooses the proxy of a request by the rules of Go's golang.org/x/net/http/httpproxy, which Docker and most tools beside
- * it follow.
+ * Chooses a request's proxy by the rules of Go's golang.org/x/net/http/httpproxy, which Docker and most related tools
+ * follow.
  */
 import type { ProxySettings } from '#libs/model';
 import { BlockList, isIP } from 'node:net';
@@ -9,7 +9,7 @@ import { domainToASCII } from 'node:url';
 const defaultPorts: Readonly<Record<string, string>> = { 'http:': '80', 'https:': '443' };
 const proxySchemes = ['http:', 'https:', 'socks5:', 'socks5h:'];
 
-/** The configuration counts before the environment, and there HTTP_PROXY before http_proxy. */
+/** The configuration takes precedence over the environment, and HTTP_PROXY over http_proxy. */
 export function proxySettings(
   configured: ProxySettings | undefined,
   environment: Readonly<Record<string, string | undefined>>,
@@ -39,7 +39,7 @@ export function proxyVariables(settings: Required<ProxySettings>): Record<string
   );
 }
 
-/** As `docker info` shows a proxy: without who asks, and with which password. */
+/** Masks the user name and password in a proxy URL, as `docker info` does. */
 export function withoutCredentials(proxy: string): string {
   const url = parseProxy(proxy);
   if (url === undefined) return proxy.includes('@') ? proxy.replace(/^.*@/s, 'xxxxx:xxxxx@') : proxy;
@@ -47,7 +47,7 @@ export function withoutCredentials(proxy: string): string {
   return proxy.replace(/^([a-z0-9]+:\/\/)?.*@/is, '$1xxxxx:xxxxx@');
 }
 
-/** `http://proxy:3128`, `proxy:3128`. Undefined when it is neither. */
+/** Parses `http://proxy:3128` or `proxy:3128`. Returns undefined if the text is not a valid proxy URL. */
 function parseProxy(text: string): URL | undefined {
   const whole = text.includes('://') ? text : `http://${text}`;
   if (!URL.canParse(whole)) return undefined;
@@ -66,7 +66,7 @@ export class ProxyRules {
   readonly #proxies: Readonly<Record<string, URL | undefined>>;
   readonly #exceptions: readonly Exception[];
 
-  /** Throws on a proxy that is no URL: going without one would be worse than saying so. */
+  /** Throws if a proxy is not a valid URL, which is safer than silently connecting without the proxy. */
   constructor({ httpProxy, httpsProxy, noProxy }: Required<ProxySettings>) {
     const read = (name: string, text: string): URL | undefined => {
       const url = text === '' ? undefined : parseProxy(text);
@@ -98,7 +98,7 @@ const loopback = new BlockList();
 loopback.addSubnet('127.0.0.0', 8);
 loopback.addAddress('::1', 'ipv6');
 
-/** Matches an entry of NO_PROXY. Undefined for an empty one. */
+/** Returns a matcher for one entry of NO_PROXY, or undefined if the entry is empty. */
 function exceptionOf(entry: string): Exception | undefined {
   if (entry === '*') return () => true;
   const range = rangeOf(entry);
@@ -112,7 +112,7 @@ function exceptionOf(entry: string): Exception | undefined {
     return (target) =>
       isPort(target) && isIP(target.host) !== 0 && address.check(target.host, familyOf(target.host));
   }
-  // `.corp.example` and `*.corp.example` are all below it, `corp.example` is that name as well.
+  // `.corp.example` and `*.corp.example` match only subdomains. `corp.example` also matches the domain itself.
   const bare = name.replace(/^\*(?=\.)/, '');
   const domain = domainToASCII(bare.replace(/^\./, '')) || bare.replace(/^\./, '');
   return (target) =>
@@ -124,7 +124,7 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
   return isIP(address) === 6 ? 'ipv6' : 'ipv4';
 }
 
-/** `10.0.0.0/8`, `fd00::/8`. */
+/** Parses a CIDR range such as `10.0.0.0/8` or `fd00::/8`. */
 export function rangeOf(text: string): BlockList | undefined {
   const [address = '', prefix = '', ...rest] = text.split('/');
   const family = isIP(address);
@@ -135,7 +135,10 @@ export function rangeOf(text: string): BlockList | undefined {
   return range;
 }
 
-/** `host:80`, `10.0.0.1:80`, `[fd00::1]:80`, and each without a port; an IPv6 address may stand without brackets. */
+/**
+ * Splits `host:80`, `10.0.0.1:80` or `[fd00::1]:80`. The port is optional, and an IPv6 address without a port needs no
+ * brackets.
+ */
 function splitPort(entry: string): Target {
   const match = /^(?:\[([^\]]*)\]|([^:]*))(?::(\d*))?$/.exec(entry);
   if (match === null) return { host: entry, port: '' };

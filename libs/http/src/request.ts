@@ -11,7 +11,7 @@ interface RequestHead extends Omit<RequestOptions, 'createConnection' | 'timeout
 }
 
 export interface HttpRequest extends RequestHead {
-  /** A function writes the body and ends the request. */
+  /** If this is a function, it must write the body and end the request. */
   body?: string | Uint8Array | AsyncIterable<Uint8Array> | ((call: ClientRequest) => void) | undefined;
   /** The time limit for everything, from connecting to the last byte of the response. */
   timeoutMs?: number;

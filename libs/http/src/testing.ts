@@ -1,4 +1,7 @@
-/** A company's network for this process: a CA that the machine trusts, and a proxy that alone can resolve `*.test`. */
+/**
+ * Simulates a corporate network in this process: a CA that the machine trusts, and a proxy that is the only way to
+ * reach `*.test`.
+ */
 import { createRootCa, issueApiCertificate } from '#libs/pki';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Certificate authorities that this node trusts: the built-in ones, those of its system, and for one registry those in
- * `/etc/docker/certs.d/HOST[:PORT]`, by Docker's rules for the names of files.
+ * The certificate authorities that this node trusts: Node's built-in ones, the system's, and for each registry those in
+ * `/etc/docker/certs.d/HOST[:PORT]`. The file names there follow Docker's rules.
  */
 import { EnxameError } from '#libs/model';
 import { createHash } from 'node:crypto';
@@ -8,7 +8,7 @@ import { readFileSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 
-/** As Go looks for them: the first of these files, and all that is in these folders. */
+/** The same search as Go's: the first of these files that exists, plus the certificates in `systemFolders`. */
 const systemFiles = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
@@ -41,8 +41,9 @@ export class Trust {
   }
 
   /**
-   * TLS settings of a registry, by its name in images: `registry.test:5000`. Changed files count at once. `insecure`: its
-   * certificate is not verified, so that no authorities need be read.
+   * Returns the TLS context for a registry. `host` is as it appears in image names, such as `registry.test:5000`.
+   * Changed files take effect at once. With `insecure`, the certificate is not verified, so the system's authorities
+   * are not read.
    */
   contextFor({ host, insecure }: { host?: string | undefined; insecure: boolean }): SecureContext {
     const own = host === undefined ? { authorities: [], client: [] } : this.#certificatesOf(host);
@@ -62,7 +63,7 @@ export class Trust {
     if (before !== undefined) return before;
     const further = [...system.authorities, ...own.authorities];
     const context = createSecureContext({
-      // Node's built-in authorities are parsed once, but parsed again beside others: leave `ca` out where there are none.
+      // Setting `ca` makes Node parse its built-in authorities again, so omit it unless there are additional ones.
       ...(further.length === 0 ? {} : { ca: [...rootCertificates, ...further] }),
       ...(own.client.length === 0
         ? {}
@@ -74,7 +75,7 @@ export class Trust {
 
   #certificatesOf(host: string): HostCertificates {
     const folder = join(this.#options.certsDir ?? '/etc/docker/certs.d', host);
-    // A host's name has no slash, but one made of dots would lead out of the folder.
+    // A host name contains no slash, but a name such as `..` would escape the directory.
     const names = /^\.+$/.test(host) ? [] : namesIn(folder);
     const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
     const missing = (lacks: string, has: string, hint = ''): EnxameError =>
@@ -93,7 +94,10 @@ export class Trust {
     return found;
   }
 
-  /** Beside the built-in ones; read again when `update-ca-certificates` has run. */
+  /**
+   * Returns the system's authorities, in addition to Node's built-in ones. They are read again when the files change,
+   * such as after `update-ca-certificates`.
+   */
   #systemAuthorities(): { changedAt: string; authorities: string[] } {
     const {
       SSL_CERT_FILE: file,
@@ -126,7 +130,7 @@ function namesIn(folder: string): string[] {
   try {
     return readdirSync(folder).sort();
   } catch {
-    // Few machines have all of these folders.
+    // Few machines have all of these directories.
     return [];
   }
 }
@@ -144,7 +148,7 @@ function readable(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {
-    // A link to a certificate that was removed: the others count.
+    // For example, a symlink to a removed certificate. The other certificates still apply.
     return '';
   }
 }
@@ -153,7 +157,7 @@ function certificatesIn(pem: string): string[] {
   return pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 }
 
-/** The same certificate is the same text, however its lines are broken. */
+/** Removes whitespace, so that copies of a certificate compare equal regardless of their line breaks. */
 function bare(pem: string): string {
   return pem.replace(/\s+/g, '');
 }

@@ -14,7 +14,10 @@ export interface Server {
 export const authorityOf = ({ host, port }: Server): string =>
   `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 
-/** What arrives together with the proxy's answer, such as a mail server's greeting, is left for the caller to read. */
+/**
+ * Any data that arrives together with the proxy's response, such as a mail server's greeting, is left for the caller to
+ * read.
+ */
 export function openTunnel(connection: Socket, proxy: URL, server: Server): Promise<void> {
   const login =
     proxy.username === '' ? undefined : [proxy.username, proxy.password].map((part) => unescape(part));

@@ -4,7 +4,10 @@ import { openRequest, readText, TimeoutError } from './request.js';
 
 const refusalBytesMax = 64 * 1024;
 
-/** Resolves with nothing if `connection` is now the stream. Otherwise it closes the connection, and resolves with the server's answer. */
+/**
+ * Resolves with undefined if the upgrade succeeded, and `connection` is now the raw stream. Otherwise closes the
+ * connection and resolves with the server's response.
+ */
 export function upgrade(
   connection: Duplex,
   { path, json, timeoutMs }: { path: string; json: unknown; timeoutMs: number },

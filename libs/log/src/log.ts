@@ -1,6 +1,6 @@
 /**
- * The log of a node's processes, on standard output: readable lines for systemd's journal and for terminals, one JSON object per
- * line for whoever keeps it otherwise.
+ * The log of a node's processes, written to standard output: readable lines for the systemd journal and for terminals,
+ * and one JSON object per line otherwise.
  */
 import { fstatSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -9,7 +9,7 @@ import { pino } from 'pino';
 import { readableLine, type Level } from './readable-line.js';
 import { sourcePositions } from './source-positions.js';
 
-/** How the parts of a process tell what happened; its main file decides where it goes. */
+/** The function through which a process's components log. The main file decides where the lines go. */
 export type Log = (level: Level, message: string, fields?: Record<string, unknown>) => void;
 
 const waitingBytesMax = 256 * 1024;
@@ -27,9 +27,9 @@ export function createLog(
   process: 'agent' | 'manager',
   config: Pick<NodeConfig, 'logLevel' | 'nodeName'>,
 ): Log {
-  // Written at once: the last lines before a crash are the ones that matter.
+  // Writes are synchronous, because the last lines before a crash matter most.
   const output = pino.destination({ dest: 1, sync: true, maxLength: waitingBytesMax });
-  // A full disk takes no lines, and the process goes on without. What waits is written when there is room again.
+  // The process keeps running if the disk is full. Buffered lines are written once there is space again.
   output.on('error', () => undefined);
   const forJournal = isJournal();
   const isForPeople = forJournal || isatty(1);

@@ -1,7 +1,7 @@
-/** A line of the log for people: what happened, then the fields, then the stack. Pure. */
+/** Formats a log entry for people: the message, then the fields, then the stack trace. Does no I/O. */
 export type Level = 'debug' | 'info' | 'warn' | 'error';
 
-/** sd-daemon(3): the level in front of each line that systemd keeps in its journal. */
+/** The prefixes from which the systemd journal reads a line's level. See sd-daemon(3). */
 const journalPrefixes = { debug: '<7>', info: '<6>', warn: '<4>', error: '<3>' } satisfies Record<
   Level,
   string
@@ -9,7 +9,7 @@ const journalPrefixes = { debug: '<7>', info: '<6>', warn: '<4>', error: '<3>' }
 
 export interface LogLine {
   level: Level;
-  /** Process of the node that logs: agent or manager. */
+  /** The process that logs: agent or manager. */
   process: string;
   message: string;
   fields: Readonly<Record<string, unknown>>;
@@ -20,7 +20,7 @@ export function readableLine({ level, process, message, fields }: LogLine, forJo
   const shown = Object.entries(rest)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => ` ${name}=${shownValue(value)}`);
-  // The journal keeps time and level beside the line.
+  // The journal stores the time and level separately.
   const start = forJournal ? '' : `${level.toUpperCase().padEnd(5)} `;
   const lines = [`${start}${process}: ${message}${shown.join('')}`, ...stackLines(stack)];
   const prefix = forJournal ? journalPrefixes[level] : '';
@@ -32,7 +32,7 @@ function shownValue(value: unknown): string {
   return /^[^\s"=]+$/.test(text) || typeof value === 'object' ? text : JSON.stringify(text);
 }
 
-/** Without its first lines, which the error's own words repeat. */
+/** Returns only the frames. The first lines would repeat the error's message. */
 function stackLines(stack: unknown): string[] {
   if (typeof stack !== 'string') return [];
   return stack.split('\n').filter((line) => /^\s+at /.test(line));

@@ -1,7 +1,7 @@
 /**
- * The processes run as bundles, and their stack traces are to name the TypeScript. Node's own `--enable-source-maps`
- * would read every map at every start and work on every stack that a library looks at; here the map is read when the
- * first error is written down.
+ * Maps the stack traces of the bundled programs back to the TypeScript source. Node's `--enable-source-maps` would read
+ * every map at every start, and translate every stack that a library inspects. Here a map is read only when the first
+ * error is logged.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
@@ -14,14 +14,14 @@ const maps = new Map<string, SourceMap | undefined>();
 const keptMs = 120_000;
 let expiry: NodeJS.Timeout | undefined;
 
-/** The text of a stack with the places of emitted code replaced by those of the source it was made from. */
+/** Replaces the bundle positions in a stack trace with source positions. */
 export function sourcePositions(stack: string): string {
   return stack.replace(framePattern, (frame: string, path: string, line: string, column: string) => {
     const file = fileURLToPath(`file://${path}`);
     const entry = mapOf(file)?.findEntry(Number(line) - 1, Number(column) - 1);
     if (entry === undefined || !('originalSource' in entry)) return frame;
     const source = resolve(dirname(file), entry.originalSource);
-    // Of packages the bundle's map knows the file alone.
+    // For dependencies, the bundle's map has only the file, not the position.
     if (source.includes('/node_modules/')) return source;
     return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
   });
@@ -39,7 +39,7 @@ function readMap(file: string): SourceMap | undefined {
   try {
     return new SourceMap(JSON.parse(readFileSync(file, 'utf8')) as SourceMapPayload);
   } catch {
-    // A stack that names the emitted code is better than none.
+    // A stack trace with bundle positions is better than none.
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Throttles repeated lines of endless retries: the first is written at once, repetitions after ever longer pauses, with
- * their number. A line with another error is another line.
+ * Throttles repeated log lines, such as those of endless retries. The first is written at once. Repeats are written at
+ * growing intervals, with their count. Lines with different errors are throttled separately.
  */
 import { describeError } from '#libs/model';
 import type { Log } from './log.js';
@@ -16,7 +16,7 @@ interface Told {
 
 const pauseMsMin = 60_000;
 const pauseMsMax = 16 * pauseMsMin;
-/** Bounds the memory: peers outside can cause any number of different lines. */
+/** Limits memory use, because external peers can cause any number of different lines. */
 const linesMax = 500;
 
 export function throttled(log: Log, nowMs: () => number = () => performance.now()): Log {

@@ -1,4 +1,7 @@
-/** The two certificates of the HTTPS API: a manager's, and the one in which a Docker context keeps its token. */
+/**
+ * The two certificates of the HTTPS API: a manager's server certificate, and the client certificate that carries a
+ * Docker context's token.
+ */
 import { isIP } from 'node:net';
 import { backdateMs, type RootCa } from './root-ca.js';
 import { randomSerialNumber } from './signing-key.js';
@@ -22,7 +25,10 @@ const serverLifeMs = 30 * dayMs;
 const tokenLifeMs = 20 * 365 * dayMs;
 const tokenScheme = 'enxame-token:';
 
-/** Valid for servers only and without a node's subject, so it opens none of the cluster's own ports. */
+/**
+ * The certificate is valid only for servers and does not identify a node, so it grants no access to the cluster's
+ * internal ports.
+ */
 export async function issueApiCertificate(options: {
   ca: RootCa;
   /** Host names and IP addresses. */
@@ -86,7 +92,7 @@ export async function createTokenCertificate(token: string, nowMs: number): Prom
   };
 }
 
-/** `subjectAltName` as node:tls presents it. */
+/** `subjectAltName` is in the format of node:tls. */
 export function tokenInCertificate(subjectAltName: string | undefined): string | undefined {
   const prefix = `URI:${tokenScheme}`;
   return subjectAltName?.startsWith(prefix) ? subjectAltName.slice(prefix.length) : undefined;

@@ -24,7 +24,7 @@ export function parseApiToken(text: string): { caFingerprint: string } | undefin
   return match === null ? undefined : { caFingerprint: `sha256:${match[1]}` };
 }
 
-/** What the cluster stores. The secret is 256 random bits, so a slow hash would add nothing. */
+/** Returns the hash that the cluster stores. The secret is 256 random bits, so a slow hash would add nothing. */
 export function hashApiToken(token: string): string {
   return createHash('sha256').update(token).digest('hex');
 }

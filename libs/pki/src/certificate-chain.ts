@@ -1,6 +1,6 @@
 /**
- * Certificate chains of nodes: during a rotation of the root, and after it, a node also shows the new root's key certified
- * by the old root, so that peers that trust either root can verify it.
+ * Certificate chains of nodes. During and after a root rotation, a node also presents the new root cross-signed by the
+ * old one, so that peers that trust either root can verify the node.
  */
 import { EnxameError, type HeldTls } from '#libs/model';
 import { X509Certificate } from 'node:crypto';
@@ -8,12 +8,15 @@ import { subjectAndKeyOf } from './der.js';
 
 const certificatePattern = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----\n?/g;
 
-/** Every certificate of a text, each as PEM. */
+/** Returns every PEM certificate in the text. */
 export function certificatesIn(pem: string): string[] {
   return pem.match(certificatePattern) ?? [];
 }
 
-/** The certificate that signed the first one of the chain: one of the chain, or the root. `unauthorized` without. */
+/**
+ * Returns the certificate that signed the chain's first certificate: an intermediate from the chain, or the root.
+ * Throws `unauthorized` if the chain does not lead to the root.
+ */
 export function issuerIn(chainPem: string, rootCertificatePem: string): string {
   const [leafPem, ...intermediates] = certificatesIn(chainPem);
   if (leafPem === undefined) throw new EnxameError('unauthorized', 'node certificate: missing');
@@ -38,12 +41,15 @@ function hasSigned(issuer: X509Certificate, certificate: X509Certificate): boole
 /** Certificates that a node has on disk. */
 type Held = { certificatePem: string; rootCertificatePem: string };
 
-/** True for a node that trusts the root of before, and has its certificate of the next one. */
+/** True if the node still trusts the old root, but its certificate was issued by the new one. */
 export function isBetweenRoots(held: Held): boolean {
   return issuerIn(held.certificatePem, held.rootCertificatePem) !== held.rootCertificatePem;
 }
 
-/** True for the root that issued this node's certificate: the one it trusts has certified the key, whoever shows it now. */
+/**
+ * True if this self-signed root has the subject and key of the issuer of the node's certificate. The node's trusted
+ * root has already certified that key, so it does not matter who sent the new root.
+ */
 export function isOwnIssuer(rootCertificatePem: string, held: Held): boolean {
   const root = new X509Certificate(rootCertificatePem);
   const { issuerSubject, issuerPublicKey } = heldTls(held);
@@ -61,7 +67,7 @@ export function heldTls(pems: Held): HeldTls {
   return { trustRootPem: pems.rootCertificatePem, ...issuerFacts(issuer) };
 }
 
-/** How an issuer is told from another one: by subject and key, both in base64. */
+/** Returns the subject and public key that identify an issuer, both in base64. */
 export function issuerFacts(certificatePem: string): Omit<HeldTls, 'trustRootPem'> {
   const { subject, publicKey } = subjectAndKeyOf(certificatePem);
   return { issuerSubject: subject.toString('base64'), issuerPublicKey: publicKey.toString('base64') };

@@ -1,4 +1,4 @@
-/** Requests for node certificates (PKCS#10, RFC 2986): made by nodes, checked by managers. */
+/** Certificate requests of nodes (PKCS#10, RFC 2986), which nodes create and managers check. */
 import { EnxameError } from '#libs/model';
 import {
   createHash,
@@ -24,7 +24,7 @@ export const requestBytesMax = 16 * 1024;
 
 const extensionRequest = derObjectId('1.2.840.113549.1.9.14');
 const ecdsaWithSha256 = derObjectId('1.2.840.10045.4.3.2');
-/** Signatures that a request may have, by their DER. */
+/** Maps each accepted signature algorithm, as DER in hex, to its hash. */
 const hashes: Readonly<Record<string, string>> = {
   [ecdsaWithSha256.toString('hex')]: 'sha256',
   [derObjectId('1.2.840.10045.4.3.3').toString('hex')]: 'sha384',
@@ -36,7 +36,10 @@ export function pemOf(label: string, bytes: Buffer): string {
   return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`;
 }
 
-/** A fresh private key and a signed request for a certificate for the host `names`, if any. The subject is left to the issuer. */
+/**
+ * Creates a signed certificate request for the host `names`, if any. Generates a private key unless one is given. The
+ * subject is left to the issuer.
+ */
 export async function createCertificateRequest(
   existingKeyPem?: string,
   names: readonly string[] = [],
@@ -64,16 +67,19 @@ export async function createCertificateRequest(
   };
 }
 
-/** A request whose signature holds: its sender owns the key. */
+/** A request with a valid signature, which proves that its sender has the private key. */
 export interface CheckedRequest {
   requestPem: string;
   /** SubjectPublicKeyInfo. */
   publicKey: Buffer;
-  /** 16 bytes that name the key: a node that asks twice with one key is one node. */
+  /** 16 bytes that identify the key. Two requests with the same key come from the same node. */
   fingerprint: Buffer;
 }
 
-/** Reads a PKCS#10 request; `invalid-argument` when it is damaged, forged, or not for a P-256 key. */
+/**
+ * Parses a PKCS#10 request. Throws `invalid-argument` if it is malformed, has an invalid signature, or is not for a
+ * P-256 key.
+ */
 export async function checkCertificateRequest(requestPem: string): Promise<CheckedRequest> {
   if (Buffer.byteLength(requestPem) > requestBytesMax) throw refusal(`larger than ${requestBytesMax} bytes`);
   try {

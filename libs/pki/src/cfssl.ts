@@ -1,6 +1,6 @@
 /**
- * Requests to external CAs and their answers, in the JSON of CFSSL's `POST /api/v1/cfssl/sign`. A certificate that is not
- * what was asked for is refused. Pure.
+ * Requests to external CAs and their responses, in the JSON format of CFSSL's `POST /api/v1/cfssl/sign`. A certificate
+ * that does not match the request is rejected. Does no I/O.
  */
 import { EnxameError } from '#libs/model';
 import { X509Certificate } from 'node:crypto';
@@ -14,7 +14,7 @@ import { loadX509, signingKeyFromPem } from './x509.js';
 export interface SigningRequest {
   certificate_request: string;
   hosts: string[];
-  /** Absent: as the request has it. */
+  /** If absent, the subject of the certificate request is used. */
   subject?: { CN: string; names: { O: string; OU: string }[] };
   extensions?: { id: string; critical: boolean; value: string }[];
 }
@@ -33,7 +33,10 @@ export function nodeSigningRequest(
   };
 }
 
-/** For the key of a root that is to follow the external CA's: how nodes that trust the present root alone verify it. */
+/**
+ * Builds the request that asks the external CA to cross-sign the next root, so that nodes that trust only the current
+ * root can verify it.
+ */
 export async function crossSigningRequest(root: RootCa): Promise<SigningRequest> {
   const x509 = await loadX509();
   const certificate = new x509.X509Certificate(root.certificatePem);
@@ -50,14 +53,15 @@ export async function crossSigningRequest(root: RootCa): Promise<SigningRequest>
   return {
     certificate_request: `${request.toString('pem')}\n`,
     hosts: [],
-    // CFSSL signs what the request itself says of this only where its profile allows it; SwarmKit asks like this.
+    // CFSSL accepts basicConstraints from the certificate request itself only if its profile allows that. SwarmKit also
+    // passes them this way.
     extensions: [
       { id: basicConstraints, critical: true, value: Buffer.from(constraints.value).toString('hex') },
     ],
   };
 }
 
-/** The certificate in an answer. `unavailable` where there is none, with the words of the CA. */
+/** Returns the certificate in a CFSSL response. If there is none, throws `unavailable` with the CA's error messages. */
 export function certificateInAnswer(text: string): string {
   let answer: {
     success?: unknown;
@@ -82,7 +86,10 @@ export function certificateInAnswer(text: string): string {
   );
 }
 
-/** The node's certificate with what it shows beside it; `unavailable` with the rule where the cluster would refuse it. */
+/**
+ * Checks a node certificate from an external CA, and returns it followed by the cross-signed root, if any. Throws
+ * `unavailable` with the failed rule if the cluster would reject it.
+ */
 export function acceptNodeCertificate(
   certificatePem: string,
   expected: { ca: RootCa; request: CheckedRequest; identity: CertifiedIdentity; nowMs: number },
@@ -103,7 +110,7 @@ export function acceptNodeCertificate(
     if (certificate.checkHost(name, { subject: 'never' }) === undefined)
       refuse(`its subject alternative names do not include ${name}`);
   }
-  // Absent, which Node's types do not know, it allows every use.
+  // Node's types omit that this can be undefined. A certificate without the extension allows every use.
   const keyUsage: string[] | undefined = certificate.keyUsage;
   for (const [end, usage] of Object.entries(extendedKeyUsages)) {
     if (keyUsage?.includes(usage) === false) refuse(`it cannot be used by a TLS ${end} (extendedKeyUsage)`);
@@ -111,7 +118,7 @@ export function acceptNodeCertificate(
   return `${certificatePem}${ca.crossSignedPem ?? ''}`;
 }
 
-/** The next root's key, certified by the present root. */
+/** Checks and returns the next root's certificate as cross-signed by the current root. */
 export function acceptCrossSigned(certificatePem: string, roots: { by: RootCa; root: RootCa }): string {
   const certificate = new X509Certificate(certificatePem);
   const by = new X509Certificate(roots.by.certificatePem);
@@ -119,7 +126,8 @@ export function acceptCrossSigned(certificatePem: string, roots: { by: RootCa; r
   if (!certificate.ca) refuse('it is not a CA certificate (basicConstraints)');
   if (!certificate.checkIssued(by) || !certificate.verify(by.publicKey))
     refuse('it was not signed by the current root CA');
-  // Roots are often of one name: by it alone this one would be its own issuer, and every chain would end there.
+  // Roots often have the same name. Without a key identifier, this certificate would look self-issued, and every chain
+  // would end at it.
   if (certificate.checkIssued(certificate)) refuse('it has no key identifier (subjectKeyIdentifier)');
   if (!asked.publicKey.equals(got.publicKey) || !asked.subject.equals(got.subject))
     refuse('it was issued for a different subject or key');

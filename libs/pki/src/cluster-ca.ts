@@ -1,4 +1,4 @@
-/** The cluster's CA: during a rotation two roots count, the old one for trust and the new one for signing. */
+/** The cluster's CA. During a rotation there are two roots: nodes trust the old one, and the new one signs. */
 import { EnxameError, nanosecondsPerMillisecond, remembered, type Cluster, type HeldTls } from '#libs/model';
 import { issuerFacts } from './certificate-chain.js';
 import { acceptNodeCertificate, nodeSigningRequest } from './cfssl.js';
@@ -10,18 +10,20 @@ import type { RootCa } from './root-ca.js';
 
 type ClusterCa = Pick<Cluster, 'rootCa' | 'rootRotation'>;
 
-/** The root that nodes trust stays the old one until every certificate comes from the new one. */
+/**
+ * Returns the root that signs. Nodes keep trusting the old root until all certificates have been issued by the new one.
+ */
 export function signingCa({ rootCa, rootRotation }: ClusterCa): RootCa {
   return rootRotation ?? rootCa;
 }
 
 /**
- * Certifies a node as the cluster does it now: by an external CA where there is one for its root, else with the key
- * that the managers have. `unavailable` with the reason while no external CA signs.
+ * Issues a node certificate. Uses an external CA if one is configured for the signing root, and otherwise the managers'
+ * key. Throws `unavailable` with the reason if no external CA signs it.
  */
 export async function certifyNode(options: {
   cluster: Pick<Cluster, 'rootCa' | 'rootRotation' | 'spec'>;
-  /** Undefined: with the managers' key alone. */
+  /** If undefined, only the managers' key is used. */
   signer: ExternalSigner | undefined;
   request: CheckedRequest;
   identity: CertifiedIdentity;
@@ -50,7 +52,10 @@ export async function certifyNode(options: {
   return issueNodeCertificate({ ca, request, identity, nowMs, ...life });
 }
 
-/** Trusted root and issuer that every node of the cluster should have. Remembered: every node is compared with it. */
+/**
+ * Returns the trusted root and the issuer that every node should have. Memoized, because every node is compared with
+ * the result.
+ */
 export const wantedTls = remembered(
   (cluster: Readonly<ClusterCa>): HeldTls => ({
     trustRootPem: cluster.rootCa.certificatePem,

@@ -1,12 +1,12 @@
 /**
- * DER, as far as certificates of nodes need it (X.690; RFC 5280, 4.1). A whole X.509 library is a lot to load for that, and takes
+ * The subset of DER that node certificates need (X.690; RFC 5280, 4.1). A full X.509 library is slow to load, and takes
  * twenty times as long for each node that joins.
  */
 import { createHash, X509Certificate } from 'node:crypto';
 
 export interface Element {
   tag: number;
-  /** With its header. */
+  /** The whole element, including its header. */
   raw: Buffer;
   content: Buffer;
 }
@@ -25,12 +25,12 @@ export const tags = {
   set: 0x31,
 } as const;
 
-/** Of a field that its number names, where it holds others. */
+/** Returns the tag of a constructed, context-specific field, written `[number]` in ASN.1. */
 export function contextTag(number: number): number {
   return 0xa0 | number;
 }
 
-/** The elements that stand one after the other. Throws where a length is none of DER's, or leads beyond the end. */
+/** Parses consecutive elements. Throws if a length is not valid DER or extends past the end. */
 export function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
@@ -50,7 +50,7 @@ export function elementsOf(bytes: Buffer): Element[] {
   return elements;
 }
 
-/** What a sequence holds. Throws for anything else. */
+/** Returns the members of a sequence. Throws if the element is not a sequence. */
 export function membersOf(element: Element | undefined): Element[] {
   if (element?.tag !== tags.sequence) throw new Error('DER: expected a sequence');
   return elementsOf(element.content);
@@ -77,7 +77,7 @@ export function derObjectId(dotted: string): Buffer {
   return der(tags.objectId, Buffer.from(bytes));
 }
 
-/** By RFC 5280, 4.1.2.5: two digits of the year until 2049. */
+/** Encodes a time. RFC 5280, 4.1.2.5 requires two-digit years through 2049. */
 export function derTime(atMs: number): Buffer {
   const text = new Date(atMs).toISOString().replace(/\.\d+|[-:T]/g, '');
   return text < '2050'
@@ -85,7 +85,7 @@ export function derTime(atMs: number): Buffer {
     : der(tags.generalizedTime, Buffer.from(text));
 }
 
-/** Bytes of a bit string without unused bits. */
+/** Encodes a bit string that has no unused bits. */
 export function derBits(bytes: Uint8Array): Buffer {
   return der(tags.bitString, Buffer.of(0), bytes);
 }
@@ -106,7 +106,7 @@ export function dnsNamesExtension(names: readonly string[]): Buffer {
   return extension('2.5.29.17', der(tags.sequence, ...names.map((name) => der(0x82, Buffer.from(name)))));
 }
 
-/** The certificate's fields from its subject on: subject, public key, and what may follow. */
+/** Returns the certificate's subject, its public key, and any fields after them. */
 function fieldsOf(certificatePem: string): Element[] {
   const [certificate] = elementsOf(new X509Certificate(certificatePem).raw);
   const fields = membersOf(membersOf(certificate)[0]);
@@ -124,7 +124,10 @@ export function subjectAndKeyOf(certificatePem: string): { subject: Buffer; publ
 
 const subjectKeyId = derObjectId('2.5.29.14');
 
-/** By which certificates name this one as their issuer: its own identifier, or its key's hash where it has none (RFC 5280, 4.2.1.2). */
+/**
+ * Returns the id by which other certificates refer to this one as their issuer: its subjectKeyIdentifier, or else the
+ * hash of its key (RFC 5280, 4.2.1.2).
+ */
 export function keyIdOf(certificatePem: string): Buffer {
   const [, publicKey, ...rest] = fieldsOf(certificatePem);
   const extensions = rest.find(({ tag }) => tag === contextTag(3));

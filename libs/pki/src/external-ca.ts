@@ -1,7 +1,7 @@
 /**
- * External CAs (`--external-ca`): signers beside the cluster that hold the key of its root. As in SwarmKit, they are
- * asked over mutual TLS, and take precedence over a key that the managers have. A signer's TLS certificate must come from
- * that root.
+ * External CAs (`--external-ca`) are signers outside the cluster that hold the key of its root. As in SwarmKit, they
+ * are called over mutual TLS, and take precedence over a key that the managers have. A signer's TLS certificate must be
+ * issued by that root.
  */
 import { readText, sendOutside } from '#libs/http';
 import { describeError, EnxameError, type Cluster, type ExternalCa } from '#libs/model';
@@ -9,17 +9,17 @@ import { certificateInAnswer, type SigningRequest } from './cfssl.js';
 import { certificateDer, type RootCa } from './root-ca.js';
 
 export interface ExternalSignerOptions {
-  /** Client certificate for the signers; undefined where this process has none. */
+  /** Returns the client certificate to present to the signers. Undefined if this process has none. */
   tls?(): { keyPem: string; certificatePem: string };
-  /** For all signers of one request together. */
+  /** The total time limit for one request, shared among all signers. */
   waitMs?: number;
 }
 
-/** Less than a node waits for its certificate, so that it hears the reason. */
+/** Shorter than a node's wait for its certificate, so that the node receives the reason for a failure. */
 const waitMsDefault = 8_000;
 const answerBytesMax = 256 * 1024;
 
-/** External CAs that sign with this root. One listed without a certificate belongs to the present root. */
+/** Returns the external CAs that sign with this root. A CA listed without a certificate belongs to the current root. */
 export function externalCasOf(
   root: RootCa,
   { rootCa, spec }: Pick<Cluster, 'rootCa' | 'spec'>,
@@ -38,7 +38,8 @@ export class ExternalSigner {
   }
 
   /**
-   * Asks one after the other until an answer is accepted. `unavailable` with what each of them did instead.
+   * Tries the CAs in turn until `accept` accepts a certificate. Otherwise throws `unavailable` with the failure of each
+   * CA.
    */
   async sign(
     cas: readonly ExternalCa[],
@@ -48,14 +49,14 @@ export class ExternalSigner {
   ): Promise<string> {
     return this.#first(cas, 'has signed the certificate', async (url, waitMs) => {
       const { status, text } = await this.#post(url, root, JSON.stringify(request), waitMs);
-      // CFSSL says what it refuses in the same form, with another status.
+      // CFSSL reports refusals in the same JSON format, with an error status.
       if (status !== 200 && !text.startsWith('{'))
         throw new EnxameError('unavailable', `it returned status ${status}`);
       return accept(certificateInAnswer(text));
     });
   }
 
-  /** Resolves when one of them accepts our certificate and answers an empty request, with any status. */
+  /** Resolves once one of the CAs accepts our certificate and responds to an empty request, with any status. */
   async reach(cas: readonly ExternalCa[], root: RootCa): Promise<void> {
     await this.#first(cas, 'has responded', (url, waitMs) => this.#post(url, root, '{}', waitMs));
   }
@@ -83,7 +84,7 @@ export class ExternalSigner {
   }
 
   async #post(url: URL, root: RootCa, body: string, waitMs: number): Promise<Answer> {
-    // Each request gets a new connection, so that the signer's present certificate is checked.
+    // Each request gets a new connection, so that the signer's current certificate is checked.
     const headers = { 'content-type': 'application/json', connection: 'close' };
     const answer = await sendOutside(url, {
       ...this.#tls(root),

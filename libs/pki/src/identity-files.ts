@@ -1,6 +1,6 @@
 /**
- * A node's identity on disk. Key, certificate (with those that lead from it to an older root) and root certificate are
- * one file, so that a crash in the middle of a renewal can never leave a key that does not fit its certificate.
+ * A node's identity on disk. The key, the certificate chain and the root certificate are in one file, so that a crash
+ * during a renewal can never leave a key that does not match its certificate.
  */
 import { makeFolderSync, replaceDurablySync } from '#libs/files';
 import { EnxameError, isEnxameError } from '#libs/model';
@@ -24,12 +24,13 @@ type Pems = Pick<NodeIdentity, 'keyPem' | 'certificatePem' | 'rootCertificatePem
 
 export type StoredIdentity =
   | { kind: 'open'; facts: CertificateFacts; identity: NodeIdentity }
-  /** `open` refuses another key than it was sealed with, with `unauthorized`. */
+  /** The private key is encrypted. `open` throws `unauthorized` if it is given the wrong unlock key. */
   | { kind: 'sealed'; facts: CertificateFacts; open(unlockKey: string): NodeIdentity };
 
 /**
- * Reads the node's identity. Undefined when the node has none yet; `data-damaged` when the file is there but is not
- * a whole identity. An expired certificate is returned: its holder has to renew or join again, and must be told.
+ * Reads the node's identity. Returns undefined if the node has none yet, and throws `data-damaged` if the file is
+ * incomplete or invalid. An expired identity is still returned, so that the node can be told to renew it or to join
+ * again.
  */
 export function readStoredIdentity(stateDir: string): StoredIdentity | undefined {
   const file = join(stateDir, identityFile);
@@ -57,7 +58,7 @@ export function readStoredIdentity(stateDir: string): StoredIdentity | undefined
   return { kind: 'open', facts: identity, identity };
 }
 
-/** As `readStoredIdentity`, for a node whose key is not sealed: `failed-precondition` where it is. */
+/** Like `readStoredIdentity`, but throws `failed-precondition` if the key is sealed. */
 export function readNodeIdentity(stateDir: string): NodeIdentity | undefined {
   const stored = readStoredIdentity(stateDir);
   if (stored?.kind !== 'sealed') return stored?.identity;
@@ -68,8 +69,8 @@ export function readNodeIdentity(stateDir: string): NodeIdentity | undefined {
 }
 
 /**
- * With the first of these unlock keys that opens it, which it is given with; undefined where none does. One that lies
- * open needs none.
+ * Tries the unlock keys in order, and returns the identity with the key that worked, or undefined if none did. An
+ * identity that is not sealed needs no key.
  */
 export function openIdentity(
   stored: StoredIdentity,
@@ -88,7 +89,7 @@ export function openIdentity(
 
 function factsOf(pems: Omit<Pems, 'keyPem'>, where: string): CertificateFacts {
   try {
-    // Validity is judged at its beginning: an expired identity is still an identity.
+    // Verify as of the certificate's start time, because an expired certificate still identifies the node.
     const nowMs = Date.parse(new X509Certificate(pems.certificatePem).validFrom);
     return verifyNodeCertificate({ ...pems, nowMs });
   } catch (error) {
@@ -120,7 +121,9 @@ function identityFrom(pems: Pems, where: string): NodeIdentity {
   );
 }
 
-/** PKCS#8 as any tool reads it. The passphrase has 256 random bits: how fast it can be tried is no matter. */
+/**
+ * Encrypts the key as standard PKCS#8. The passphrase has 256 random bits, so the speed of guessing does not matter.
+ */
 function sealed(keyPem: string, unlockKey: string): string {
   const cipher = { cipher: 'aes-256-cbc', passphrase: parseUnlockKey(unlockKey) };
   return createPrivateKey(keyPem).export({ type: 'pkcs8', format: 'pem', ...cipher }) as string;
@@ -141,7 +144,10 @@ function unsealed(keyPem: string, unlockKey: string, where: string): string {
   }
 }
 
-/** Writes the identity, 0600, atomically; its key sealed where there is an unlock key. The pending key is done with. */
+/**
+ * Writes the identity atomically with mode 0600, and removes the pending key. The private key is sealed if `unlockKey`
+ * is given.
+ */
 export function writeNodeIdentity(stateDir: string, pems: Pems, unlockKey?: string): NodeIdentity {
   const file = join(stateDir, identityFile);
   const identity = identityFrom(pems, 'the issued certificate');
@@ -152,7 +158,7 @@ export function writeNodeIdentity(stateDir: string, pems: Pems, unlockKey?: stri
   return identity;
 }
 
-/** The key of a join that has begun. It is kept until the join is done, so that a join tried again is the same node. */
+/** Reads the key of a join in progress. It is kept until the join completes, so that a retry joins as the same node. */
 export function readPendingKey(stateDir: string): string | undefined {
   return readIfPresent(join(stateDir, pendingKeyFile));
 }
@@ -171,7 +177,7 @@ export function readIfPresent(file: string): string | undefined {
   }
 }
 
-/** 0600, durable when it returns; makes its folder. */
+/** Writes the file durably with mode 0600, and creates its directory if needed. */
 export function writeAtomically(file: string, text: string): void {
   makeFolderSync(dirname(file));
   replaceDurablySync(file, text);

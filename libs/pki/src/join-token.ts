@@ -35,7 +35,9 @@ export function makeJoinToken(rootCertificatePem: string, random: Uint8Array): s
   return `SWMTKN-1-${caHashOf(rootCertificatePem)}-${toBase36(random.subarray(0, secretBytes), secretLength)}`;
 }
 
-/** Takes a token apart. `invalid-argument` says which part is wrong and how; it never repeats the secret. */
+/**
+ * Parses a token. Throws `invalid-argument` with the part that is wrong and why. The message never contains the secret.
+ */
 export function parseJoinToken(text: string): JoinToken {
   const refuse = (rule: string): never => {
     throw new EnxameError('invalid-argument', `invalid join token: ${rule}`);
@@ -58,7 +60,7 @@ export function parseJoinToken(text: string): JoinToken {
   return { caHash, secret };
 }
 
-/** Refuses a cluster whose root certificate is not the one the token names. */
+/** Throws if the root certificate does not match the token's fingerprint. */
 export function verifyRootCertificate(token: JoinToken, rootCertificatePem: string): void {
   if (caHashOf(rootCertificatePem) !== token.caHash) {
     throw new EnxameError(
@@ -68,7 +70,7 @@ export function verifyRootCertificate(token: JoinToken, rootCertificatePem: stri
   }
 }
 
-/** Role that a token gives. The comparison takes the same time whatever the token. */
+/** Returns the role that a token grants. Tokens are compared in constant time. */
 export function roleOfToken(
   presented: string,
   tokens: { worker: string; manager: string },

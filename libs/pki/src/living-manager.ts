@@ -1,4 +1,7 @@
-/** Whether a cluster lives: one of its managers answers, by its certificate. Nothing is sent, and no certificate shown. */
+/**
+ * Finds out whether a cluster is still running, by looking for one of its managers' certificates in a TLS handshake.
+ * Sends no data and no client certificate.
+ */
 import { splitHostPort, type ClusterId } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
@@ -8,7 +11,9 @@ const attemptsMax = 3;
 const answerWaitMs = 1_500;
 const againMs = 300;
 
-/** The first of these addresses (host:port) that a manager of the cluster answers at. Takes 5 s at most. */
+/**
+ * Returns the first of these addresses (host:port) at which a manager of the cluster responds. Takes about 5 s at most.
+ */
 export async function findLivingManager(
   addresses: readonly string[],
   clusterId: ClusterId,
@@ -24,7 +29,7 @@ async function isManagerOf(address: string, clusterId: ClusterId): Promise<boole
   return holder?.role === 'manager' && holder.clusterId === clusterId;
 }
 
-/** The node that answers at a cluster port or an engine port, if any does. */
+/** Returns the identity of the node that responds at a cluster port or an engine port, if any. */
 export async function findNodeAt(address: string): Promise<CertifiedIdentity | undefined> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -36,7 +41,10 @@ export async function findNodeAt(address: string): Promise<CertifiedIdentity | u
   }
 }
 
-/** The certificate is not verified: the cluster may have another root since, and a false alarm costs a question. */
+/**
+ * The certificate is not verified, because the cluster may have rotated its root. A false match only makes the caller
+ * more cautious: a restore then needs `--take-over`, for example.
+ */
 function holderAt(address: string): Promise<CertifiedIdentity | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect({

@@ -1,4 +1,7 @@
-/** Which manager certificates are still in force. A certificate says "manager" until it expires, long after a demotion. Pure. */
+/**
+ * Decides which manager certificates still count. A certificate says "manager" until it expires, long after a demotion.
+ * Does no I/O.
+ */
 import { backdateMs } from './root-ca.js';
 
 export interface ManagerRoster {
@@ -9,12 +12,12 @@ export interface ManagerRoster {
 }
 
 /**
- * `unknown`: the node is not a manager by this roster, but may have been promoted since. Only a process whose roster may be
- * out of date should listen to it, and only to catch up.
+ * `unknown` means that this roster does not list the node as a manager, but the node may have been promoted since. Only
+ * a process whose roster may be out of date should accept such a node, and only in order to catch up.
  */
 export type ManagerVerdict = 'current' | 'revoked' | 'unknown';
 
-/** `validFrom` as node:tls gives it. */
+/** `validFrom` is in the format of node:tls. */
 export function judgeManager(
   { managerIds, demotedAtMs }: ManagerRoster,
   { nodeId, validFrom }: { nodeId: string; validFrom: string },

@@ -1,7 +1,7 @@
 /**
- * Node certificates: CN = node id, OU = role, O = cluster id, as SwarmKit's. The subject alternative names are the
- * node id (the engine port is reached by it) and the role (a manager is reached as `swarm-manager` before its id is
- * known), so that TLS's own name check does the work.
+ * Node certificates. As in SwarmKit, CN is the node id, OU the role and O the cluster id. The subject alternative names
+ * are the node id, which is used to connect to the engine port, and the role, because a node connects to a manager as
+ * `swarm-manager` before it knows the manager's id. So the standard TLS name check verifies both.
  */
 import { EnxameError, type ClusterId, type NodeId } from '#libs/model';
 import { X509Certificate } from 'node:crypto';
@@ -21,7 +21,7 @@ export interface CertifiedIdentity {
 
 export const certificateLifeMsDefault = 90 * 24 * 3_600_000;
 export const certificateLifeMsMin = 3_600_000;
-/** The name every manager's certificate answers to. */
+/** A server name for which every manager's certificate is valid. */
 export const managerServerName = 'swarm-manager';
 
 export const roleUnits = { manager: 'swarm-manager', worker: 'swarm-worker' } as const satisfies Record<
@@ -29,7 +29,7 @@ export const roleUnits = { manager: 'swarm-manager', worker: 'swarm-worker' } as
   string
 >;
 
-/** Signs a node's certificate; where the CA replaced another one, the certificate that leads there follows it. */
+/** Signs a node's certificate. If the CA replaced an earlier root, its cross-signed certificate is appended. */
 export async function issueNodeCertificate(options: {
   ca: RootCa;
   request: CheckedRequest;
@@ -57,7 +57,10 @@ export async function issueNodeCertificate(options: {
   return `${certificate}${ca.crossSignedPem ?? ''}`;
 }
 
-/** Reads the identity out of a certificate's subject, as node:tls gives it. Undefined when it is not a node's. */
+/**
+ * Reads the identity from a certificate's subject, in the format of node:tls. Returns undefined if the subject does not
+ * identify a node.
+ */
 export function identityFromSubject(subject: {
   CN?: string | string[];
   OU?: string | string[];
@@ -75,8 +78,8 @@ export interface CertificateFacts {
 }
 
 /**
- * Checks that a node certificate was signed by this root, or leads to it, is valid now and names a node.
- * `unauthorized` with the failed rule otherwise.
+ * Checks that a node certificate chains to this root, is valid now and identifies a node. Otherwise throws
+ * `unauthorized` with the failed rule.
  */
 export function verifyNodeCertificate(options: {
   certificatePem: string;
@@ -100,8 +103,9 @@ export function verifyNodeCertificate(options: {
 }
 
 /**
- * Identifies a node whose certificate TLS refuses because it is not valid yet. The request, which is signed by the certificate's
- * own key, proves that the caller holds it. `unauthorized` with the failed rule otherwise.
+ * Identifies a node whose certificate TLS rejects because it is not valid yet. The request is signed with the
+ * certificate's key, which proves that the caller has that key. Throws `unauthorized` with the failed rule if a check
+ * fails.
  */
 export function holderOfEarlyCertificate(options: {
   certificatePem: string;

@@ -4,8 +4,8 @@ interface Validity {
 }
 
 /**
- * When a node asks for its next certificate: at a random point between 50 and 80 % of the certificate's life, so
- * that nodes that joined together do not all come back together. `random` is in [0, 1).
+ * Returns when a node should renew its certificate: at a random point between 50% and 80% of the certificate's life, so
+ * that nodes that joined together do not all renew together. `random` is in [0, 1).
  */
 export function renewalTimeMs(options: Validity & { random: number }): number {
   const lifeMs = options.notAfterMs - options.notBeforeMs;
@@ -24,8 +24,8 @@ export interface RenewalTimerOptions {
 const lookIntervalMsDefault = 10_000;
 
 /**
- * Tells when a certificate is to be renewed. It looks at the clock again and again: a timer of weeks would not notice
- * that the machine slept, or that its clock was set.
+ * Calls `renew` when a certificate is due for renewal. It polls the clock, because a timer of several weeks would not
+ * notice that the machine slept or that its clock was changed.
  */
 export class RenewalTimer {
   readonly #options: RenewalTimerOptions;
@@ -37,7 +37,7 @@ export class RenewalTimer {
     this.#options = options;
   }
 
-  /** From now on this certificate counts. */
+  /** Starts tracking this certificate instead of the previous one. */
   follow(validity: Validity): void {
     this.#dueMs = renewalTimeMs({ ...validity, random: this.#options.fraction() });
     this.#startMs = validity.notBeforeMs;

@@ -12,13 +12,16 @@ import {
 } from './x509.js';
 import { randomSerialNumber } from './signing-key.js';
 
-/** Where it replaced another root, `crossSignedPem` is its key certified by that one. */
+/** If this root replaced another, `crossSignedPem` is its certificate as signed by the previous root. */
 export type RootCa = CaCertificate;
 
 export const rootCaLifeYears = 20;
-/** A root that is given must outlive many certificates of nodes: as SwarmKit's rule. */
+/**
+ * The minimum remaining life of a root that the user supplies, as in SwarmKit. A root must outlive many node
+ * certificates.
+ */
 export const rootCaLifeMsMin = 365 * 24 * 3_600_000;
-/** Clocks of nodes differ; a certificate is valid from a little before it was made. */
+/** Certificates are backdated by this much, because the clocks of nodes differ. */
 export const backdateMs = 3_600_000;
 
 /**
@@ -29,7 +32,10 @@ function caStartOf(nowMs: number): Date {
   return new Date(Math.min(nowMs - backdateMs, Date.UTC(2025, 0, 1)));
 }
 
-/** Makes the cluster's own certificate authority: by default CN `swarm-ca`, P-256, 20 years, as SwarmKit's. */
+/**
+ * Creates the cluster's certificate authority. As in SwarmKit, it uses P-256, lasts 20 years and has the default CN
+ * `swarm-ca`.
+ */
 export async function createRootCa(options: { nowMs: number; name?: string }): Promise<RootCa> {
   const keys = await generateKeys();
   const notAfter = new Date(options.nowMs);
@@ -55,12 +61,12 @@ export async function createRootCa(options: { nowMs: number; name?: string }): P
 }
 
 /**
- * Checks a certificate and key that are to be the cluster's next root. `invalid-argument` names the field of Docker's
- * API and the rule, and never repeats the key.
+ * Checks a certificate and key that are supplied as the cluster's next root. Throws `invalid-argument` with the Docker
+ * API field and the failed rule. The message never contains the key.
  */
 export async function checkRootCa(given: {
   certificatePem: string;
-  /** Empty: an external CA signs. */
+  /** Empty if an external CA signs. */
   keyPem: string;
   nowMs: number;
 }): Promise<RootCa> {
@@ -81,7 +87,7 @@ export async function checkRootCa(given: {
   const constraints = certificate.getExtension(x509.BasicConstraintsExtension);
   const usages = certificate.getExtension(x509.KeyUsagesExtension)?.usages;
   if (constraints?.ca !== true) refuse('SigningCACert', 'it is not a CA certificate (basicConstraints)');
-  // The next rotation puts a certificate of another CA below it.
+  // The next rotation cross-signs the new root, which makes that root an intermediate CA below this one.
   if (constraints?.pathLength === 0)
     refuse(
       'SigningCACert',
@@ -115,7 +121,7 @@ export async function checkRootCa(given: {
   }
 }
 
-/** The key of the new root certified by the old one, for nodes that trust that one alone. */
+/** Signs the new root's key with the old root, for nodes that trust only the old root. */
 export async function crossSign(options: { by: RootCa; nowMs: number; root: RootCa }): Promise<string> {
   const x509 = await loadX509();
   const issuer = new x509.X509Certificate(options.by.certificatePem);
@@ -141,7 +147,7 @@ export async function crossSign(options: { by: RootCa; nowMs: number; root: Root
   return `${certificate.toString('pem')}\n`;
 }
 
-/** The certificate's DER bytes: what its hash in join tokens is taken of. */
+/** Returns the certificate's DER bytes, from which the hash in join tokens is computed. */
 export function certificateDer(certificatePem: string): Buffer {
   return new X509Certificate(certificatePem).raw;
 }

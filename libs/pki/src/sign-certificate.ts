@@ -17,7 +17,10 @@ import {
 import { backdateMs, type RootCa } from './root-ca.js';
 import { randomSerialNumber, signingKeyOf } from './signing-key.js';
 
-/** Parsed key of a CA, and what all its certificates have in common. Parsing costs as much as a signature, so it is kept for all nodes. */
+/**
+ * A CA's parsed key, and the fields that all its certificates share. Parsing costs as much as a signature, so the
+ * result is cached.
+ */
 interface Signer {
   key: KeyObject;
   hash: string;

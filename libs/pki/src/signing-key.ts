@@ -1,4 +1,4 @@
-/** Keys that CAs sign with, which may be the user's own: ECDSA on one of the NIST's curves, or RSA. */
+/** A CA's signing key, which the user may have supplied: ECDSA on a NIST curve, or RSA. */
 import { EnxameError } from '#libs/model';
 import { createPrivateKey, randomBytes, type KeyObject } from 'node:crypto';
 
@@ -31,7 +31,10 @@ export function signingKeyOf(pem: string): SigningKey {
   );
 }
 
-/** 127 random bits: RFC 5280 wants a positive number of at most 20 octets, CAs at least 64 random bits. */
+/**
+ * Returns a serial number with 126 random bits. RFC 5280 requires a positive number of at most 20 octets, and public
+ * CAs must use at least 64 random bits.
+ */
 export function randomSerialNumber(): Buffer {
   const bytes = randomBytes(16);
   bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x40;

@@ -1,4 +1,4 @@
-/** Certificates that the gateway serves: issuing them, and reading those of users and ACME CAs. */
+/** Issues the certificates that the gateway serves, and reads those supplied by users and ACME CAs. */
 import { invalidArgument } from '#libs/model';
 import {
   createHash,
@@ -24,7 +24,7 @@ export interface SiteCertificate {
 }
 
 const dayMs = 24 * 3_600_000;
-/** HAProxy takes a certificate in one command of at most 16 KB. */
+/** A certificate is sent to HAProxy in one command, which is limited to 16 KB. */
 const pemBytesMax = 15_000;
 const inputBytesMax = 64 * 1024;
 
@@ -137,12 +137,15 @@ export async function createChallengeCertificate(options: {
   return `${certificate.toString('pem')}\n${await privateKeyToPem(keys.privateKey)}`;
 }
 
-/** How ARI identifies the first certificate in `pem` (RFC 9773, 4.1). Undefined if it has no authority key identifier. */
+/**
+ * Returns the ARI id of the first certificate in `pem` (RFC 9773, 4.1). Undefined if it has no authority key
+ * identifier.
+ */
 export async function renewalIdOf(pem: string): Promise<string | undefined> {
   const x509 = await loadX509();
   const leaf = new X509Certificate(pem);
   const keyId = new x509.X509Certificate(leaf.raw).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
-  // The serial number counts as encoded in DER, where a leading 1 bit would make it negative.
+  // The id uses the serial number's DER encoding, which needs a leading zero byte if the first bit is 1.
   const serial = leaf.serialNumber.replace(/^(?=[89A-F])/, '00');
   return keyId && [keyId, serial].map((hex) => Buffer.from(hex, 'hex').toString('base64url')).join('.');
 }

@@ -1,10 +1,11 @@
 /**
- * The keys that a manager's log and snapshots are encrypted with: `storage-keys.json` in the node's state folder. With
- * autolock on, they are sealed (AES-256-GCM) under a key derived (HKDF-SHA-256) from the cluster's unlock key and a
- * random salt, and nothing on the node's disk opens them.
+ * The keys that encrypt a manager's log and snapshots, stored in `storage-keys.json` in the node's state directory.
+ * With autolock on, they are sealed (AES-256-GCM) under a key derived (HKDF-SHA-256) from the cluster's unlock key and
+ * a random salt, so nothing on the node's disk can open them.
  *
- * The node's own key is sealed with the unlock key, too, in another file and always after this one. So this one also
- * holds the unlock keys of before: whenever both writers are killed, who opens this file can open the other.
+ * The node's private key is also sealed with the unlock key, in another file that is always written after this one. So
+ * this file also holds the earlier unlock keys: even after a crash between the two writes, a key that opens this file
+ * gives access to the other.
  */
 import { EnxameError } from '#libs/model';
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
@@ -20,15 +21,15 @@ export interface StorageKey {
 }
 
 export interface KeyRing {
-  /** The first one is the one to write with. */
+  /** The first key encrypts new data. */
   keys: readonly StorageKey[];
-  /** The last one first. */
+  /** Newest first. */
   earlierUnlockKeys: readonly string[];
 }
 
 export type StorageKeys =
   | ({ kind: 'open' } & KeyRing)
-  /** `open` refuses a wrong key with `invalid-argument`, in Docker's words. */
+  /** Given the wrong key, `open` throws `invalid-argument` with Docker's message. */
   | { kind: 'locked'; open(unlockKey: string): KeyRing };
 
 export const storageKeysFile = 'storage-keys.json';
@@ -45,7 +46,7 @@ interface Stored {
   sealedUnlockKeys?: Sealed;
 }
 
-/** JSON under the unlock key, in base64. */
+/** JSON encrypted with the unlock key. All fields are base64. */
 interface Sealed {
   salt: string;
   nonce: string;
@@ -56,7 +57,7 @@ export function makeStorageKey(): StorageKey {
   return { id: randomBytes(8).toString('hex'), key: randomBytes(32) };
 }
 
-/** Undefined when there are none yet; `data-damaged` when the file is not whole. */
+/** Returns undefined if there are no keys yet. Throws `data-damaged` if the file is incomplete or invalid. */
 export function readStorageKeys(stateDir: string): StorageKeys | undefined {
   return readStorageKeysFile(join(stateDir, storageKeysFile));
 }
@@ -77,7 +78,7 @@ export function readStorageKeysFile(file: string): StorageKeys | undefined {
   };
 }
 
-/** Atomically, 0600. With an unlock key, all of it is sealed. */
+/** Writes the file atomically with mode 0600. If an unlock key is given, all keys are sealed with it. */
 export function writeStorageKeys(
   stateDir: string,
   { keys, earlierUnlockKeys }: KeyRing,
@@ -139,7 +140,7 @@ function parseStored(text: string, file: string): Stored {
     const value = JSON.parse(text) as Partial<Stored>;
     if (value.format === format) return value as Stored;
   } catch {
-    // Said below.
+    // Reported by the error below.
   }
   throw new EnxameError(
     'data-damaged',

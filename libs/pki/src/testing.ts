@@ -1,4 +1,4 @@
-/** For tests: an external CA that speaks CFSSL's JSON over mutual TLS, and does as it is told. */
+/** A fake external CA for tests. It speaks CFSSL's JSON over mutual TLS, and `mood` makes it misbehave. */
 import type { ClusterId, NodeId } from '#libs/model';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -11,7 +11,9 @@ import { createRootCa, type RootCa } from './root-ca.js';
 import { authorityKeyIdOf, loadX509, signingKeyFromPem } from './x509.js';
 import { randomSerialNumber } from './signing-key.js';
 
-/** A name that resolves everywhere, as a node's id stands among the names of its certificate. */
+/**
+ * The CA's TLS certificate is issued like a node's, with this name as the node id. The name resolves on every machine.
+ */
 const host = 'localhost';
 
 export class TestSigner {
@@ -21,10 +23,10 @@ export class TestSigner {
   #port = 0;
   mood: 'signing' | 'silent' | 'nonsense' | 'refusing' | 'another root' | 'another node' = 'signing';
   signed = 0;
-  /** False: to everybody. */
+  /** If false, the CA serves any client. */
   readonly #asksForCertificate: boolean;
 
-  /** Accepts clients of its own root and, as during a rotation, of these others. */
+  /** Accepts client certificates from its own root, and also from `clientRootPems`, as during a rotation. */
   constructor(root: RootCa, clientRootPems: readonly string[] = [], asksForCertificate = true) {
     this.#asksForCertificate = asksForCertificate;
 
@@ -79,7 +81,7 @@ export class TestSigner {
     });
   }
 
-  /** Another root's key, under the name that the request gives. */
+  /** Cross-signs another root's key, with the subject from the request. */
   async #certifyCa(requestPem: string): Promise<string> {
     const x509 = await loadX509();
     const request = new x509.Pkcs10CertificateRequest(requestPem);

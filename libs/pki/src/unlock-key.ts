@@ -4,14 +4,14 @@ import { EnxameError } from '#libs/model';
 const prefix = 'SWMKEY-1-';
 const keyBytes = 32;
 
-/** From 32 random bytes. */
+/** Creates an unlock key from 32 random bytes. */
 export function makeUnlockKey(random: Uint8Array): string {
   if (random.length < keyBytes)
     throw new Error('internal error: cannot create an unlock key from fewer than 32 random bytes');
   return prefix + Buffer.from(random.subarray(0, keyBytes)).toString('base64').replace(/=+$/, '');
 }
 
-/** `invalid-argument` says what is wrong and never repeats the key. */
+/** Throws `invalid-argument` with the reason. The message never contains the key. */
 export function parseUnlockKey(text: string): Buffer {
   const trimmed = text.trim();
   const bytes = Buffer.from(trimmed.slice(prefix.length), 'base64');

@@ -6,8 +6,8 @@ import { signingKeyOf } from './signing-key.js';
 export type { X509 };
 
 /**
- * The library is large and only making certificates needs it: a daemon that comes back with its certificates at hand
- * is up a good while sooner without.
+ * Loads the library on demand. It is large and only needed to create certificates, so a daemon that already has its
+ * certificates starts noticeably faster without it.
  */
 export async function loadX509(): Promise<typeof X509> {
   await import('reflect-metadata');
@@ -19,7 +19,7 @@ export async function loadX509(): Promise<typeof X509> {
 export type CryptoKey = webcrypto.CryptoKey;
 export type CryptoKeyPair = webcrypto.CryptoKeyPair;
 
-/** ECDSA over P-256, as SwarmKit: small, fast, and supported everywhere. */
+/** ECDSA over P-256, as in SwarmKit: small, fast, and supported everywhere. */
 export const keyAlgorithm = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 export const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' } as const;
 
@@ -33,7 +33,7 @@ export async function privateKeyToPem(key: CryptoKey): Promise<string> {
   return `-----BEGIN PRIVATE KEY-----\n${lines.join('\n')}\n-----END PRIVATE KEY-----\n`;
 }
 
-/** The key of a CA, for the library. */
+/** Imports a CA's key in the form that the X.509 library needs. */
 export async function signingKeyFromPem(
   pem: string,
 ): Promise<{ key: CryptoKey; algorithm: { name: string; hash: string } }> {
@@ -45,7 +45,10 @@ export async function signingKeyFromPem(
   return { key: imported, algorithm: { name: algorithm.name, hash } };
 }
 
-/** By which a certificate names its issuer: the identifier that the issuer's own certificate has, where it has one. */
+/**
+ * Returns the extension that identifies a certificate's issuer. It uses the issuer's own key identifier, if the issuer
+ * has one.
+ */
 export async function authorityKeyIdOf(issuer: X509.X509Certificate): Promise<X509.Extension> {
   const x509 = await loadX509();
   const own = issuer.getExtension(x509.SubjectKeyIdentifierExtension);

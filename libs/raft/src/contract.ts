@@ -15,54 +15,61 @@ import type { OpenStorage } from './wal/storage.js';
 
 export type { MembershipChange } from './core/types.js';
 
-/** Fed with committed entries, in order, each exactly once between `restore` and the end of the process. */
+/** Receives committed entries in order, each exactly once between `restore` and the end of the process. */
 export interface StateMachine {
-  /** Deterministic; its result goes to the proposer. A throw is a programmer's error and stops the node. */
+  /** Must be deterministic. The result is returned to the proposer. A throw is a bug, and stops the node. */
   apply(entry: { index: number; term: number; data: Uint8Array }): unknown;
-  /** The log went on to `index` by entries that carry nothing for the state machine. */
+  /** Called when the log advances to `index` through entries that have no data for the state machine. */
   advance(index: number): void;
-  /** A picture of this moment in chunks, which are asked for later, while entries go on being applied. */
+  /** Captures the current state. The chunks are read later, while further entries are being applied. */
   snapshot(): Iterable<Uint8Array>;
   /**
-   * Replaces everything: all at once at the start, and a step in each turn of the event loop when the leader sends a snapshot to a member
-   * that is late. Until the last step the state is what it was. A step takes few chunks.
+   * Replaces the whole state, in steps. At startup all steps run at once. When the leader sends a snapshot to a lagging
+   * member, one step runs in each turn of the event loop. The visible state must not change until the last step, and
+   * each step should read only a few chunks.
    */
   restore(chunks: Iterable<Uint8Array>, index: number): Iterable<unknown>;
 }
 
-/** Request to another member's driver; answered by number, or never. */
+/** A request to another member's driver. The response, if one arrives, has the same `ref`. */
 export type PeerCall =
   | { kind: 'change-membership'; changes: readonly MembershipChange[] }
   | { kind: 'transfer-leadership'; to?: MemberId };
 
-/** Everything that passes between two members' drivers. */
+/** All messages between the drivers of two members. */
 export type PeerMessage =
   | Message
-  /** To the leader: proposals of a member that does not lead, in their envelopes. Applying them is the answer. */
+  /**
+   * Proposals that a follower forwards to the leader, in their envelopes. There is no response: the follower sees them
+   * when it applies them.
+   */
   | { kind: 'forward'; proposals: readonly Uint8Array[] }
-  /** Nothing was done with the forwarded proposals of these sequence numbers of the member's own session. */
+  /**
+   * The receiver's forwarded proposals with these sequence numbers, which belong to its own session, were refused and
+   * had no effect.
+   */
   | { kind: 'forward-refused'; sequences: readonly number[]; reason: 'not-leader' | 'overloaded' }
   | { kind: 'call'; ref: number; call: PeerCall }
   | { kind: 'answer'; ref: number; error?: { code: EnxameError['code']; message: string } }
   /** The receiver is not a member any more. */
   | { kind: 'removed' };
 
-/** A snapshot on its way out: the core's message that names it, and the state in chunks. */
+/** A snapshot being sent: the core's message that describes it, and the state in chunks. */
 export interface OutgoingSnapshot {
   message: Extract<Message, { kind: 'snapshot' }>;
-  /** Equal ids, equal chunks: a receiver that holds a part goes on from there. */
+  /** The same id always means the same chunks, so a receiver that has some of them can resume. */
   id: string;
-  /** The chunk of this number, the first being 0; undefined after the last one. */
+  /** Returns the chunk with this zero-based number, or undefined after the last chunk. */
   read(number: number): Promise<Uint8Array | undefined>;
 }
 
-/** Where an incoming snapshot goes. A rejection ends the stream; the sender is told the words. */
+/** Receives an incoming snapshot. A rejection ends the stream, and its message is sent to the sender. */
 export interface SnapshotIntake {
-  /** Resolves with the number of the first chunk that is not held yet: 0, or where an earlier stream broke. */
+  /** Resolves with the number of the first missing chunk: 0, or the point where an earlier stream broke. */
   begin(from: MemberId, snapshot: Pick<OutgoingSnapshot, 'message' | 'id'>): Promise<number>;
-  /** Resolves with the number that is wanted next, once the next chunk may come. */
+  /** Resolves with the number of the next chunk, once the receiver is ready for it. */
   chunk(from: MemberId, number: number, chunk: Uint8Array): Promise<number>;
-  /** No more chunks. Resolves when the snapshot is whole and durable and has been given to the core. */
+  /** Called after the last chunk. Resolves when the snapshot is complete, durable and has been passed to the core. */
   end(from: MemberId): Promise<void>;
 }
 
@@ -70,35 +77,37 @@ export interface TransportReceiver {
   message(from: MemberId, message: PeerMessage): void;
   /** The stream to this member broke, or messages to it were dropped because its queue was full. */
   unreachable(peer: MemberId): void;
-  /** True for a former member: its messages have no effect, except that it is told of its removal. */
+  /** True for a former member. Its messages are ignored, except that it is told that it was removed. */
   isRemoved?(member: MemberId): boolean;
   snapshots: SnapshotIntake;
 }
 
 /**
- * Carries messages between members. They may be lost, doubled and reordered; a failed send is silent. Who a peer is
- * (a manager of this cluster, by its certificate) is the transport's to check.
+ * Carries messages between members. Messages may be lost, duplicated and reordered, and a failed send reports nothing.
+ * The transport must authenticate each peer, by its certificate, as a manager of this cluster.
  */
 export interface RaftTransport {
   send(to: MemberId, message: PeerMessage): void;
-  /** On a stream of its own. Resolves when the receiver has the snapshot on its disk; rejects when the stream broke. */
+  /** Uses a separate stream. Resolves when the receiver has the snapshot on disk, and rejects if the stream breaks. */
   sendSnapshot(to: MemberId, snapshot: OutgoingSnapshot): Promise<void>;
-  /** A stream to this member stands and answers. */
+  /** True if a stream to this member is open and responding. */
   isReachable(peer: MemberId): boolean;
-  /** Incoming messages, until the returned function is called. */
+  /** Delivers incoming messages to `receiver` until the returned function is called. */
   listen(receiver: TransportReceiver): () => void;
 }
 
-/** The transport that knows addresses: the manager keeps it told of what its replicated store says. */
+/** A transport that needs the members' addresses. The manager updates them from its replicated store. */
 export interface AddressedTransport extends RaftTransport {
-  /** Host and port of every other member. Streams to members that were in the map before and are not any more end. */
+  /** Sets the host and port of every other member. Closes the streams to members that are no longer in the map. */
   setPeers(addresses: ReadonlyMap<MemberId, string>): void;
 }
 
 export interface RaftClock {
-  /** Calls back every `ms`. Returns the way to stop. */
+  /** Calls `callback` every `ms`. Returns a function that stops the calls. */
   every(ms: number, callback: () => void): () => void;
-  /** Calls back when this turn of the event loop has taken its other messages; at its end when not given. */
+  /**
+   * Calls `callback` once this turn of the event loop has handled its other messages. Defaults to the end of the turn.
+   */
   soon?(callback: () => void): void;
 }
 
@@ -108,36 +117,41 @@ export interface RaftLimits {
   heartbeatTicks: number;
   segmentBytesMax: number;
   proposalBytesMax: number;
-  /** Without an answer of the leader a proposal is sent again; the time doubles, up to sixteen times. */
+  /**
+   * A proposal is sent again if the leader has not responded in this time. The time doubles with each retry, up to 16
+   * times this value.
+   */
   proposalRetryTicks: number;
   proposalTimeoutTicks: number;
-  /** Rounds of reads under way at once; further reads gather for the next. */
+  /** The most read rounds in flight at once. Further reads are batched for the next round. */
   readRoundsMax: number;
   readRetryTicks: number;
   readTimeoutTicks: number;
   pendingReadsMax: number;
-  /** A leader whose disk has ended no write for so long hands over to another voter. */
+  /** A leader whose disk has completed no write for this long transfers leadership to another voter. */
   stalledDiskTicks: number;
-  /** Changes of membership and transfers of leadership, which the leader is asked for. */
+  /** For membership changes and leadership transfers, which are requested from the leader. */
   callRetryTicks: number;
   callTimeoutTicks: number;
-  /** Entries, and bytes of them, that are applied before the event loop gets a turn. */
+  /** The most entries, and bytes of entries, that are applied before yielding to the event loop. */
   applySliceEntries: number;
   applySliceBytes: number;
-  /** Proposals that are neither applied nor refused yet. More are refused with `resource-exhausted`. */
+  /**
+   * Limits on proposals that are not yet applied or refused. Further proposals are refused with `resource-exhausted`.
+   */
   pendingProposalsMax: number;
   pendingBytesMax: number;
   /**
-   * A snapshot is made after this many entries, or this many bytes of them, whichever comes first; but not before the entries have
-   * as many bytes as the last snapshot.
+   * A snapshot is taken after this many entries or this many bytes of entries, whichever comes first. It is delayed
+   * until the new entries are at least as large as the last snapshot.
    */
   snapshotEntries: number;
   snapshotBytes: number;
-  /** Entries kept behind a snapshot, for members that are a little late. */
+  /** The number of entries before a snapshot that are kept for members that lag slightly. */
   keptEntries: number;
-  /** For a member that answers but is further behind, as many are kept as have these bytes. */
+  /** For a member that responds but lags further, up to this many bytes of entries are kept. */
   keptBytes: number;
-  /** Snapshots kept beside the newest one. */
+  /** The number of snapshots kept in addition to the newest. */
   keptSnapshots: number;
   appendEntriesMax: number;
   appendBytesMax: number;
@@ -145,7 +159,9 @@ export interface RaftLimits {
   inflightBytesMax: number;
   uncommittedBytesMax: number;
   applyingBytesMax: number;
-  /** Entries of the log in memory; older ones are read from the disk when a member is late. */
+  /**
+   * The most bytes of log entries kept in memory. Older entries are read from disk when a lagging member needs them.
+   */
   heldBytesMax: number;
 }
 
@@ -187,53 +203,58 @@ export interface RaftMember {
   kind: 'voter' | 'learner';
 }
 
-/** How a member with an empty data folder starts. Ignored when the folder holds a log. */
+/** How a member with an empty data directory starts. Ignored if the directory holds a log. */
 export type Origin =
-  /** A new cluster. A sole member is the rule; several must each be given the same list. */
+  /** Starts a new cluster, usually with one member. If there are several, each must be given the same list. */
   | { kind: 'bootstrap'; members: readonly MemberId[] }
   /** Waits to be contacted by the leader of a cluster that has added this member. */
   | { kind: 'join' };
 
-/** `step` gives the core an input, and carries out its commands, as the driver does. */
+/** Creates the core. `step` gives the core an input and executes its commands, as the driver does. */
 export type MakeCore = (config: CoreConfig, recovered: Recovered, step: (input: Input) => void) => RaftCore;
 
 export interface RaftNodeOptions {
-  /** Never used again once removed: a member that comes back gets a new one and an empty folder. */
+  /** An id is never reused after removal. A member that rejoins gets a new id and an empty directory. */
   id: MemberId;
   origin: Origin;
-  /** Made when missing. One process at a time. */
+  /** Created if missing. Only one process may use it at a time. */
   dir: string;
-  /** Once known: the log of another cluster is refused. */
+  /** If set, a log that belongs to another cluster is refused. */
   clusterId?: string;
-  /** The first one encrypts what is written, the others only read. None: nothing is encrypted. */
+  /** The first key encrypts new data, and the others are only used for reading. Without keys, nothing is encrypted. */
   keys?: readonly StorageKey[];
-  /** After the loss of a majority for good: everybody else is removed, what this member's log holds stands. */
+  /**
+   * For recovery after a majority is permanently lost. Removes all other members, and keeps everything in this member's
+   * log.
+   */
   forceNewCluster?: boolean;
   stateMachine: StateMachine;
-  /** Needed by more than one member. */
+  /** Required if the cluster has more than one member. */
   transport?: RaftTransport;
   clock: RaftClock;
-  /** Where the log lives; a thread of its own over this machine's disk when not given. */
+  /** Opens the log's storage. Defaults to this machine's disk, accessed from a separate thread. */
   openStorage?: OpenStorage;
-  /** For simulations, which look into the core and give it inputs of their own. */
+  /** For simulations, which inspect the core and inject their own inputs. */
   makeCore?: MakeCore;
   /** In [0, 1). Must differ from one run of the process to the next. */
   random: () => number;
   limits?: Partial<RaftLimits>;
   /**
-   * Called once when the node cannot go on (disk full, failed write). Every pending proposal has been rejected;
-   * what was acknowledged is on disk. The process should end and be started again.
+   * Called once if the node cannot continue, such as after a failed write or a full disk. All pending proposals have
+   * been rejected, and everything that was acknowledged is on disk. The process should exit and be restarted.
    */
   onFailure?: (error: EnxameError) => void;
-  /** Called once when this member has been removed from the cluster. It answers nothing any more and can be stopped. */
+  /**
+   * Called once when this member has been removed from the cluster. The node no longer responds, and can be stopped.
+   */
   onRemoved?: () => void;
 }
 
 /** State of another member as this one sees it. */
 export interface PeerStatus extends RaftMember {
-  /** A stream to it stands; on the leader also: it answered lately. */
+  /** True if a stream to the member is open. On the leader, the member must also have responded recently. */
   reachable: boolean;
-  /** Progress of its log. Known to the leader alone. */
+  /** The member's replication progress. Only the leader knows it. */
   progress?: { state: 'probe' | 'replicate' | 'snapshot'; match: number; next: number };
 }
 
@@ -243,7 +264,7 @@ export interface RaftStatus extends CoreStatus {
   peers: readonly PeerStatus[];
   /** Set once the node has failed. */
   failure?: EnxameError;
-  /** Why the last snapshot could not be written; it is tried again later. */
+  /** Why the last snapshot could not be written. It is retried later. */
   snapshotError?: EnxameError;
   /** An unfinished write that was cut off the log when it was opened. */
   torn?: { file: string; offset: number; bytes: number };
@@ -262,46 +283,56 @@ export interface Leadership {
 
 export interface RaftNode {
   /**
-   * Reads snapshot and log, restores the state machine. Rejects with `data-damaged` or `conflict` (folder in use).
-   * A sole member leads and has applied every committed entry when this resolves; one of several need not know
-   * the leader yet.
+   * Reads the snapshot and the log, and restores the state machine. Rejects with `data-damaged`, or with `conflict` if
+   * the directory is in use. When this resolves, a sole member is the leader and has applied every committed entry. A
+   * member of a larger cluster may not know the leader yet.
    */
   start(): Promise<void>;
-  /** Pending proposals are rejected; what was handed to the disk is written. */
+  /** Rejects pending proposals, and completes the disk writes that have already been issued. */
   stop(): Promise<void>;
   /**
-   * On any member. Resolves once the data is on disk at a majority and applied here, with what the state machine
-   * returned here. While the leader is unknown or changes it is proposed again; it is applied at most once all the
-   * same. Rejects with
-   * - `invalid-argument`: over `proposalBytesMax`;
-   * - `resource-exhausted`: too much is waiting; nothing was done;
-   * - `unavailable`: no leader confirmed it in time, or this member stops; it may be applied or not;
-   * - `conflict`: it was applied, but its result went by in a snapshot.
+   * Can be called on any member. Resolves with this member's state machine result, once a majority has the data on disk
+   * and this member has applied it. The proposal is retried while the leader is unknown or changing, but is applied at
+   * most once. Rejects with:
+   * - `invalid-argument` if it is larger than `proposalBytesMax`;
+   * - `resource-exhausted` if too many proposals are pending (it had no effect);
+   * - `unavailable` if no leader confirmed it in time or this member stops (it may or may not be applied);
+   * - `conflict` if it was applied, but arrived here as part of a snapshot, so its result is unknown.
    */
   propose(data: Uint8Array): Promise<{ index: number; result: unknown }>;
   /**
-   * On any member. Resolves with an index once the state machine here has applied it and so shows every write that
-   * was acknowledged, by any member, before the call. `unavailable` when no leader confirms it in time.
+   * Can be called on any member. Resolves with an index once this member's state machine has applied it, and so
+   * reflects every write that any member acknowledged before the call. Rejects with `unavailable` if no leader confirms
+   * the index in time.
    */
   readIndex(): Promise<number>;
   /**
-   * On any member. One change, or several at once by joint consensus; resolves when the new membership is committed
-   * and any joint phase is over. `failed-precondition` names the rule when it may not be made.
+   * Can be called on any member. Makes one change, or several at once by joint consensus. Resolves when the new
+   * membership is committed and any joint phase is over. Rejects with `failed-precondition` and the reason if the
+   * change is not allowed.
    */
   changeMembership(changes: readonly MembershipChange[]): Promise<void>;
-  /** On any member. Without `to`, the member that is furthest. Resolves when another member leads. */
+  /**
+   * Can be called on any member. `to` defaults to the most up-to-date member. Resolves when another member is the
+   * leader.
+   */
   transferLeadership(to?: MemberId): Promise<void>;
-  /** As applied here. */
+  /** Returns the membership that this member has applied. */
   members(): readonly RaftMember[];
   status(): RaftStatus;
-  /** From now on. A new first key encrypts from the next write on; earlier ones go along while files need them. */
+  /**
+   * Changes settings at runtime. A new first key encrypts from the next write on. Earlier keys must still be passed as
+   * long as any file needs them.
+   */
   adjust(settings: RaftSettings): Promise<void>;
-  /** How long this member waits for silent others from now on. Fewer than those of its limits count as these. */
+  /** Changes this member's election timeout. A value below `limits.electionTicks` is raised to that limit. */
   setElectionTicks(ticks: number): void;
   /** Ids of the keys that files on the disk are encrypted with. */
   keyIdsInUse(): Promise<readonly string[]>;
-  /** Calls back with every change. Returns the way to stop. */
+  /** Calls `listener` after every change. Returns a function that unsubscribes. */
   watchLeadership(listener: (leadership: Leadership) => void): () => void;
-  /** Calls back with the whole list after every change that was applied here. Returns the way to stop. */
+  /**
+   * Calls `listener` with the whole list whenever this member applies a change. Returns a function that unsubscribes.
+   */
   watchMembership(listener: (members: readonly RaftMember[]) => void): () => void;
 }

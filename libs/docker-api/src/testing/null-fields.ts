@@ -1,10 +1,13 @@
-/** For tests: Go reads null as "not given", and clients written in Go, Python and JavaScript send it for what they leave out. */
+/**
+ * Test helpers for null fields. Go treats null as "not set", and Go, Python and JavaScript clients send null for fields
+ * that they omit.
+ */
 import { getMetadataStorage } from 'class-validator';
 import { expect } from 'chai';
 import { isDeepStrictEqual } from 'node:util';
 import { validateBody } from '../validation.js';
 
-/** Maps whose names are the user's, in the bodies of Docker's API. */
+/** The fields in Docker API bodies that are maps with user-defined keys. */
 const maps: readonly unknown[] = [
   'Annotations',
   'AuxiliaryAddresses',
@@ -36,7 +39,7 @@ function* pathsOf(value: unknown, above: Path = []): Generator<Path> {
 const memberAt = (value: unknown, path: Path): unknown =>
   path.reduce((at, name) => (at as Record<string, unknown>)[name], value);
 
-/** What Go reads for a null at this place; undefined is nothing given. */
+/** Returns the value that Go decodes from a null at this path. Undefined means that the field is not set. */
 function emptyOf(body: object, path: Path): unknown {
   const isItem = Array.isArray(memberAt(body, path.slice(0, -1)));
   if (!isItem && !maps.includes(path.at(-2))) return undefined;
@@ -55,7 +58,7 @@ function withMember(body: object, path: Path, member: unknown): object {
   return copy;
 }
 
-/** Expects the same answer to null as to nothing, at one place of the body after the other. */
+/** Sets each field of the body to null in turn, and expects the same response as when the field is omitted or empty. */
 export async function expectNullIsNothing(
   body: object,
   answerTo: (sent: object) => Promise<unknown>,
@@ -69,7 +72,7 @@ export async function expectNullIsNothing(
   expect(others).to.deep.equal([]);
 }
 
-/** Fields that `Dto` and the classes in it declare, and no body says anything for. */
+/** Returns the fields of `Dto` and its nested classes that none of the bodies sets. */
 export function unsaidFields<T extends object>(Dto: new () => T, bodies: readonly object[]): string[] {
   const isSaid = new Map<string, boolean>();
   const look = (value: unknown): void => {

@@ -1,6 +1,6 @@
 /**
- * Simulates power cuts at every moment of a writer's work. For specs: run the writer within `record`, then look at each folder
- * that `each` makes: the recorded steps run again on a simulated disk, whose power goes.
+ * Simulates a power cut at every step of some code that writes files. Run the code inside `record`, then check each
+ * directory that `each` produces by replaying the recorded steps on a simulated disk and cutting its power.
  */
 import { SeededRandom, SimDisk } from '#libs/sim';
 import {
@@ -17,27 +17,27 @@ import { join, relative } from 'node:path';
 import { Recorder, type Step } from './recorder.js';
 
 export interface Cut {
-  /** The writer's folder as the next start finds it. */
+  /** The writer's directory as it would be found after the restart. */
   folder: string;
   /** Writes that were acknowledged before the cut. */
   acknowledged: readonly string[];
-  /** For the message of a failed expectation. */
+  /** Describes the cut, for assertion messages. */
   words: string;
 }
 
-/** In memory where that can be, so that syncs cost nothing. */
+/** A temporary directory, in memory if possible, so that syncs cost nothing. */
 export const quickPlace = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
-/** A power cut keeps any part of the unsynced data: this many outcomes are tried after each step. */
+/** A power cut may keep any part of the unsynced data, so this many outcomes are tried after each step. */
 const cutsPerStep = 12;
 
 export class PowerCuts {
   readonly folder: string;
-  /** Makes what was there before the record. */
+  /** Steps that recreate the files that existed before the recording. */
   readonly #before: Step[] = [];
   #steps: readonly Step[] = [];
   readonly #promises: { atStep: number; what: string }[] = [];
 
-  /** The folder's present content is on the disk. */
+  /** The directory's current content counts as already synced. */
   constructor(folder: string) {
     this.folder = folder;
   }
@@ -59,12 +59,15 @@ export class PowerCuts {
     }
   }
 
-  /** The writer has said that this is done. */
+  /** Records that the writer has reported this write as complete. */
   acknowledge(what: string): void {
     this.#promises.push({ atStep: this.#steps.length, what });
   }
 
-  /** Calls `check` for what cuts before, between and after the recorded steps leave, each state once. */
+  /**
+   * Cuts the power before, between and after the recorded steps, and calls `check` once for each distinct resulting
+   * state.
+   */
   async each(
     check: (cut: Cut) => Promise<void> | void,
     { perStep = cutsPerStep, seed = 1 } = {},
@@ -107,7 +110,7 @@ function stepsOfFile(path: string, file: number): Step[] {
   ];
 }
 
-/** Carries out steps one after the other. Descriptors stay with their file, whatever its name is now. */
+/** Returns a function that applies a step to the simulated disk. A descriptor follows its file across renames. */
 function runner(disk: SimDisk, place: (path: string) => string): (step: Step) => void {
   const files = new Map<number, ReturnType<SimDisk['open']>>();
   return (step) => {

@@ -1,6 +1,6 @@
 /**
- * Notes what a process does to the files of one folder, by standing in for the functions of node:fs that change them.
- * Each note is made when the call has been carried out.
+ * Records the changes that this process makes in one directory, by wrapping the functions of node:fs. Each step is
+ * recorded after its call has completed.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -10,7 +10,7 @@ export type Step =
   | { kind: 'data'; file: number; content: Buffer }
   | { kind: 'sync'; file: number }
   | { kind: 'make-folder'; path: string }
-  /** A new file, or one that had this name already. */
+  /** A file was opened for writing under this name. It may have existed before. */
   | { kind: 'name'; path: string; file: number }
   | { kind: 'link'; from: string; to: string }
   | { kind: 'rename'; from: string; to: string }
@@ -23,7 +23,7 @@ type Noted = (values: readonly unknown[], result: unknown) => void;
 
 const functions = fs as unknown as Table;
 const promises = fs.promises as unknown as Table;
-/** As they are when nothing is recorded. */
+/** The original functions, saved before they are wrapped. */
 const { openSync, closeSync } = fs;
 
 export class Recorder {
@@ -32,7 +32,7 @@ export class Recorder {
   readonly #undo: (() => void)[] = [];
   /** Paths of open descriptors. */
   readonly #open = new Map<number, string>();
-  /** Held open, so that no later file gets the number of one that was removed. */
+  /** Files are kept open so that the inode number of a removed file is not reused. */
   readonly #held = new Map<number, number>();
 
   constructor(folder: string) {
@@ -129,7 +129,7 @@ export class Recorder {
     return typeof path === 'string' && `${resolve(path)}/`.startsWith(`${this.#folder}/`);
   }
 
-  /** Name of the file in steps, whatever it is renamed to. */
+  /** Returns the inode number, which identifies the file in steps even if it is renamed. */
   numberOf(path: string): number {
     const file = fs.statSync(path).ino;
     if (!this.#held.has(file)) this.#held.set(file, openSync(path, 'r'));

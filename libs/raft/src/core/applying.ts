@@ -1,4 +1,4 @@
-/** From committed to applied, and what a change of membership does at that moment. */
+/** Passes committed entries to the state machine, and puts membership changes into effect. */
 import { load } from './loading.js';
 import { bytesOf } from './log.js';
 import { decodeMembershipEntry } from './membership/codec.js';
@@ -8,8 +8,8 @@ import type { CoreState } from './state.js';
 import type { Entry, Membership } from './types.js';
 
 /**
- * Hands committed entries to the state machine, once they are on this member's own disk, and no faster than it takes
- * them. A membership holds from the moment its entry is handed over.
+ * Passes committed entries to the state machine once they are on this member's disk, and no faster than it applies
+ * them. A membership takes effect when its entry is passed on.
  */
 export function applyCommitted(state: CoreState): void {
   const { log, config } = state;
@@ -21,7 +21,8 @@ export function applyCommitted(state: CoreState): void {
     const changeAt = log.nextMembershipAfter(state.applying) ?? through;
     const entries = log.slice(from, Math.min(through, changeAt), bytesLeft);
     if (entries === undefined) {
-      // Entries are read ahead while others are applied, up to one append: they wait in memory.
+      // Read ahead from disk only while at most one append's worth of entries is waiting to be applied, because they
+      // wait in memory.
       if (state.applyingBytes.total <= config.appendBytesMax) load(state, config.id, from);
       return;
     }
@@ -34,8 +35,8 @@ export function applyCommitted(state: CoreState): void {
 }
 
 /**
- * A change of membership is acted on only when this member's disk knows that it is committed. Else a crash could make
- * everybody forget it who knew, when those that it removed are gone and cannot give their votes any more.
+ * A membership change takes effect only once this member's commit index on disk covers it. Otherwise a crash could make
+ * every member forget that it was committed, when the members that it removed are already gone and can no longer vote.
  */
 function applicableThrough(state: CoreState): number {
   const { disk } = state;
@@ -46,7 +47,7 @@ function applicableThrough(state: CoreState): number {
   return changeAt - 1;
 }
 
-/** The state machine has taken every entry through `index`. */
+/** Called when the state machine has applied every entry through `index`. */
 export function onApplied(state: CoreState, index: number): void {
   state.applied = Math.max(state.applied, index);
   state.applyingBytes.freeThrough(index);
@@ -54,7 +55,7 @@ export function onApplied(state: CoreState, index: number): void {
 
 function applyMembership(state: CoreState, entry: Entry): void {
   const next = nextMembership(state.membership, decodeMembershipEntry(entry.data));
-  // A leader proposes only what fits, and every member has the same membership here.
+  // Cannot happen: a leader proposes only valid changes, and all members have the same membership at this index.
   if (!next.ok)
     throw new Error(
       `internal error: invalid membership change in Raft log entry ${entry.index}: ${next.reason}`,
@@ -71,7 +72,10 @@ export function takeMembership(
   state.emit({ kind: 'membership-changed', ...change });
 }
 
-/** Known to be committed, not acted on: the disk or the state machine is late. */
+/**
+ * True if a membership change is known to be committed but is not in effect yet, because the disk or the state machine
+ * lags.
+ */
 export function hasUnappliedMembership(state: CoreState): boolean {
   return (state.log.nextMembershipAfter(state.applying) ?? Number.POSITIVE_INFINITY) <= state.commit;
 }

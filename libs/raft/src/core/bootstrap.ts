@@ -1,10 +1,10 @@
-/** How a group begins. */
+/** Creates the first entry of a new group. */
 import { encodeMembershipEntry } from './membership/codec.js';
 import type { CoreState } from './state.js';
 
 /**
- * A founder with an empty disk begins as if every founder had committed entry 1 in term 1. A member that joins later
- * gets the same entry from the leader, so the log alone tells who takes part.
+ * A founding member with an empty disk starts as if all founders had committed entry 1 in term 1. A member that joins
+ * later gets the same entry from the leader, so the log alone determines the membership.
  */
 export function bootstrapWhenEmpty(state: CoreState): void {
   const { bootstrap } = state.config;

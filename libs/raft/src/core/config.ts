@@ -1,4 +1,6 @@
-/** Validates a configuration. A wrong one would not fail at once, but stall or never elect anybody. */
+/**
+ * Validates the core's configuration. An invalid one would not fail at once, but would stall or never elect a leader.
+ */
 import type { CoreConfig } from './types.js';
 
 /** Throws with the name of the option and the rule that it breaks. */

@@ -1,6 +1,6 @@
 /**
- * Durable part of this member's state while writes are under way. The core never waits for the disk; it numbers its
- * writes and learns later which of them are done (thesis, 10.2.1: a leader writes beside its followers).
+ * Tracks which part of this member's state is on disk. The core never waits for the disk. It numbers its writes, and is
+ * told later which have completed (thesis, 10.2.1: a leader writes in parallel with its followers).
  */
 import type { CoreLog } from './log.js';
 import type { Rules } from './rules.js';
@@ -22,7 +22,7 @@ export class Durability {
   index: number;
   /** Commit index on the disk. */
   commit: number;
-  /** Commit index on the disk once the writes under way are done. */
+  /** The commit index that will be on disk once the pending writes complete. */
   writtenCommit: number;
   /** The newest vote on the disk. */
   vote: { term: number; votedFor: MemberId | undefined };
@@ -40,7 +40,10 @@ export class Durability {
     this.vote = { term, votedFor };
   }
 
-  /** The command that writes the hard state with entries (already in the log) or a snapshot in place of the log. */
+  /**
+   * Returns the command that writes the hard state, together with entries that are already in the log, or with a
+   * snapshot that replaces the log.
+   */
   write(hardState: HardState, entries: readonly Entry[], snapshot?: SnapshotMeta): Command {
     this.sequence++;
     const { term, votedFor, commit } = hardState;
@@ -56,8 +59,8 @@ export class Durability {
   }
 
   /**
-   * The log after `keptThrough` was replaced. Should equal indexes come to the disk by an old write, they are not
-   * what the log holds now: such a write must not vouch for them.
+   * Called when the entries after `keptThrough` are replaced. A pending write may still contain the old entries at
+   * those indexes, so its completion must not mark the new ones as durable.
    */
   cut(keptThrough: number): void {
     this.index = this.#rules.durableAfterCut(this.index, keptThrough);
@@ -66,7 +69,7 @@ export class Durability {
     }
   }
 
-  /** Every write through `sequence` is done. */
+  /** Called when every write through `sequence` has completed. */
   done(sequence: number): void {
     let count = 0;
     for (const write of this.#writes) {

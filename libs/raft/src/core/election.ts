@@ -13,23 +13,24 @@ export function mayCampaign(state: CoreState): boolean {
   return state.isVoter && state.rules.mayCampaign(hasUnappliedMembership(state));
 }
 
-/** The election timeout has passed, or the driver asks. */
+/** Called when the election timeout passes, or at the driver's request. */
 export function startElection(state: CoreState): void {
   if (state.role === 'leader' || !mayCampaign(state)) return;
   if (state.isSoleVoter) campaign(state, { force: false });
   else preCampaign(state);
 }
 
-/** The driver asks for an election out of turn. A promise to the present leader's lease stands. */
+/** Starts an election early at the driver's request, unless that would break the current leader's read lease. */
 export function onCampaign(state: CoreState): void {
   if (state.config.readLease !== undefined && state.hasLiveLeader) return;
   startElection(state);
 }
 
 /**
- * The connection to the leader broke: it may be dead. This member waits as long as a live leader would need for some
- * heartbeats, and protects it from others no longer; the next heartbeat undoes both. Members that still hear the leader
- * refuse the pre-vote, so a single broken connection deposes nobody. A promise to a lease stands.
+ * Called when the connection to a peer breaks. If the peer is the leader, it may be dead, so this member shortens its
+ * election timeout to a few heartbeats and stops refusing votes on the leader's behalf. The next heartbeat undoes both.
+ * Members that still hear the leader refuse the pre-vote, so a single broken connection cannot depose it. Does nothing
+ * with read leases, which must be honored.
  */
 export function suspectLeader(state: CoreState, peer: MemberId): void {
   if (state.role !== 'follower' || state.leader !== peer || state.config.readLease !== undefined) return;
@@ -39,23 +40,27 @@ export function suspectLeader(state: CoreState, peer: MemberId): void {
   state.ticksSinceLeader = Math.max(state.ticksSinceLeader, state.electionTicks);
 }
 
-/** The leader asks this member to take over: nobody need be protected from the election. */
+/** The leader asks this member to take over, so the election may bypass the protection of a live leader. */
 export function onTimeoutNow(state: CoreState): void {
   if (state.role === 'leader' || !state.isVoter) return;
   state.takeoverTerm = state.term;
   takeOverWhenDue(state);
 }
 
-/** A change of membership may still have to be applied; a leader that removed itself asks at just that moment. */
+/**
+ * Starts a requested takeover once this member may campaign. It may first have to apply a membership change, because a
+ * leader that removes itself asks for the takeover at exactly that moment.
+ */
 export function takeOverWhenDue(state: CoreState): void {
   const isIdle = state.role === 'follower' || state.role === 'pre-candidate';
   if (state.takeoverTerm === state.term && isIdle && mayCampaign(state)) campaign(state, { force: true });
 }
 
-/** A sole voter need not wait for a timeout: nobody else could win or object. */
+/** A sole voter does not need to wait for a timeout, because no other member could win or object. */
 export function leadAloneWhenDue(state: CoreState): void {
   if (!state.isSoleVoter || state.role === 'leader' || state.role === 'candidate') return;
-  // The leader of a larger membership may not know yet that it is no voter, and trust in its lease.
+  // The leader of the previous membership may not know yet that it is no longer a voter, and may still rely on its
+  // lease.
   if (state.config.readLease !== undefined && state.hasLiveLeader) return;
   if (mayCampaign(state)) campaign(state, { force: false });
 }
@@ -95,7 +100,10 @@ function knownCommit({ commit, log }: CoreState): Pick<VoteRequest, 'committed'>
   return commit === 0 ? {} : { committed: { index: commit, term: log.term(commit) as number } };
 }
 
-/** Equal entries at one index mean equal logs up to there, so what is committed there is committed here. */
+/**
+ * Advances the commit index from a vote message. If two logs have the same entry at an index, they are equal up to that
+ * index, so the sender's commit index also holds here.
+ */
 export function learnCommit(state: CoreState, committed: VoteRequest['committed']): void {
   if (committed === undefined || state.role === 'leader' || committed.index <= state.commit) return;
   if (state.log.term(committed.index) === committed.term) state.commit = committed.index;
@@ -105,7 +113,7 @@ function otherVoters({ membership, config }: CoreState): MemberId[] {
   return membersOf({ ...membership, learners: [] }).filter((member) => member !== config.id);
 }
 
-/** A candidate's own vote counts once it is on disk, as everybody else's does. */
+/** A candidate's own vote, like any other, counts only once it is on disk. */
 export function countOwnVote(state: CoreState): void {
   if (state.role !== 'candidate') return;
   const { vote } = state.disk;
@@ -114,7 +122,9 @@ export function countOwnVote(state: CoreState): void {
   decide(state);
 }
 
-/** Candidates are answered, members or not: this member may be the one that has not heard of the change. */
+/**
+ * Responds even to candidates that are not members, because this member may be the one that missed a membership change.
+ */
 export function onVoteRequest(state: CoreState, from: MemberId, request: VoteRequest): void {
   const { rules } = state;
   const isUpToDate = rules.isUpToDate(state.log, request.lastIndex, request.lastTerm);
@@ -124,7 +134,8 @@ export function onVoteRequest(state: CoreState, from: MemberId, request: VoteReq
     state.sendNow(from, { kind: 'pre-vote-response', term, granted, ...knownCommit(state) });
     return;
   }
-  // The caller has already taken over a higher term, so an older one is refused and an equal one is voted on once.
+  // The caller has already adopted any higher term. So an older term is refused here, and the current term gets at most
+  // one vote.
   const { votedFor, leader } = state;
   const isFree = rules.isVoteFree({ votedFor, leader, candidate: from });
   const isAllowed = request.force || !state.hasLiveLeader;
@@ -140,7 +151,7 @@ export function onVoteRequest(state: CoreState, from: MemberId, request: VoteReq
 export function onVoteResponse(state: CoreState, from: MemberId, response: VoteResponse): void {
   const awaited = response.kind === 'pre-vote-response' ? 'pre-candidate' : 'candidate';
   if (state.role !== awaited) return;
-  // A late grant for another term's question answers nothing.
+  // Ignore a late grant that answers the request of another term.
   const asked = awaited === 'pre-candidate' ? state.term + 1 : state.term;
   if (response.granted && response.term !== asked) return;
   if (!state.votes.has(from)) state.votes.set(from, response.granted);
@@ -152,7 +163,7 @@ function decide(state: CoreState): void {
   if (result === 'pending') return;
   if (result === 'lost') state.becomeFollower(state.term, undefined);
   else if (state.role === 'candidate') becomeLeader(state);
-  // While the votes came in a change may have been committed that is not applied.
+  // A membership change may have been committed, but not applied, while the pre-votes came in.
   else if (mayCampaign(state)) campaign(state, { force: false });
   else state.becomeFollower(state.term, undefined);
 }

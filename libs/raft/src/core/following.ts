@@ -1,4 +1,4 @@
-/** Log replication as a follower does it: what it takes, what it answers. */
+/** The follower's side of log replication. */
 import { takeMembership } from './applying.js';
 import type { CoreState } from './state.js';
 import { WaitingBytes } from './tracker/waiting-bytes.js';
@@ -6,7 +6,7 @@ import type { MemberId, Message } from './types.js';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
-/** A message of this term's leader: there is only one. */
+/** Called for each message from this term's leader. A term has only one leader. */
 export function followLeader(state: CoreState, from: MemberId, term: number): void {
   if (state.role === 'leader')
     throw new Error(`raft: two leaders in term ${term}: member ${from} and this member`);
@@ -18,7 +18,7 @@ export function followLeader(state: CoreState, from: MemberId, term: number): vo
 export function onAppendRequest(state: CoreState, from: MemberId, request: Of<'append-request'>): void {
   const { prevIndex, prevTerm, entries } = request;
   if (prevIndex < state.commit) {
-    // All through the commit index is equal on every member: say so and let the leader go on from there.
+    // All members have the same entries through the commit index, so tell the leader to continue from there.
     respond(state, from, { accepted: true, match: state.commit });
     return;
   }
@@ -29,14 +29,14 @@ export function onAppendRequest(state: CoreState, from: MemberId, request: Of<'a
     return;
   }
   const match = prevIndex + entries.length;
-  // Entries that are there already stay: an older request that comes late must not cut newer entries off.
+  // Keep the entries that already match, so that a delayed older request cannot truncate newer entries.
   const firstNew = state.rules.firstNew(state.log, entries);
   const at = entries[firstNew]?.index;
   if (at !== undefined && at <= state.commit) {
     throw new Error(`raft: leader ${from} tried to overwrite entry ${at}, which is already committed`);
   }
-  // Before the write, so that the disk never holds entries without what their leader knew to be committed: a change
-  // of membership that follows another must not outlive the knowledge that the first one holds.
+  // Update the commit index before the write, so that the entries reach the disk together with it. Otherwise a crash
+  // could leave a second membership change in the log without the record that the first one was committed.
   state.commit = Math.max(state.commit, Math.min(request.commit, match));
   if (at !== undefined) state.persist(entries.slice(firstNew));
   respond(state, from, { accepted: true, match });
@@ -47,7 +47,8 @@ function respond(state: CoreState, to: MemberId, result: Of<'append-response'>['
 }
 
 export function onHeartbeat(state: CoreState, from: MemberId, message: Of<'heartbeat'>): void {
-  // The leader sends no more than this member has acknowledged to it in this term, so the entries are equal.
+  // The leader never sends a commit index beyond what this member has acknowledged in this term, so the logs match up
+  // to there.
   state.commit = Math.max(state.commit, Math.min(message.commit, state.log.lastIndex));
   const { term } = state;
   state.sendNow(from, { kind: 'heartbeat-response', term, readSequence: message.readSequence });
@@ -60,7 +61,8 @@ export function onSnapshot(state: CoreState, from: MemberId, message: Of<'snapsh
     return;
   }
   if (state.log.term(snapshot.index) === snapshot.term) {
-    // The log has it all; the leader knew no better. Entries after it stay (Raft paper, figure 13, step 6).
+    // The log already covers the snapshot, which the leader did not know. Later entries are kept (Raft paper, figure
+    // 13, step 6).
     state.commit = snapshot.index;
     respond(state, from, { accepted: true, match: snapshot.index });
     return;

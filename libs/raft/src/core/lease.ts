@@ -1,7 +1,7 @@
 /**
- * The leader's lease (thesis, 6.4.1): a follower that hears a leader helps nobody else for `electionTicks` of its own
- * clock. Once a quorum has answered a round of heartbeats, nobody else can be elected before that time is over,
- * counted from when the round was sent, and reads need no round of their own.
+ * The leader's lease (thesis, 6.4.1). A follower that hears from a leader votes for no other member for `electionTicks`
+ * of its own clock. So once a quorum has answered a heartbeat round, no other leader can be elected for that long,
+ * counted from when the round was sent. Until then, reads need no round of their own.
  */
 import type { CoreState, Leadership } from './state.js';
 

@@ -1,12 +1,15 @@
 /**
- * Reads entries that have left memory back from the disk: for the state machine here, or for a member that is late. They
- * are used in the step that brings them, and then forgotten. So a log that has changed meanwhile needs no care: entries
- * that are still missing are asked for again.
+ * Reads entries that are no longer in memory from the disk, for this member's state machine or for a lagging member.
+ * The entries are used in the step that delivers them, and then dropped. So it does no harm if the log has changed
+ * meanwhile: entries that are still missing are requested again.
  */
 import type { CoreState } from './state.js';
 import type { Entry, MemberId } from './types.js';
 
-/** Allows one request at a time for each reader: a member, or this one for its state machine. */
+/**
+ * Allows one pending request per reader. The reader is the member that needs the entries, or this member for its state
+ * machine.
+ */
 export function load(state: CoreState, reader: MemberId, from: number): void {
   if (state.loading.has(reader)) return;
   state.loading.add(reader);

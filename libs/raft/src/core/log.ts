@@ -1,26 +1,26 @@
 /**
- * The log after its last compaction, durable or not. Index and term of every entry are in memory; of the entries
- * themselves only the newest, as far as memory goes, and whatever is not on the disk yet. Others are read back when
- * somebody needs them: see `loading.ts`.
+ * The log since its last compaction, including entries that are not durable yet. The index and term of every entry are
+ * in memory. The data is in memory only for the newest entries, up to a limit, and for all entries that are not on disk
+ * yet. Other entries are read back on demand: see `loading.ts`.
  */
 import { addToOutline, emptyOutline, termInOutline } from './outline.js';
 import type { Entry, LogOutline, SnapshotMeta } from './types.js';
 
-/** Estimated memory of an entry beside its data. */
+/** The estimated memory use of an entry, apart from its data. */
 const entryOverheadBytes = 100;
 
 export class CoreLog {
   /** The entry just before the first one here. */
   #base: { index: number; term: number };
-  /** May begin before `base`: nobody asks there. */
+  /** May begin before `base`, but that part is never queried. */
   #outline: LogOutline;
-  /** The newest entries, through the last one. */
+  /** The entries in memory, which are the end of the log. */
   #held: Entry[] = [];
   #heldBytes = 0;
-  /** Entries read back from the disk, for this step alone. */
+  /** Entries read back from disk, kept only for the current step. */
   #lent: readonly Entry[] = [];
 
-  /** `outline` is of the log before `entries`, which is on the disk alone. */
+  /** `outline` describes the part of the log before `entries`, which is only on disk. */
   constructor(snapshot: SnapshotMeta | undefined, entries: readonly Entry[], outline?: LogOutline) {
     this.#base = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
     this.#outline = outline === undefined ? emptyOutline(this.firstIndex) : structuredClone(outline);
@@ -50,7 +50,10 @@ export class CoreLog {
     return termInOutline(this.#outline, index);
   }
 
-  /** Adds entries; the first must replace or follow what is there. Returns the index after which the log is new. */
+  /**
+   * Appends entries. The first must replace an existing entry or follow the last one. Returns the index of the last
+   * entry that was kept.
+   */
   append(entries: readonly Entry[]): number {
     const first = entries[0];
     if (first === undefined) return this.lastIndex;
@@ -70,8 +73,8 @@ export class CoreLog {
   }
 
   /**
-   * `from..through`, both included, cut at the limits but never to nothing. Undefined when the first one is on the disk
-   * alone.
+   * Returns the entries `from` to `through`, inclusive. The limits may shorten the result, but never to nothing.
+   * Returns undefined if the first entry is only on disk.
    */
   slice(
     from: number,
@@ -93,7 +96,7 @@ export class CoreLog {
     return entries.slice(start, at);
   }
 
-  /** The first change of membership after `index`. */
+  /** Returns the index of the first membership change after `index`. */
   nextMembershipAfter(index: number): number | undefined {
     return this.#outline.memberships.find((each) => each > index);
   }
@@ -109,7 +112,7 @@ export class CoreLog {
     this.#outline.memberships = memberships.filter((index) => index > through);
   }
 
-  /** Forgets everything: the snapshot stands for it. */
+  /** Discards the whole log, which the snapshot replaces. */
   reset(snapshot: SnapshotMeta): void {
     this.#base = { index: snapshot.index, term: snapshot.term };
     this.#outline = emptyOutline(this.firstIndex);
@@ -117,13 +120,19 @@ export class CoreLog {
     this.#heldBytes = 0;
   }
 
-  /** Entries from the disk, until `settle`. Those that were replaced since they were asked for are left out. */
+  /**
+   * Makes entries read from disk available until the next `settle`. Skips entries that were replaced after they were
+   * requested.
+   */
   lend(entries: readonly Entry[]): void {
     const stale = entries.findIndex(({ index, term }) => this.term(index) !== term);
     this.#lent = stale < 0 ? entries : entries.slice(0, stale);
   }
 
-  /** Once memory is full, the oldest entries that are on the disk leave it; a quarter at once, so that it is rare. */
+  /**
+   * Drops the entries read from disk. If memory use is over the limit, also evicts the oldest durable entries, down to
+   * three quarters of the limit so that this happens rarely.
+   */
   settle(durableIndex: number, heldBytesMax: number): void {
     this.#lent = [];
     if (this.#heldBytes <= heldBytesMax) return;
@@ -143,8 +152,8 @@ export class CoreLog {
   }
 
   /**
-   * The highest index at or below `index` whose term is at most `term`: where another log, which has `term` at
-   * `index`, may still agree with this one. Skips a whole term per round trip (Raft paper, end of 5.3).
+   * Returns the highest index at or below `index` whose term is at most `term`. That is where another log, which has
+   * `term` at `index`, may still agree with this one. This skips a whole term per round trip (Raft paper, end of 5.3).
    */
   lastIndexOfTermAtMost(index: number, term: number): number {
     const higher = this.#outline.terms.find((each) => each.term > term);

@@ -1,10 +1,11 @@
 /**
- * A log without its entries: index and term of each, and where changes of membership are. It is small however long the
- * log is, since terms never fall along a log. Plain data, so that it can go from one thread to another.
+ * An outline is a log without its data: the term of each index, and the positions of membership changes. It stays small
+ * however long the log is, because it stores only where each term begins. It is plain data, so it can be passed between
+ * threads.
  */
 import type { Entry, LogOutline } from './types.js';
 
-/** Of a log whose first entry is yet to come. */
+/** Returns the outline of an empty log whose first entry will have the index `first`. */
 export function emptyOutline(first: number): LogOutline {
   return { first, last: first - 1, terms: [], memberships: [] };
 }
@@ -15,7 +16,7 @@ export function outlineOf(entries: readonly Entry[]): LogOutline {
   return outline;
 }
 
-/** In the place of an earlier entry and all after it, or at the end. */
+/** Appends an entry. If its index is already in use, that entry and all later ones are replaced. */
 export function addToOutline(outline: LogOutline, { index, term, kind }: Omit<Entry, 'data'>): void {
   if (index <= outline.last) cutOutline(outline, index - 1);
   if (index < outline.first) outline.first = index;
@@ -31,9 +32,9 @@ function cutOutline(outline: LogOutline, last: number): void {
   outline.last = last;
 }
 
-/** Undefined where the log has no entry. */
+/** Returns undefined if the log has no entry at `index`. */
 export function termInOutline({ first, last, terms }: LogOutline, index: number): number | undefined {
   if (index < first || index > last) return undefined;
-  // Nearly always the newest term is asked about.
+  // Search from the end, because nearly all queries are for the newest term.
   return terms.findLast(({ from }) => from <= index)?.term;
 }

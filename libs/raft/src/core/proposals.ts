@@ -17,7 +17,8 @@ export function propose(state: CoreState, proposals: readonly { ref: number; dat
   leadership.uncommitted.freeThrough(Math.min(state.commit, state.disk.index));
   let bytes = leadership.uncommitted.total;
   for (const { ref, data } of proposals) {
-    // A proposal above the limit is accepted when nothing else is uncommitted: else a large one never could be.
+    // A proposal over the limit is accepted if nothing else is uncommitted. Otherwise a large proposal could never be
+    // accepted.
     if (bytes > 0 && bytes + data.length > state.config.uncommittedBytesMax) {
       state.refuse(ref, 'uncommitted-full', `${bytes} bytes are still waiting to be committed and written`);
       continue;
@@ -30,7 +31,10 @@ export function propose(state: CoreState, proposals: readonly { ref: number; dat
   if (entries.length > 0) appendAsLeader(state, leadership, entries);
 }
 
-/** A change is checked against the membership it will meet: the present one, since no other is under way. */
+/**
+ * A change is validated against the current membership. That is the one it will apply to, because no other change is
+ * pending.
+ */
 export function proposeMembership(state: CoreState, ref: number, entry: MembershipEntry): void {
   const { leadership } = state;
   if (leadership === undefined) return state.refuse(ref, 'not-leader');
@@ -50,7 +54,7 @@ export function proposeMembership(state: CoreState, ref: number, entry: Membersh
   appendMembership(state, leadership, entry);
 }
 
-/** Ends a joint phase that ends by itself, on whichever member leads once the phase has begun. */
+/** Ends a joint phase that has `autoLeave` set. Whichever member is the leader once the phase has begun does this. */
 export function leaveJointWhenDue(state: CoreState): void {
   const { leadership, membership, log, applying } = state;
   if (leadership === undefined || leadership.transfer !== undefined) return;

@@ -1,7 +1,7 @@
 /**
- * The Raft core: `step(input)` changes the state and returns the commands to carry out, in order. It reads no clock,
- * no randomness and no disk: the same inputs give the same commands. This file dispatches; each case is a function
- * in the file of its subject.
+ * The Raft core. `step(input)` changes the state and returns the commands to execute, in order. The core has no clock,
+ * disk or source of randomness of its own, so the same inputs give the same commands. This file only dispatches to the
+ * functions in the other files.
  */
 import { assertNever } from '#libs/model';
 import { applyCommitted, onApplied } from './applying.js';
@@ -165,7 +165,7 @@ export class RaftCore {
     }
   }
 
-  /** Steps that the new state makes due without another input. */
+  /** Takes the actions that the new state calls for without further input. */
   #followUp(): void {
     leaveJointWhenDue(this.#state);
     takeOverWhenDue(this.#state);
@@ -240,19 +240,20 @@ export class RaftCore {
     }
   }
 
-  /** False when the message is to be dropped. */
+  /** Handles a message's higher term. Returns false if the message should be dropped. */
   #acceptHigherTerm(from: MemberId, message: Message): boolean {
     const state = this.#state;
     switch (message.kind) {
       case 'pre-vote-request':
         return true;
       case 'pre-vote-response':
-        // A grant names the term asked about, which nobody has taken yet.
+        // A granted pre-vote has the proposed term, which no member has entered yet.
         if (message.granted) return true;
         state.becomeFollower(message.term, undefined);
         return false;
       case 'vote-request':
-        // A candidate that asks now was cut off and would only disrupt (thesis, 4.2.3), unless the leader itself asked it.
+        // A candidate that asks while the leader is live was cut off, and would only disrupt (thesis, 4.2.3). The
+        // exception is an election that the leader requested.
         if (state.hasLiveLeader && !message.force) return false;
         state.becomeFollower(message.term, undefined);
         return true;
@@ -274,14 +275,17 @@ export class RaftCore {
     }
   }
 
-  /** Answers requests whose sender must learn of the higher term; false when the message goes no further. */
+  /**
+   * Handles a message from an older term, and responds if the sender must learn the current term. Returns false if the
+   * message should be dropped.
+   */
   #answerLowerTerm(from: MemberId, message: Message): boolean {
     const state = this.#state;
     switch (message.kind) {
       case 'append-request':
       case 'heartbeat':
       case 'snapshot':
-        // Without an answer a deposed leader whose term this member has passed would never learn of it.
+        // Without a response, a deposed leader would never learn of the newer term.
         state.sendDurably(from, {
           kind: 'append-response',
           term: state.term,

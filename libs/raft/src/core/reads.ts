@@ -1,7 +1,7 @@
 /**
- * Linearizable reads without a log entry (thesis, 6.4): the leader notes its commit index and makes sure, by one
- * round of heartbeats, that it still was the leader after the read had been asked for. While a round is out further
- * reads wait and share the next one, so any number of readers costs one round at a time.
+ * Linearizable reads without a log entry (thesis, 6.4). The leader notes its commit index, and uses one round of
+ * heartbeats to confirm that it was still the leader after the read was requested. Reads that arrive during a round
+ * share the next one, so any number of readers costs one round at a time.
  */
 import { hasLease, noteConfirmedRound } from './lease.js';
 import type { CoreState, Leadership, ReadOrigin } from './state.js';
@@ -45,7 +45,7 @@ function readAsLeader(state: CoreState, leadership: Leadership, origin: ReadOrig
     return;
   }
   const isRoundOut = leadership.pendingReads.length > 0;
-  // An answer to a heartbeat that was sent before the read was asked proves nothing: the read waits for the next.
+  // A heartbeat sent before the read was requested proves nothing, so the read waits for the next round.
   leadership.pendingReads.push({ origin, index: state.commit, round: leadership.round + 1 });
   if (!isRoundOut) broadcastHeartbeat(state, leadership);
   settleReads(state, leadership);
@@ -58,7 +58,7 @@ export function releaseEarlyReads(state: CoreState, leadership: Leadership): voi
   for (const origin of origins) readAsLeader(state, leadership, origin);
 }
 
-/** Every broadcast is a round of its own: its answers confirm the reads asked before it, and renew the lease. */
+/** Each broadcast starts a new round. Its responses confirm the reads requested before it, and renew the lease. */
 export function broadcastHeartbeat(state: CoreState, leadership: Leadership): void {
   state.ticksSinceHeartbeat = 0;
   leadership.round++;
@@ -67,14 +67,14 @@ export function broadcastHeartbeat(state: CoreState, leadership: Leadership): vo
     state.sendNow(peer, {
       kind: 'heartbeat',
       term: state.term,
-      // Never past what the member is known to hold: its log may differ after that.
+      // Never beyond what the member is known to have, because its log may differ after that.
       commit: Math.min(state.commit, progress.match),
       readSequence: leadership.round,
     });
   }
 }
 
-/** Answers the reads whose round a quorum has answered; sends the next round when reads wait for one. */
+/** Completes the reads whose round a quorum has confirmed. Starts the next round if other reads are waiting for it. */
 export function settleReads(state: CoreState, leadership: Leadership): void {
   const confirmed = state.rules.quorumIndex(state.membership, (member) =>
     member === state.config.id ? leadership.round : (leadership.answeredRound.get(member) ?? 0),
@@ -103,7 +103,7 @@ function answer(state: CoreState, origin: ReadOrigin, index: number): void {
   state.sendNow(from, { kind: 'read-response', term: state.term, context, index });
 }
 
-/** The driver waits for these no longer. */
+/** Drops the reads that the driver has given up on. */
 export function forgetReads(state: CoreState, refs: readonly number[]): void {
   const gone = new Set(refs);
   const keep = (all: readonly number[]): number[] => all.filter((ref) => !gone.has(ref));

@@ -16,7 +16,9 @@ type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
  */
 const probeBytesMax = 64 * 1024;
 
-/** Writes own-term entries to the log and sends them; the disk here and those of the others work at the same time. */
+/**
+ * Appends entries of the leader's own term and sends them. The local write runs in parallel with the followers' writes.
+ */
 export function appendAsLeader(state: CoreState, leadership: Leadership, entries: readonly Entry[]): void {
   for (const { index, data } of entries) leadership.uncommitted.add(index, data.length);
   state.persist(entries);
@@ -32,7 +34,10 @@ export function broadcastAppend(state: CoreState, leadership: Leadership): void 
   }
 }
 
-/** Sends one request, perhaps an empty one, unless the member or the disk is waited for. False when nothing went out. */
+/**
+ * Sends one append request, which may be empty, or a snapshot. Returns false if nothing was sent because the leader is
+ * waiting for the member or for the disk.
+ */
 function sendAppend(state: CoreState, peer: MemberId, progress: Progress): boolean {
   if (!progress.maySend) return false;
   const { log, config, term, commit } = state;
@@ -57,13 +62,13 @@ function sendAppend(state: CoreState, peer: MemberId, progress: Progress): boole
   return true;
 }
 
-/** Entries that this member may be waiting for have come from the disk. */
+/** Called when entries that `peer` may be waiting for have been read from disk. */
 export function onLoaded(state: CoreState, peer: MemberId): void {
   const progress = state.leadership?.progress.get(peer);
   if (progress !== undefined) sendWaitingEntries(state, peer, progress);
 }
 
-/** Sends as many requests as the window holds. */
+/** Sends as many requests as the in-flight window allows. */
 function sendWaitingEntries(state: CoreState, peer: MemberId, progress: Progress): void {
   while (progress.next <= state.log.lastIndex && sendAppend(state, peer, progress));
 }
@@ -78,7 +83,10 @@ function sendSnapshot(state: CoreState, peer: MemberId, progress: Progress): voi
   state.sendNow(peer, { kind: 'snapshot', term: state.term, snapshot: state.snapshot });
 }
 
-/** Commits what a quorum has on its disks, this member's own among them. True when the commit index grew. */
+/**
+ * Commits the entries that a quorum has on disk. The leader counts only for what is on its own disk. Returns true if
+ * the commit index advanced.
+ */
 export function maybeCommit(state: CoreState): boolean {
   const { leadership, rules } = state;
   if (leadership === undefined) return false;
@@ -114,10 +122,12 @@ export function onAppendResponse(state: CoreState, from: MemberId, { result }: O
   offerTakeover(state, leadership, from);
 }
 
-/** The logs are known to agree through `match`. */
+/**
+ * Switches the member to `replicate` when possible. `agrees` means that the logs are known to agree through `match`.
+ */
 function settleState(state: CoreState, progress: Progress, agrees: boolean): void {
   if (progress.state === 'probe' && agrees) progress.becomeReplicate();
-  // The log still has the member's next entry, however the member came to the ones before.
+  // The snapshot is no longer needed if the log has the member's next entry, however the member got the earlier ones.
   if (progress.state === 'snapshot' && progress.match + 1 >= state.log.firstIndex) progress.becomeReplicate();
 }
 
@@ -130,7 +140,7 @@ export function onHeartbeatResponse(
   const progress = leadership?.progress.get(from);
   if (leadership === undefined || progress === undefined) return;
   progress.recentlyActive = true;
-  // Once for each timed heartbeat: rounds for reads may come much faster than answers to requests.
+  // Check only once per periodic heartbeat, because read rounds can come much faster than responses to append requests.
   if (message.readSequence >= leadership.timedRound && progress.probedRound < leadership.timedRound) {
     progress.probedRound = leadership.timedRound;
     findLosses(state, from, progress);
@@ -141,13 +151,16 @@ export function onHeartbeatResponse(
   offerTakeover(state, leadership, from);
 }
 
-/** Requests may be lost. One after `next - 1` finds out: it is accepted, or rejected with a hint. */
+/**
+ * Append requests may have been lost. One more request, continuing from `next - 1`, reveals that: it is either accepted
+ * or rejected with a hint.
+ */
 function findLosses(state: CoreState, peer: MemberId, progress: Progress): void {
   progress.isPaused = false;
   if (progress.state === 'probe' || progress.match < state.log.lastIndex) sendAppend(state, peer, progress);
 }
 
-/** Messages are being lost: requests under way will not arrive. */
+/** Called when messages to the peer are being lost, so the requests in flight will not arrive. */
 export function onUnreachable(state: CoreState, peer: MemberId): void {
   const progress = state.leadership?.progress.get(peer);
   if (progress?.state === 'replicate') progress.becomeProbe();
@@ -157,7 +170,10 @@ export function onSnapshotStatus(state: CoreState, peer: MemberId, outcome: 'del
   state.leadership?.progress.get(peer)?.snapshotEnded(outcome);
 }
 
-/** CheckQuorum (thesis, 6.2): a leader that was cut off must not go on answering. True when a quorum was heard. */
+/**
+ * CheckQuorum (thesis, 6.2): a leader that was cut off must step down. Returns true if a quorum has responded since the
+ * last check.
+ */
 export function hearsQuorum(state: CoreState, leadership: Leadership): boolean {
   const heard = new Map<MemberId, boolean>([[state.config.id, true]]);
   for (const [peer, progress] of leadership.progress) {
@@ -167,7 +183,7 @@ export function hearsQuorum(state: CoreState, leadership: Leadership): boolean {
   return state.rules.countVotes(state.membership, heard) === 'won';
 }
 
-/** Replicates to the members of the present membership, and to nobody else. */
+/** Updates the set of replication targets to match the current membership. */
 export function trackMembers(state: CoreState, leadership: Leadership): void {
   const { progress } = leadership;
   const members = membersOf(state.membership);
@@ -175,18 +191,18 @@ export function trackMembers(state: CoreState, leadership: Leadership): void {
   for (const member of members) {
     if (member === state.config.id || progress.has(member)) continue;
     const fresh = new Progress(state.log.lastIndex + 1, state.config);
-    // A member that is new cannot have been heard yet; the next quorum check must not hold that against it.
+    // A new member has had no chance to respond yet, so it counts as active in the next quorum check.
     fresh.recentlyActive = true;
     progress.set(member, fresh);
   }
 }
 
-/** The leader's part when a membership begins to hold. */
+/** Updates the leader's state when a membership takes effect. */
 export function onMembershipAsLeader(state: CoreState): void {
   const { leadership } = state;
   if (leadership === undefined) return;
   if (!isVoter(state.membership, state.config.id)) {
-    // Removed or demoted (thesis, 4.2.2). The news of the commit is with the others already.
+    // The leader was removed or demoted (thesis, 4.2.2). The commit index has already been sent to the other members.
     handOverAtExit(state, leadership);
     state.becomeFollower(state.term, undefined);
     return;
@@ -196,9 +212,9 @@ export function onMembershipAsLeader(state: CoreState): void {
   if (transfer !== undefined && !state.membership.voters.includes(transfer.to)) {
     abortTransfer(state, leadership);
   }
-  // A promise of the old voters says nothing of the new ones.
+  // The lease was granted by the old voters, and does not bind the new ones.
   leadership.leaseFrom = Number.NEGATIVE_INFINITY;
-  // The quorum may have become smaller: entries and reads that waited for it may pass now.
+  // The quorum may be smaller now, so waiting entries and reads may be able to proceed.
   maybeCommit(state);
   settleReads(state, leadership);
   broadcastAppend(state, leadership);

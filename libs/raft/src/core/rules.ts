@@ -1,6 +1,7 @@
 /**
- * The decisions that safety hangs on, one small function each, so that each can be read beside the sentence it comes
- * from ("Figure 2" is the Raft paper's, "thesis" is Ongaro's) and be made wrong by a test: `testing/faults.ts`.
+ * The decisions that safety depends on, each as one small function. Each can be compared with the sentence that it
+ * implements, and can be broken on purpose by a test: see `testing/faults.ts`. "Figure 2" refers to the Raft paper, and
+ * "thesis" to Ongaro's.
  */
 import type { CoreLog } from './log.js';
 import { quorumIndex, quorumVote } from './quorum/joint.js';
@@ -10,7 +11,7 @@ import type { Entry, HardState, MemberId, Membership } from './types.js';
 export interface Rules {
   /** Elections: "if votes received from majority of servers: become leader" (Figure 2). */
   countVotes(membership: Membership, votes: ReadonlyMap<MemberId, boolean>): VoteResult;
-  /** The highest index that a quorum has: for commits, and for rounds of reads. */
+  /** The highest index that a quorum has acknowledged. Used for commits and for read rounds. */
   quorumIndex(membership: Membership, ackOf: (member: MemberId) => number): number;
   /** "If votedFor is null or candidateId" (Figure 2). A member that knows this term's leader has no vote left. */
   isVoteFree(vote: {
@@ -22,33 +23,45 @@ export interface Rules {
   isUpToDate(log: CoreLog, lastIndex: number, lastTerm: number): boolean;
   /** Members refuse their vote while a majority may still hear the leader (thesis, 4.2.3 and 6.4.1). */
   protectsLeader(ticksSinceLeader: number, electionTicks: number): boolean;
-  /** A lease counts from before the restart that forgot it. */
+  /** After a restart, a member must assume that it has just granted a lease. */
   remembersPromise(): boolean;
   /** "Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm" (Figure 2). */
   logMatches(log: CoreLog, prevIndex: number, prevTerm: number): boolean;
-  /** "If an existing entry conflicts with a new one, delete the existing entry": the first one that is new here. */
+  /**
+   * "If an existing entry conflicts with a new one, delete the existing entry". Returns the position in `entries` of
+   * the first entry that the log lacks, or -1.
+   */
   firstNew(log: CoreLog, entries: readonly Entry[]): number;
-  /** By counting, only an entry of the leader's own term is committed (5.4.2, Figure 8). */
+  /** Only an entry of the leader's own term is committed by counting replicas (5.4.2, Figure 8). */
   commitsByCounting(entryTerm: number | undefined, term: number): boolean;
-  /** Hard state written before an answer that promises something (Figure 2: "before responding to RPCs"). */
+  /**
+   * The hard state that must be on disk before a vote or an acknowledgement is sent (Figure 2: "before responding to
+   * RPCs").
+   */
   durableHardState(hardState: HardState): HardState;
-  /** The write that a promise must wait for. */
+  /** The write that must complete before a vote or an acknowledgement is sent. */
   promiseAfter(persistSequence: number): number;
-  /** Entries through here stay durable when the log is cut at `keptThrough`, whatever writes are under way. */
+  /**
+   * The last index that still counts as durable when the log is truncated after `keptThrough`, regardless of pending
+   * writes.
+   */
   durableAfterCut(durableIndex: number, keptThrough: number): number;
   /** A member must apply every committed change of membership that it knows of before it asks for votes. */
   mayCampaign(hasUnappliedMembership: boolean): boolean;
-  /** One change at a time: two would let majorities be chosen that share nobody (thesis, 4.1). */
+  /** Only one change at a time, because two could allow majorities that do not overlap (thesis, 4.1). */
   mayChangeMembership(state: { isPending: boolean; hasCommittedInTerm: boolean }): boolean;
-  /** Until an entry of its own term is committed a leader knows only a lower bound (thesis, 6.4, step 1). */
+  /**
+   * Until it commits an entry of its own term, a leader knows only a lower bound of the commit index (thesis, 6.4, step
+   * 1).
+   */
   mayServeReads(hasCommittedInTerm: boolean): boolean;
-  /** A read waits for the round of heartbeats that was sent after it was asked (thesis, 6.4, step 3). */
+  /** A read waits for a heartbeat round that was sent after the read was requested (thesis, 6.4, step 3). */
   isReadConfirmed(roundOfRead: number, confirmedRound: number): boolean;
-  /** A leader that has asked another member to take over has released everybody's promise (thesis, 6.4.1). */
+  /** A leader gives up its lease when it asks another member to take over (thesis, 6.4.1). */
   keepsLease(hasAskedForTakeover: boolean): boolean;
-  /** Length of a lease in the leader's own ticks, while those of others may be faster. */
+  /** The length of a lease in the leader's ticks, allowing for followers whose clocks run faster. */
   leaseTicks(electionTicks: number, clockDriftMax: number): number;
-  /** Answers to reads asked before a restart must not be taken for answers to later ones. */
+  /** Responses to reads from before a restart must not be mistaken for responses to later reads. */
   firstReadContext(random: () => number): number;
 }
 
@@ -101,7 +114,8 @@ export const soundRules: Rules = Object.freeze({
     return !hasAskedForTakeover;
   },
   leaseTicks(electionTicks, clockDriftMax) {
-    // A follower's first tick may come right after the leader's message, so one tick less is certain.
+    // A follower's first tick may come right after the leader's message, so only `electionTicks - 1` ticks are
+    // guaranteed.
     return Math.floor(((electionTicks - 1) * (1 - clockDriftMax)) / (1 + clockDriftMax));
   },
   firstReadContext(random) {

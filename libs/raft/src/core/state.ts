@@ -42,18 +42,18 @@ export class Leadership {
   /** Own-term entries that are not committed, or not on the disk here. */
   readonly uncommitted = new WaitingBytes();
   transfer: Transfer | undefined;
-  /** A `timeout-now` is out: for the rest of the term another member may be elected at any moment. */
+  /** True once a `timeout-now` has been sent. For the rest of the term, another member may be elected at any moment. */
   hasAskedForTakeover = false;
 
   /** Number of the newest round of heartbeats. */
   round = 0;
-  /** The newest round that the heartbeat interval sent, not a read. */
+  /** The newest round that was started by the heartbeat timer rather than by a read. */
   timedRound = 0;
   /** The newest round that a quorum has answered. */
   confirmedRound = 0;
   /** The newest round that each member has answered. */
   readonly answeredRound = new Map<MemberId, number>();
-  /** When the rounds that are not confirmed were sent, in order. */
+  /** The unconfirmed rounds in order, each with the tick at which it was sent. */
   readonly sentRounds: { round: number; tick: number }[] = [];
   /** The tick at which the newest confirmed round was sent. */
   leaseFrom = Number.NEGATIVE_INFINITY;
@@ -74,21 +74,24 @@ export class CoreState {
   commit: number;
   /** Last index handed to the state machine. */
   applying: number;
-  /** Last index that the state machine has reported back. */
+  /** The last index that the state machine has reported as applied. */
   applied: number;
-  /** Entries handed to the state machine and not reported back. */
+  /** The size of the entries that were passed to the state machine and are not applied yet. */
   applyingBytes = new WaitingBytes();
   /** Members for which entries are being read from the disk. */
   readonly loading = new Set<MemberId>();
   snapshot: SnapshotMeta | undefined;
-  /** Holds at `applying`. */
+  /** The membership as of `applying`. */
   membership: Membership;
 
   ticks = 0;
   /** Counts towards the next election; on a leader towards the next quorum check. */
   ticksSinceContact = 0;
   ticksSinceHeartbeat = 0;
-  /** Age of the promise to the leader not to help to depose it. */
+  /**
+   * Ticks since the last message from the leader. While this is below `electionTicks`, the member does not help to
+   * depose the leader.
+   */
   ticksSinceLeader: number;
   electionTimeout = 0;
   votes = new Map<MemberId, boolean>();
@@ -97,14 +100,14 @@ export class CoreState {
   /** Set while the role is leader, and only then. */
   leadership: Leadership | undefined;
 
-  /** The configuration's, or more. */
+  /** At least the configured value. */
   electionTicks: number;
 
   nextReadContext: number;
-  /** Reads that the leader was asked about, by context. */
+  /** Reads that were forwarded to the leader, by context. */
   forwardedReads = new Map<number, readonly number[]>();
 
-  /** Commands of the present step. */
+  /** The commands of the current step. */
   commands: Command[] = [];
 
   constructor(
@@ -123,7 +126,7 @@ export class CoreState {
     this.applied = base;
     this.snapshot = snapshot;
     this.membership = snapshot?.membership ?? emptyMembership;
-    // A member that has been here before may have promised a leader its lease just before it fell.
+    // A restarted member may have granted the leader a lease just before it crashed.
     const mayHavePromised = config.readLease !== undefined && this.term > 0 && rules.remembersPromise();
     this.ticksSinceLeader = mayHavePromised ? 0 : Number.POSITIVE_INFINITY;
     this.nextReadContext = rules.firstReadContext(config.random);
@@ -140,15 +143,19 @@ export class CoreState {
     return isVoter(this.membership, this.config.id);
   }
 
-  /** A leader that has committed an entry of its own term knows the whole commit index (Raft paper, 8). */
+  /** A leader knows the true commit index only once it has committed an entry of its own term (Raft paper, 8). */
   get hasCommittedInTerm(): boolean {
     return this.log.term(this.commit) === this.term;
   }
 
-  /** Heard from a leader within the shortest election timeout: its lease stands, nobody else is to be helped. */
+  /**
+   * True if this member leads, or has heard from a leader within the minimum election timeout. It must then not help
+   * other candidates.
+   */
   get hasLiveLeader(): boolean {
     if (this.role === 'leader') return true;
-    // Without leases of reads a member that knows of no leader may help at once; with them a promise is a promise.
+    // Without read leases, a member that knows of no leader may vote at once. With them, it must wait until the lease
+    // expires.
     if (this.leader === undefined && this.config.readLease === undefined) return false;
     return this.rules.protectsLeader(this.ticksSinceLeader, this.electionTicks);
   }
@@ -157,7 +164,7 @@ export class CoreState {
     this.commands.push(command);
   }
 
-  /** Votes and acknowledgements: only once all that was written before them is on disk. */
+  /** Sends the message only after all earlier writes are on disk. Used for votes and acknowledgements. */
   sendDurably(to: MemberId, message: Message): void {
     const afterPersist = this.rules.promiseAfter(this.disk.sequence);
     this.emit({ kind: 'send', to, message, afterPersist });
@@ -208,7 +215,7 @@ export class CoreState {
     const ended = this.leadership;
     if (ended === undefined) return;
     this.leadership = undefined;
-    // The lease that a leader gave itself ended with its leadership.
+    // A former leader does not need to honor its own lease.
     this.ticksSinceLeader = Number.POSITIVE_INFINITY;
     if (ended.transfer !== undefined) {
       const { ref } = ended.transfer;

@@ -1,6 +1,6 @@
 /**
- * Leadership transfer (thesis, 3.10): the leader takes no more proposals, brings the target's log up to its own, and
- * tells it to start an election at once. Should that come to nothing within an election timeout, it goes on leading.
+ * Leadership transfer (thesis, 3.10). The leader stops accepting proposals, brings the target's log up to date, and
+ * tells it to start an election at once. If that has not succeeded within an election timeout, the leader carries on.
  */
 import type { CoreState, Leadership } from './state.js';
 import type { MemberId } from './types.js';
@@ -19,7 +19,7 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
   offerTakeover(state, leadership, to);
 }
 
-/** Called with every answer: the target may have all the entries now, or the first offer may be lost. */
+/** Called after every response, because the target may now be up to date, or an earlier offer may have been lost. */
 export function offerTakeover(state: CoreState, leadership: Leadership, peer: MemberId): void {
   if (leadership.transfer?.to !== peer) return;
   if (leadership.progress.get(peer)?.match !== state.log.lastIndex) return;
@@ -44,7 +44,10 @@ export function abortTransfer(state: CoreState, leadership: Leadership): void {
   state.emit({ kind: 'transfer-ended', ref: transfer.ref, outcome: 'aborted', afterPersist: 0 });
 }
 
-/** A leader that left the voters names a successor, so that nobody has to wait for a timeout. */
+/**
+ * A leader that is no longer a voter picks the most up-to-date voter as its successor, so that the group does not wait
+ * for a timeout.
+ */
 export function handOverAtExit(state: CoreState, leadership: Leadership): void {
   let best: MemberId | undefined;
   for (const voter of state.membership.voters) {

@@ -1,9 +1,9 @@
 /**
- * Inputs and commands of the Raft core. The core is a deterministic machine: everything it is told is an `Input`,
- * everything it wants done is a `Command`.
+ * Inputs and commands of the Raft core. The core is a deterministic state machine: it receives only `Input`s, and acts
+ * only by returning `Command`s.
  *
- * Tests that need a wrong core give `RaftCore` another set of rules: `new RaftCore(config, recovered,
- * faultyRules('count-votes-twice'))`, see `testing/faults.ts` for the names. Nothing else knows of them.
+ * Tests that need a buggy core give `RaftCore` other rules: `new RaftCore(config, recovered,
+ * faultyRules('count-votes-twice'))`. See `testing/faults.ts` for the names. Production code never uses them.
  */
 export type MemberId = string;
 
@@ -24,15 +24,15 @@ export interface HardState {
   term: number;
   votedFor?: MemberId;
   /**
-   * May be late, but never more than the entries written with it were: a member whose log shows that a change of
-   * membership was committed must remember that after a restart.
+   * May lag, but is never older than the entries that are written with it. If a member's log shows that a membership
+   * change was committed, the member must still know that after a restart.
    */
   commit: number;
 }
 
 /**
- * Members of the group. While `outgoing` is not empty the membership is joint: elections and commits need a majority of
- * `voters` and one of `outgoing` (Ongaro's thesis, 4.3). Every list is sorted and holds nobody twice.
+ * The members of the group. While `outgoing` is not empty, the membership is joint: elections and commits need a
+ * majority of `voters` and a majority of `outgoing` (Ongaro's thesis, 4.3). Every list is sorted and has no duplicates.
  */
 export interface Membership {
   voters: readonly MemberId[];
@@ -59,7 +59,7 @@ export type MembershipChange =
  */
 export type MembershipTransition = 'auto' | 'joint' | 'joint-until-left';
 
-/** The last entry that a snapshot stands for, and the membership at that point. */
+/** The last entry that a snapshot covers, and the membership at that point. */
 export interface SnapshotMeta {
   index: number;
   term: number;
@@ -80,8 +80,8 @@ interface VoteResponse {
 }
 
 /**
- * The last entry that the sender knows to be committed, if any. A receiver with the same entry learns that it is: else
- * an election could hang forever on a change of membership that only the other side knows to hold.
+ * The last entry that the sender knows to be committed. A receiver that has the same entry learns that it is committed.
+ * Without this, an election could hang forever on a membership change that only one side knows to be committed.
  */
 interface KnownCommit {
   index: number;
@@ -91,9 +91,12 @@ interface KnownCommit {
 export type Message =
   /** Asks whether an election at `term` could be won, without raising anybody's term (Ongaro's thesis, 9.6). */
   | ({ kind: 'pre-vote-request' } & VoteRequest)
-  /** `term` is the one that was asked about when granted, the answerer's own when not. */
+  /** If granted, `term` is the requested term. Otherwise it is the responder's own term. */
   | ({ kind: 'pre-vote-response' } & VoteResponse)
-  /** `force`: the leader itself asked for this election, so nobody need protect it (thesis, 4.2.3). */
+  /**
+   * `force` means that the leader requested this election, so members vote even though the leader is live (thesis,
+   * 4.2.3).
+   */
   | ({ kind: 'vote-request'; force: boolean } & VoteRequest)
   | ({ kind: 'vote-response' } & VoteResponse)
   | {
@@ -108,9 +111,9 @@ export type Message =
   | { kind: 'heartbeat'; term: number; commit: number; readSequence: number }
   | { kind: 'heartbeat-response'; term: number; readSequence: number }
   /**
-   * Names the snapshot. The driver streams the state itself beside this message, in chunks and with resume, and gives
-   * the message to the receiving core once the whole state has arrived (it may stream a newer snapshot instead; then
-   * the message names that one). The sending driver tells its core by `snapshot-status` how it went.
+   * Describes a snapshot. The driver streams the state separately, in resumable chunks, and passes this message to the
+   * receiving core once the whole state has arrived. The driver may stream a newer snapshot instead, and then changes
+   * the message to match. The sending driver reports the outcome to its core with `snapshot-status`.
    */
   | { kind: 'snapshot'; term: number; snapshot: SnapshotMeta }
   /** The receiver should start an election at once (thesis, 3.10). */
@@ -120,23 +123,25 @@ export type Message =
   | { kind: 'read-response'; term: number; context: number; index: number };
 
 export type AppendResult =
-  /** The member's log equals the leader's through `match`, on its disk. */
+  /** The member has the leader's entries through `match` on disk. */
   | { accepted: true; match: number }
   /** The entry before the sent ones differs. The two logs may agree at `hintIndex` if its term there is `hintTerm`. */
   | { accepted: false; rejectedPrev: number; hintIndex: number; hintTerm: number };
 
-/** `ref` names a request in the commands that answer it. The driver gives each a number of its own. */
+/** `ref` identifies a request in the commands that answer it. The driver gives each request a unique number. */
 export type Input =
   | { kind: 'start' }
   /**
-   * With `readLease` the driver must have given every tick that its monotonic clock says is due before it gives a
-   * `read`: a process that was stopped for a while must not take its lease for valid.
+   * With `readLease`, the driver must deliver all ticks that are due by its monotonic clock before it delivers a
+   * `read`. Otherwise a process that was paused could rely on an expired lease.
    */
   | { kind: 'tick' }
   | { kind: 'message'; from: MemberId; message: Message }
-  /** Proposals become an entry each, in one write and one message per member. Answered by `proposed` or `refused`. */
+  /**
+   * Each proposal becomes an entry, all in one write and one message per member. Answered by `proposed` or `refused`.
+   */
   | { kind: 'propose'; proposals: readonly { ref: number; data: Uint8Array }[] }
-  /** Answered like a proposal; the new membership holds once its entry is applied. */
+  /** Answered like a proposal. The new membership takes effect when its entry is applied. */
   | {
       kind: 'propose-membership';
       ref: number;
@@ -149,30 +154,33 @@ export type Input =
   | { kind: 'transfer'; ref: number; to: MemberId }
   /** Every persist command up to this sequence is on disk. */
   | { kind: 'persisted'; sequence: number }
-  /** The state machine has taken every entry up to here. */
+  /** The state machine has applied every entry through `index`. */
   | { kind: 'applied'; index: number }
   /**
-   * On any member; a follower asks the leader. Each is answered by `read-ready` or `refused`; when the message or its
-   * answer is lost, by neither: the driver then gives up the ref by `forget-reads` and asks again under a new one.
+   * Works on any member: a follower asks the leader. Each ref is answered by `read-ready` or `refused`, unless a
+   * message is lost. In that case the driver drops the ref with `forget-reads`, and asks again with a new one.
    */
   | { kind: 'read'; refs: readonly number[] }
   | { kind: 'forget-reads'; refs: readonly number[] }
-  /** Answers a `load`, always: with at least the first entry that was asked for, as the disk has it. */
+  /** Every `load` must be answered with this. It contains at least the first requested entry, as stored on disk. */
   | { kind: 'loaded'; reader: MemberId; entries: readonly Entry[] }
-  /** The driver has a durable snapshot; entries through `compactThrough` may go. */
+  /** The driver has a durable snapshot, so entries through `compactThrough` can be dropped. */
   | { kind: 'snapshot-taken'; snapshot: SnapshotMeta; compactThrough: number }
   /** How the streaming of a `snapshot` message ended. Each such message must get one of these. */
   | { kind: 'snapshot-status'; peer: MemberId; outcome: 'delivered' | 'failed' }
   /**
-   * The connection to the peer broke, or messages to it were dropped. A leader goes back to what the peer is known to
-   * have; a follower that loses its leader so looks for another one after a few heartbeats' time, not a whole timeout.
+   * The connection to the peer broke, or messages to it were dropped. A leader resumes from what the peer is known to
+   * have. If the peer is this member's leader, the next election starts after a few heartbeats instead of a whole
+   * timeout.
    */
   | { kind: 'unreachable'; peer: MemberId }
   /** Starts an election now instead of after a timeout. Does nothing on a leader or where it would be unsafe. */
   | { kind: 'campaign' }
-  /** The leader is known to be dead: votes need not wait for its lease. Not with `readLease`. */
+  /** The leader is known to be dead, so this member may vote at once. Not available with `readLease`. */
   | { kind: 'forget-leader' }
-  /** In place of the configuration's, but never fewer: a lease counts on those. */
+  /**
+   * Overrides the configured `electionTicks`, but never with a lower value, because leases rely on the configured one.
+   */
   | { kind: 'election-ticks'; ticks: number };
 
 export type Refusal =

@@ -1,6 +1,6 @@
 /**
- * Changes of membership (Ongaro's thesis, chapter 4), as values: the present membership and a change give the next
- * one, or the reason why not. A refusal must be the same on every member, so it depends on nothing else.
+ * Membership changes (Ongaro's thesis, chapter 4) as pure functions: the current membership and a change give the next
+ * membership, or the reason for refusing it. All members must reach the same result, so it depends on nothing else.
  */
 import type { MemberId, Membership, MembershipChange } from '../types.js';
 import type { MembershipEntry } from './codec.js';
@@ -8,7 +8,7 @@ import { emptyMembership, isJoint } from './membership.js';
 
 export type ChangeResult = { ok: true; membership: Membership } | { ok: false; reason: string };
 
-/** The membership after an entry of the log. */
+/** Returns the membership that results from a log entry. */
 export function nextMembership(now: Membership, entry: MembershipEntry): ChangeResult {
   switch (entry.kind) {
     case 'establish':
@@ -38,7 +38,7 @@ export function changeOneVoter(now: Membership, changes: readonly MembershipChan
   return checked(membership);
 }
 
-/** Joint consensus: the old voters go on deciding beside the new ones. */
+/** Enters joint consensus, in which decisions need both the old and the new voters. */
 export function enterJoint(
   now: Membership,
   changes: readonly MembershipChange[],
@@ -51,7 +51,7 @@ export function enterJoint(
   return checked(draft.membership(autoLeave));
 }
 
-/** The new voters alone decide. */
+/** Leaves joint consensus, so that only the new voters decide. */
 export function leaveJoint(now: Membership): ChangeResult {
   if (!isJoint(now)) return refused('the membership is not joint');
   return checked({
@@ -63,7 +63,7 @@ export function leaveJoint(now: Membership): ChangeResult {
   });
 }
 
-/** A membership under change. */
+/** A mutable copy of a membership, to which changes are applied. */
 class Draft {
   readonly #voters: Set<MemberId>;
   readonly #learners: Set<MemberId>;
@@ -98,7 +98,7 @@ class Draft {
   }
 }
 
-/** The first invariant that a membership breaks, in words. */
+/** Describes the first invariant that a membership breaks. Undefined if it is valid. */
 export function flawOf({
   voters,
   outgoing,
@@ -129,7 +129,7 @@ function refused(reason: string): ChangeResult {
   return { ok: false, reason };
 }
 
-/** How many voters a set of changes brings or takes. */
+/** Counts the voters that the changes add or remove. */
 function votersMoved(now: Membership, changes: readonly MembershipChange[]): number {
   const draft = new Draft(now);
   for (const change of changes) draft.make(change);

@@ -1,8 +1,11 @@
-/** The data of a membership entry: JSON, small and rare, so that `raft inspect` and people can read it. */
+/**
+ * The data of a membership entry. These entries are small and rare, so they use JSON, which `raft inspect` and people
+ * can read.
+ */
 import type { Membership, MembershipChange, MembershipTransition } from '../types.js';
 
 export type MembershipEntry =
-  /** Holds whatever was before: the first entry of a group, or of one that is forced to begin anew. */
+  /** Replaces the membership unconditionally. Used for the first entry of a group, and to force a new cluster. */
   | { kind: 'establish'; membership: Membership }
   | { kind: 'change'; changes: readonly MembershipChange[]; transition: MembershipTransition }
   | { kind: 'leave-joint' };
@@ -11,7 +14,7 @@ export function encodeMembershipEntry(entry: MembershipEntry): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(entry));
 }
 
-/** Throws on bytes that no leader wrote: such an entry must not be skipped, or members would disagree. */
+/** Throws on invalid data. Such an entry must not be skipped, or members would disagree. */
 export function decodeMembershipEntry(data: Uint8Array): MembershipEntry {
   const value: unknown = JSON.parse(new TextDecoder().decode(data));
   if (!isMembershipEntry(value)) throw new Error('raft: a membership entry contains no membership change');

@@ -1,7 +1,7 @@
-/** A membership as a value: who is in it, in which part. */
+/** Helpers that create and query memberships. */
 import type { MemberId, Membership } from '../types.js';
 
-/** Membership of a member that has not heard of a group yet. It belongs to no group and does nothing of its own. */
+/** The membership of a member that has not been contacted by a group yet. Such a member takes no action by itself. */
 export const emptyMembership: Membership = Object.freeze({
   voters: [],
   outgoing: [],
@@ -10,7 +10,7 @@ export const emptyMembership: Membership = Object.freeze({
   autoLeave: false,
 });
 
-/** A membership of voters alone, as a group begins with. */
+/** Returns a membership with only voters, such as a new group has. */
 export function votersOnly(voters: readonly MemberId[]): Membership {
   return { ...emptyMembership, voters: voters.toSorted() };
 }
@@ -19,12 +19,12 @@ export function isJoint(membership: Membership): boolean {
   return membership.outgoing.length > 0;
 }
 
-/** Does its acknowledgement count, in either half? */
+/** True if the member votes in either half of a joint membership. */
 export function isVoter(membership: Membership, member: MemberId): boolean {
   return membership.voters.includes(member) || membership.outgoing.includes(member);
 }
 
-/** Everybody who gets the log, sorted. */
+/** Returns all members that receive the log, sorted. */
 export function membersOf({ voters, outgoing, learners }: Membership): MemberId[] {
   return [...new Set([...voters, ...outgoing, ...learners])].sort();
 }

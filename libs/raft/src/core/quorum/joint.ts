@@ -1,6 +1,6 @@
 /**
- * Counting in a membership. While it is joint, everything needs a majority of the new voters and a majority of the
- * old ones (Ongaro's thesis, 4.3): neither half can decide anything without the other.
+ * Quorum calculations for a membership. While it is joint, every decision needs a majority of the new voters and a
+ * majority of the old ones (Ongaro's thesis, 4.3).
  */
 import type { MemberId, Membership } from '../types.js';
 import { majorityIndex, majorityVote, type VoteResult } from './majority.js';

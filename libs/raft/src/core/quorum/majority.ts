@@ -1,4 +1,4 @@
-/** Counting in one set of voters, and nothing else. */
+/** Majority calculations for a single set of voters. */
 import type { MemberId } from '../types.js';
 
 export function majorityOf(voters: number): number {
@@ -6,8 +6,8 @@ export function majorityOf(voters: number): number {
 }
 
 /**
- * The highest index that a majority has acknowledged: the paper's N. Nobody in the set limits nothing, so that an
- * empty half of a joint quorum does not count.
+ * Returns the highest index that a majority has acknowledged: the paper's N. An empty set gives Infinity, so that the
+ * empty half of a non-joint membership has no effect.
  */
 export function majorityIndex(voters: readonly MemberId[], ackOf: (voter: MemberId) => number): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
@@ -17,7 +17,7 @@ export function majorityIndex(voters: readonly MemberId[], ackOf: (voter: Member
 
 export type VoteResult = 'won' | 'lost' | 'pending';
 
-/** An empty set is won: it has nobody who could object. */
+/** An empty set counts as won, because it has no voters that could object. */
 export function majorityVote(voters: readonly MemberId[], votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   if (voters.length === 0) return 'won';
   let granted = 0;

@@ -1,15 +1,15 @@
 /**
- * Ways to make the core wrong on purpose, to prove that a test would notice. Each replaces rules of `rules.ts` and
- * breaks a promise that some schedule can show; `new RaftCore(config, recovered, faultyRules('forget-vote'))`.
- * A group where every member has the fault shows it soonest.
+ * Deliberate bugs for the core, to prove that the tests would notice them. Each replaces rules from `rules.ts`, and
+ * breaks a guarantee in a way that some schedule can expose. Usage: `new RaftCore(config, recovered,
+ * faultyRules('forget-vote'))`. A fault shows up soonest if every member of the group has it.
  */
 import { majorityIndex, majorityOf } from '../quorum/majority.js';
 import { type Rules, soundRules } from '../rules.js';
 
 interface Fault {
-  /** Consequence, for the reader of a failed test. */
+  /** Describes the consequence, for the message of a failed test. */
   breaks: string;
-  /** Without it no schedule shows the fault. */
+  /** A feature that the simulation must use for the fault to show up. */
   needs?: 'membership-changes';
   rules: Partial<Rules>;
 }
@@ -136,7 +136,7 @@ export function faultyRules(name: FaultName): Rules {
   return { ...soundRules, ...faults[name].rules };
 }
 
-/** Requirement on a world for the fault to show; undefined when any will do. */
+/** Returns the feature that a simulation must use to expose the fault, or undefined if any simulation can. */
 export function needsOf(name: FaultName): Fault['needs'] {
   const fault: Fault = faults[name];
   return fault.needs;

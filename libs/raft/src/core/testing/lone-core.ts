@@ -1,4 +1,4 @@
-/** A core in a given situation, with short names for inputs and expected commands. */
+/** Test helpers that put a single core into a given state, with short builders for inputs and expected commands. */
 import { emptyMembership } from '../membership/membership.js';
 import { RaftCore } from '../raft-core.js';
 import { type Rules, soundRules } from '../rules.js';
@@ -22,13 +22,13 @@ export interface Situation {
   votedFor?: MemberId;
   /** The entries from index 1 on. */
   log?: readonly Entry[];
-  /** Of entries before these that are on the disk alone. */
+  /** Describes earlier entries that are only on disk. */
   outline?: LogOutline;
   commit?: number;
   config?: Partial<CoreConfig>;
 }
 
-/** A data entry; its text tells where it came from. */
+/** Creates a data entry. Its text defaults to `index/term`. */
 export function entry(index: number, term: number, text = `${index}/${term}`): Entry {
   return { index, term, kind: 'data', data: Buffer.from(text) };
 }
@@ -97,7 +97,7 @@ export class LoneCore {
       },
       {
         hardState: { term, commit, ...(votedFor === undefined ? {} : { votedFor }) },
-        // As if the log began after a snapshot of nothing.
+        // As if the log began after an empty snapshot.
         snapshot: { index: 0, term: 0, membership: this.#membership },
         ...(outline === undefined ? {} : { outline }),
         entries: log,
@@ -122,7 +122,7 @@ export class LoneCore {
     return this.step({ kind: 'message', from, message });
   }
 
-  /** The disk finishes everything it was asked for. */
+  /** Completes all pending writes. */
   sync(): Command[] {
     return this.step({ kind: 'persisted', sequence: this.sequence });
   }
@@ -145,7 +145,7 @@ export class LoneCore {
     return [...new Set([...voters, ...outgoing])].filter((each) => each !== (this.situation.id ?? 'm1'));
   }
 
-  /** Asks for votes in the next term. Its own is on disk. */
+  /** Makes the core a candidate in the next term, with its own vote on disk. */
   becomeCandidate(): Command[] {
     this.tick(10);
     for (const peer of this.peers) {
@@ -155,7 +155,10 @@ export class LoneCore {
     return this.sync();
   }
 
-  /** Leads the next term; its first entry is on its own disk alone. Returns what the last vote brought about. */
+  /**
+   * Makes the core the leader of the next term, with its first entry only on its own disk. Returns the commands that
+   * the deciding vote caused.
+   */
   becomeLeader(): Command[] {
     this.becomeCandidate();
     let last: Command[] = [];
@@ -167,13 +170,13 @@ export class LoneCore {
     return last;
   }
 
-  /** Sends a heartbeat, which the member answers. */
+  /** Sends a heartbeat, and delivers the response from `from`. */
   beat(from: MemberId): Command[] {
     this.tick();
     return this.receive(from, { kind: 'heartbeat-response', term: this.term, readSequence: this.#round });
   }
 
-  /** The member has everything through `match` (all by default) on its disk. */
+  /** Acknowledges that `from` has the entries through `match` on disk, by default all of them. */
   ack(from: MemberId, match = this.core.status().lastIndex): Command[] {
     return this.receive(from, {
       kind: 'append-response',

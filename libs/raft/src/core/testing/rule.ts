@@ -1,6 +1,6 @@
 /**
- * A test that stands for one sentence. It is run with the sound rules, where it must pass, and once more with each
- * fault that breaks the sentence, where it must not: a test that cannot fail proves nothing.
+ * Declares a test for one sentence of the specification. It must pass with the correct rules, and must fail with each
+ * of the given faults, because a test that cannot fail proves nothing.
  */
 import { expect } from 'chai';
 import { type Rules, soundRules } from '../rules.js';

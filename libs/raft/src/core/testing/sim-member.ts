@@ -1,4 +1,4 @@
-/** Member of a simulated group: a core, a disk that finishes writes when told, a state machine that is a list. */
+/** A member of a simulated group: a core, a disk that completes writes on command, and a list as its state machine. */
 import { RaftCore } from '../raft-core.js';
 import { type Rules, soundRules } from '../rules.js';
 import type {
@@ -80,7 +80,7 @@ export class SimMember {
     this.step({ kind: 'start' });
   }
 
-  /** Everything that is not on the disk is gone. */
+  /** Discards everything that is not on disk. */
   crash(): void {
     this.core = undefined;
     this.#writing = [];

@@ -1,4 +1,4 @@
-/** How stories write messages and memberships. */
+/** The notation for messages and memberships in stories. */
 import { isJoint } from '../membership/membership.js';
 import type { MemberId, Membership, MembershipChange, Message } from '../types.js';
 
@@ -8,7 +8,7 @@ export interface Envelope {
   message: Message;
 }
 
-/** `+m4 ~m5 -m2` */
+/** Parses `+m4 ~m5 -m2`: add a voter, add a learner, remove a member. */
 export function parseChanges(words: readonly string[]): MembershipChange[] {
   return words.map((word) => {
     const id = word.slice(1);

@@ -1,6 +1,6 @@
 /**
- * Members that do exactly what a story says. Nothing happens by itself: clocks tick, disks write and messages arrive
- * on command. Election timeouts are not random here: always 10 ticks. An append holds 10 bytes, or one larger entry.
+ * A group of members that a story controls step by step. Clocks tick, disks write and messages arrive only on command.
+ * Election timeouts are always 10 ticks instead of random. An append request holds 10 bytes, or one larger entry.
  */
 import { isJoint, votersOnly } from '../membership/membership.js';
 import type { CoreConfig, MemberId, Membership, MembershipChange, MembershipTransition } from '../types.js';
@@ -27,33 +27,36 @@ export class StoryWorld {
   }
 
   readonly #verbs: Record<string, (...args: string[]) => void> = {
-    /** `options inflightAppendsMax 2 readLease 0.1`: before the members begin. */
+    /** `options inflightAppendsMax 2 readLease 0.1`. Must come before `members`. */
     options: (...args) => this.#configure(args),
-    /** The founders. */
+    /** Starts the founding members. */
     members: (...ids) => this.#begin(ids),
-    /** A member with an empty disk that knows of no group. */
+    /** Starts a member with an empty disk that does not belong to a group yet. */
     join: (id) => this.#add(id, undefined),
-    /** The member leads, everybody else follows and has everything on its disk; or see `elect` for a part of them. */
+    /**
+     * Makes the member the leader, with all others following and up to date. If voters are listed, only they take part:
+     * see `#elect`.
+     */
     elect: (id, ...among) => this.#elect(id, among),
     tick: (id, count = '1') => {
       for (const member of this.#named(id)) {
         for (let i = 0; i < Number(count); i++) member.step({ kind: 'tick' });
       }
     },
-    /** The disk finishes so many writes, all by default. */
+    /** Completes the given number of writes, by default all. */
     disk: (id, count = '1000') => this.#member(id).finishWrites(Number(count)),
-    /** No message passes between the two, until `mend`. */
+    /** Blocks all messages between the two members until `mend`. */
     cut: (one = '', other = '') => {
       this.#cuts.push([one, other]);
     },
     mend: () => {
       this.#cuts = [];
     },
-    /** Delivers the messages under way, but not those that they cause. With a number: only the first so many. */
+    /** Delivers the messages in flight, but not the messages that they cause. An optional count limits how many. */
     deliver: (from, to, count) => this.#deliver(this.#take(from, to, count)),
-    /** `deliver`, the last message first. */
+    /** Like `deliver`, in reverse order. */
     'deliver-reversed': (from, to) => this.#deliver(this.#take(from, to).reverse()),
-    /** Messages are under way twice. */
+    /** Duplicates the messages in flight. */
     double: (from, to) => {
       this.#network.push(...this.#network.filter((each) => matches(each, from, to)));
     },
@@ -63,7 +66,10 @@ export class StoryWorld {
       const proposals = texts.map((text) => ({ ref: this.#nextRef++, data: Buffer.from(text) }));
       this.#member(id).step({ kind: 'propose', proposals });
     },
-    /** `change m1 +m4 ~m5 -m2`: a voter more, a learner more, one less. First word may be the transition. */
+    /**
+     * `change m1 +m4 ~m5 -m2` asks m1 to add the voter m4, add the learner m5 and remove m2. A transition may come
+     * before the changes.
+     */
     change: (id, ...args) => this.#change(id, args),
     'leave-joint': (id) => this.#member(id).step({ kind: 'leave-joint', ref: this.#nextRef++ }),
     transfer: (id, to = '') => this.#member(id).step({ kind: 'transfer', ref: this.#nextRef++, to }),
@@ -73,13 +79,13 @@ export class StoryWorld {
     read: (id) => this.#member(id).step({ kind: 'read', refs: [this.#nextRef++] }),
     crash: (id) => this.#member(id).crash(),
     restart: (id) => this.#member(id).start(),
-    /** A snapshot of all that is applied; so many entries before it are kept. */
+    /** Takes a snapshot of everything applied, and keeps the given number of entries before it. */
     compact: (id, keep = '0') => {
       this.#member(id).compact(Number(keep));
       this.#rememberSnapshot(this.#member(id));
     },
     status: () => this.#tellStatus(),
-    /** Progress of the other members, as their leader keeps it. */
+    /** Prints the leader's replication progress for the other members. */
     peers: (id) => this.#tellPeers(this.#member(id)),
   };
 
@@ -130,8 +136,8 @@ export class StoryWorld {
   }
 
   /**
-   * Without a word about how. With voters named, only they and the candidate take part, the others hear nothing, and
-   * what the new leader sends first is left under way.
+   * Runs an election without printing its steps. If voters are listed, only they and the candidate take part, the
+   * others receive nothing, and the new leader's first messages are left in flight.
    */
   #elect(id: string | undefined, among: readonly string[]): void {
     const candidate = this.#member(id);
@@ -139,7 +145,7 @@ export class StoryWorld {
     this.#network = [];
     for (const member of new Set([candidate, ...voters])) {
       if (among.length === 0 && member.id !== id) continue;
-      // An old leader finds out that it is alone; others come to believe that theirs is gone.
+      // Tick until an old leader steps down for lack of a quorum. Below, the voters forget their leader.
       for (let i = 0; i < 30 && member.core?.status().role === 'leader'; i++) member.step({ kind: 'tick' });
     }
     for (const member of voters) {
@@ -148,7 +154,7 @@ export class StoryWorld {
     }
     this.#network = [];
     for (let turn = 0; turn < 10 && candidate.core?.status().role !== 'leader'; turn++) {
-      // Again when it had to learn first of a term that has begun meanwhile.
+      // Campaign again if the candidate first had to learn of a newer term.
       if (turn === 0 || candidate.core?.status().role === 'follower') candidate.step({ kind: 'campaign' });
       for (const member of [candidate, ...voters]) member.finishWrites(1000);
       const isAmong = ({ from, to }: Envelope): boolean =>
@@ -189,7 +195,7 @@ export class StoryWorld {
     }
   }
 
-  /** The sender's driver learns how the stream of the snapshot ended. */
+  /** Tells the sender how the snapshot's stream ended. */
   #endSnapshot({ from, to, message }: Envelope, outcome: 'delivered' | 'failed'): void {
     if (message.kind !== 'snapshot') return;
     this.#members.get(from)?.step({ kind: 'snapshot-status', peer: to, outcome });
@@ -207,7 +213,7 @@ export class StoryWorld {
     for (const envelope of dropped) this.#endSnapshot(envelope, 'failed');
   }
 
-  /** Disks write and messages arrive until nothing is left to do. Messages to a crashed member are lost. */
+  /** Completes writes and delivers messages until nothing is left to do. Messages to a crashed member are lost. */
   #settle(): void {
     for (let turn = 0; turn < 100; turn++) {
       const isWriting = [...this.#members.values()].some((member) => member.isWriting);
@@ -311,7 +317,7 @@ export class StoryWorld {
   }
 }
 
-/** No name or `*` is anybody. */
+/** A missing name or `*` matches any member. */
 function matches({ from, to }: Pick<Envelope, 'from' | 'to'>, wantedFrom = '*', wantedTo = '*'): boolean {
   const isWanted = (id: string, wanted: string): boolean => wanted === '*' || wanted === id;
   return isWanted(from, wantedFrom) && isWanted(to, wantedTo);

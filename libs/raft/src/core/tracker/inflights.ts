@@ -1,15 +1,15 @@
 /**
- * The append requests to one member that are not answered yet: a ring of their last indexes and bytes. An answer
- * through an index frees every request through it, whatever became of the answers before.
+ * The unacknowledged append requests to one member, as a ring buffer of their last indexes and sizes. An
+ * acknowledgement of an index frees every request up to it, even if earlier responses were lost.
  *
- * Where requests get lost or overtake each other the window is narrowed, and wider again with each that arrives: else
- * every answer to a request of before would set off a whole window of new ones, each of which sets off the next.
+ * The window shrinks when requests are lost or reordered, and grows again with each one that arrives. Otherwise every
+ * response to an old request would trigger a whole window of new requests, each of which would trigger another.
  */
 export class Inflights {
   readonly #lastIndexes: number[];
   readonly #sizes: number[];
   #start = 0;
-  /** Number of requests that may be under way now. */
+  /** The number of requests that may currently be in flight. */
   #window: number;
   count = 0;
   bytes = 0;
@@ -25,7 +25,7 @@ export class Inflights {
     this.#window = countMax;
   }
 
-  /** A request larger than the limit on bytes may go when nothing else is under way. */
+  /** The byte limit is checked before a request is added, so even a request over the limit can be sent. */
   get isFull(): boolean {
     return this.count >= this.#window || this.bytes >= this.#bytesMax;
   }

@@ -1,4 +1,4 @@
-/** Progress of one member's replication, as its leader keeps it, and whether the leader may send now. */
+/** The leader's record of one member's replication progress, and of whether it may send to that member now. */
 import type { ProgressState } from '../types.js';
 import { Inflights } from './inflights.js';
 
@@ -13,11 +13,14 @@ export class Progress {
   match = 0;
   /** Invariant: match < next. */
   next: number;
-  /** Nothing is sent until an answer, or the answer to a heartbeat since requests get lost. */
+  /**
+   * While true, nothing is sent until the member responds. A heartbeat response also counts, because requests can be
+   * lost.
+   */
   isPaused = false;
-  /** Index of the snapshot on its way, in the state `snapshot` only. */
+  /** The index of the snapshot being sent. Set only in the `snapshot` state. */
   pendingSnapshot = 0;
-  /** The timed heartbeat whose answer was last taken as a reason to find out what was lost. */
+  /** The last periodic heartbeat round whose response triggered a check for lost requests. */
   probedRound = 0;
   /** The highest commit index sent to the member. */
   sentCommit = 0;
@@ -35,7 +38,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A member that has just taken a snapshot holds at least that.
+    // A member that has just received a snapshot has at least the entries that it covers.
     this.next = Math.max(this.match, this.pendingSnapshot) + 1;
     this.#enter('probe');
   }
@@ -58,7 +61,7 @@ export class Progress {
     this.inflights.clear();
   }
 
-  /** Notes a request with `count` entries that goes out now. */
+  /** Records that a request with `count` entries was sent. */
   sent(count: number, bytes: number, commit: number): void {
     this.sentCommit = Math.max(this.sentCommit, commit);
     if (this.state === 'probe') {
@@ -70,11 +73,12 @@ export class Progress {
       this.next += count;
       this.inflights.add(this.next - 1, bytes);
     }
-    // With a full window not even empty requests go: the next answer frees it, or a heartbeat's answer lets one pass.
+    // A full window blocks even empty requests. The next response frees it, or a heartbeat response lets one request
+    // through.
     this.isPaused = this.inflights.isFull;
   }
 
-  /** True when the acknowledgement is news. */
+  /** Records an acknowledgement. Returns true if it advanced `match`. */
   accept(match: number): boolean {
     const isNews = match > this.match;
     if (isNews) {
@@ -87,7 +91,7 @@ export class Progress {
     return isNews;
   }
 
-  /** False for an answer to a request that newer answers have overtaken. */
+  /** Records a rejection. Returns false if it is stale, because newer responses have overtaken it. */
   reject(rejectedPrev: number, retryAt: number): boolean {
     switch (this.state) {
       case 'replicate':
@@ -105,12 +109,13 @@ export class Progress {
     }
   }
 
-  /** The snapshot's stream has ended. Only the member's own answers tell what it really holds. */
+  /** Called when the snapshot's stream has ended. Only the member's own responses show what it really has. */
   snapshotEnded(outcome: 'delivered' | 'failed'): void {
     if (this.state !== 'snapshot') return;
     if (outcome === 'failed') this.pendingSnapshot = 0;
     this.becomeProbe();
-    // The member's answer to the snapshot is on its way, or the member is in trouble: the next heartbeat's answer tells.
+    // Either the member's response to the snapshot is on its way, or the member has a problem. The next heartbeat
+    // response will show which.
     this.isPaused = true;
   }
 }
