@@ -1,4 +1,4 @@
-/** The parts of BuildKit's API that building clients speak. */
+/** The parts of BuildKit's API that build clients use. */
 export * as content from './generated/buildkit-content.js';
 export * as control from './generated/buildkit-control.js';
 export * as filesync from './generated/buildkit-filesync.js';

@@ -11,7 +11,7 @@ import { fromServiceError } from './errors.js';
 
 export const messageBytesMax = 16 * 1024 * 1024;
 
-/** They find a server that has gone without a word. */
+/** Keep-alive pings detect a server that disappeared without closing the connection. */
 const pings: ChannelOptions = {
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
@@ -22,9 +22,10 @@ const channelOptions: ChannelOptions = {
   'grpc.max_receive_message_length': messageBytesMax,
   'grpc.max_send_message_length': messageBytesMax,
   'grpc.enable_channelz': 0,
-  // A node's own proxy settings are meant for the outside world.
+  // The node's proxy settings apply only to traffic that leaves the cluster.
   'grpc.enable_http_proxy': 0,
-  // The caller decides when to try again; a channel of its own makes sure that it really does.
+  // The caller decides when to retry. A short backoff and a private subchannel pool make sure that a retry really
+  // reconnects.
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
   'grpc.use_local_subchannel_pool': 1,
@@ -37,8 +38,8 @@ type ClientConstructor<C extends Client> = new (
 ) => C;
 
 /**
- * A client on a channel of its own. `target` is host:port. Close it when done. `hasHeartbeats`: the caller itself finds a server that is
- * silent, and no pings are sent.
+ * Creates a client with its own channel, which the caller must close. `target` is host:port. Set `hasHeartbeats` if the
+ * caller detects a silent server itself, which turns pings off.
  */
 export function createRpcClient<C extends Client>(
   Constructor: ClientConstructor<C>,

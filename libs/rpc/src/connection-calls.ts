@@ -1,6 +1,6 @@
 /**
- * gRPC calls on a connection that is there already, and that the other side may have opened: grpc-js dials its own. What
- * goes over it is written down in gRPC's "gRPC over HTTP2".
+ * Makes gRPC calls over an existing connection, which the other side may have opened. grpc-js cannot do that, because
+ * it always dials. The wire format is specified in gRPC's "gRPC over HTTP2".
  */
 import { EnxameError } from '#libs/model';
 import { Metadata, status, type MethodDefinition, type ServiceError } from '@grpc/grpc-js';
@@ -20,11 +20,11 @@ const frameHeadBytes = 5;
 
 export type CallMetadata = Readonly<Record<string, string | string[]>>;
 
-/** A call in which both sides send as they like. */
+/** A bidirectional streaming call. */
 export interface MessageStream<Sent, Received> extends AsyncIterable<Received> {
   /** Resolves when there is room for more. */
   send(message: Sent): Promise<void>;
-  /** Nothing more is sent. */
+  /** Ends the sending side. */
   end(): void;
   cancel(): void;
 }
@@ -101,7 +101,7 @@ function framed(message: Buffer): Buffer {
   return Buffer.concat([head, message]);
 }
 
-/** Resolves when there is room for more, or the stream has ended: its reader gets the error. */
+/** Resolves when the stream can take more data or has ended. Any error is reported to the stream's reader. */
 function drained(stream: ClientHttp2Stream): Promise<void> {
   const events = ['drain', 'close', 'error'];
   return new Promise((resolve) => {

@@ -1,4 +1,7 @@
-/** Every client and server says who it is and whom it trusts: there is no default and no plain-text transport. */
+/**
+ * Every client and server must state its identity and whom it trusts. There is no default, and no unencrypted
+ * transport.
+ */
 import { ChannelCredentials, type ChannelOptions, type VerifyOptions } from '@grpc/grpc-js';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 
@@ -9,11 +12,11 @@ export interface ServerTls {
   rootCertificatePem: string;
 }
 
-/** Returns why a server with a valid certificate is refused all the same. */
+/** Returns an error to refuse a server even though its certificate is valid. */
 type RefuseServer = (certificate: PeerCertificate) => Error | undefined;
 
 export type ClientTls =
-  /** Both sides show certificates of the cluster. */
+  /** Both sides present certificates of the cluster. */
   | {
       kind: 'mutual';
       certificatePem: string;
@@ -55,9 +58,9 @@ export function channelCredentials(tls: ClientTls): {
       };
     case 'unverified':
       return {
-        // Without a list of roots, gRPC would parse all of the machine's for nothing.
+        // Without a list of roots, gRPC would needlessly parse all of the machine's roots.
         credentials: ChannelCredentials.createSsl(Buffer.alloc(0), null, null, { rejectUnauthorized: false }),
-        // Names go unchecked here; without one the host's address would be sent, which RFC 6066 forbids.
+        // The name is not checked. Without it, the host's IP address would be sent as SNI, which RFC 6066 forbids.
         options: { 'grpc.ssl_target_name_override': 'swarm-manager' },
       };
   }

@@ -1,6 +1,6 @@
 /**
- * How an EnxameError crosses gRPC: its status by the catalogue, its exact code in a trailer, since several codes
- * share one status.
+ * Converts errors to and from gRPC. The status comes from the error catalogue. The exact code travels in a trailer,
+ * because several codes share one status.
  */
 import { EnxameError, errorCatalogue, isEnxameError, type ErrorCode } from '#libs/model';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
@@ -9,7 +9,7 @@ export const codeTrailer = 'enxame-code';
 /** Trailers must fit an HTTP/2 header block. */
 const messageLengthMax = 4096;
 
-/** Turns an error into a gRPC status. Messages of unexpected errors stay in this process. */
+/** Turns an error into a gRPC status. The messages of unexpected errors are not sent. */
 export function toServiceError(error: unknown): Pick<ServiceError, 'code' | 'details' | 'metadata'> {
   const known = isEnxameError(error)
     ? error
@@ -68,9 +68,12 @@ export function isClockError(error: unknown): boolean {
   return error instanceof ClockError;
 }
 
-/** grpc-js reports why a connection failed only as text. This gives the reason a type, and drops the words around it. */
+/**
+ * grpc-js reports why a connection failed only as text. This extracts the reason from that text, and returns a typed
+ * error.
+ */
 function translated(code: ErrorCode, text: string): EnxameError {
-  // With the time in it, every try would fail for another reason.
+  // Remove the timestamp, or every attempt would seem to fail for a different reason.
   const words = text.replaceAll(/ \(\d{4}-\d\d-\d\dT[\d:.]+Z\)/g, '');
   if (words.includes(earlyCertificateReason)) return new ClockError(code, words);
   const [, seconds] = /^Deadline exceeded after (\d+)/.exec(words) ?? [];

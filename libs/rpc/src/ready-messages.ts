@@ -1,4 +1,4 @@
-/** Messages of an agent's session that are encoded before they are sent: what a thousand nodes are told is encoded once. */
+/** A pre-encoded session message, so that a message for a thousand nodes is encoded only once. */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { messageBytesMax } from './client.js';
 import { AgentSessionService, Assignment, LeaderMessage } from './generated/session.js';
@@ -9,7 +9,7 @@ export class ReadyMessage {
 
 const { connect } = AgentSessionService;
 
-/** `AgentSessionService` whose streams take ready messages, too. */
+/** An `AgentSessionService` whose streams also accept a `ReadyMessage`. */
 export const readyAgentSessionService = {
   connect: {
     ...connect,
@@ -33,17 +33,19 @@ const noAssignment: Assignment = {
   packed: [],
 };
 
-/** Fields of an assignment as they stand in a message. Fields of several ones may follow each other in any order. */
+/**
+ * Encodes some fields of an assignment. Protobuf allows the results of several calls to be concatenated in any order.
+ */
 export function assignmentFields(fields: Partial<Assignment>): Buffer {
   return Buffer.from(Assignment.encode({ ...noAssignment, ...fields }).finish());
 }
 
-/** Level 1 packs what is nearly all ids as well as higher ones. */
+/** Compresses encoded fields. They consist mostly of ids, which level 1 compresses as well as higher levels do. */
 export function packedFields(fields: Buffer): Buffer {
   return assignmentFields({ packed: [deflateRawSync(fields, { level: 1 })] });
 }
 
-/** The assignment with what is packed in it in its place. */
+/** Returns the assignment with its `packed` parts decompressed and merged in. */
 export function unpackedAssignment(assignment: Assignment): Assignment {
   if (assignment.packed.length === 0) return assignment;
   const parts = assignment.packed.map((packed) =>
@@ -59,8 +61,8 @@ export function unpackedAssignment(assignment: Assignment): Assignment {
 }
 
 /**
- * The same bytes as `assignmentFields({ put: [item] })`. Written by hand, as this is done for each task: the generated code takes a buffer of
- * its own from the system every time.
+ * Returns the same bytes as `assignmentFields({ put: [item] })`. It is hand-written because it runs for every task, and
+ * the generated code allocates a new buffer from the system on each call.
  */
 export function putField({ kind, id, json }: { kind: string; id: string; json: string }): Buffer {
   const texts = [kind, id, json];
@@ -83,10 +85,10 @@ export function readyAssignment(fields: readonly Buffer[]): ReadyMessage {
   return new ReadyMessage(bytes);
 }
 
-/** In a LeaderMessage, and in an Assignment. */
+/** The field numbers of `LeaderMessage.assignment` and `Assignment.put`. */
 const fieldNumbers = { assignment: 3, put: 3 };
 
-/** Of a field of protobuf's wire type 2: a byte of tag, the length in groups of seven bits, and the content. */
+/** Returns the size of a length-delimited protobuf field: a tag byte, the length as a varint, and the content. */
 function fieldBytes(length: number): number {
   return 1 + Math.ceil((32 - Math.clz32(length | 1)) / 7) + length;
 }

@@ -1,6 +1,6 @@
 /**
- * Tells clients why their certificate is refused, as the answer to their first call. A connection closed without a word
- * would look like a manager that is away.
+ * Tells clients why their certificate was refused, in the response to their first call. Just closing the connection
+ * would look like an unreachable manager.
  */
 import { EnxameError } from '#libs/model';
 import { status } from '@grpc/grpc-js';
@@ -16,7 +16,7 @@ const reasons: Readonly<Record<string, string>> = {
   CERT_NOT_YET_VALID: earlyCertificateReason,
 };
 
-/** `rule`: node:tls's word for what is wrong with the certificate. */
+/** `rule` is the node:tls code for what is wrong with the certificate. */
 export function refusalOf(rule: string): EnxameError {
   const reason = reasons[rule] ?? "it is not signed by this cluster's root CA";
   return new EnxameError('unauthorized', `certificate rejected: ${reason} (${rule})`);

@@ -1,8 +1,8 @@
 /**
- * A gRPC server with one port for callers with and without a certificate. grpc-js can only demand a certificate from
- * everyone or ask nobody, so the TLS side is a node:tls server of our own that asks for a certificate and verifies
- * it when one is given; the verified sockets are handed to grpc-js. Who calls is then a fact of each call
- * (`callerOf`), and every method decides whether it answers a caller without one.
+ * A gRPC server with one port for callers with and without a certificate. grpc-js can only require a certificate from
+ * every caller or from none. So TLS is handled by our own node:tls server, which requests a certificate, verifies it if
+ * one is given, and passes the socket to grpc-js. Each method then gets the caller from `callerOf`, and decides whether
+ * to serve a caller without a certificate.
  */
 import {
   Server,
@@ -26,7 +26,7 @@ export interface RpcService {
 export interface RpcServerOptions {
   tls: ServerTls;
   services: readonly RpcService[];
-  /** Told of connections that were refused, with the reason. */
+  /** Called with the reason when a connection is refused. */
   log?: (message: string) => void;
 }
 
@@ -38,7 +38,7 @@ export interface CallerSubject {
 }
 
 const handshakeTimeoutMs = 10_000;
-/** Each node of the cluster has one, and managers a few more. */
+/** Each node has one connection, and managers have a few more. */
 const connectionsMax = 20_000;
 
 /** Undefined for a caller without a certificate. */
@@ -48,7 +48,7 @@ export function callerOf(
   return call.getAuthContext().sslPeerCertificate?.subject as CallerSubject | undefined;
 }
 
-/** Address that the caller comes from. */
+/** Returns the caller's IP address. */
 export function hostOf(call: Pick<ServerUnaryCall<unknown, unknown>, 'getPeer'>): string {
   return call
     .getPeer()
@@ -72,11 +72,12 @@ export class RpcServer {
   /** Resolves with the port it listens on. */
   async listen(address: { host: string; port: number }): Promise<number> {
     const grpc = new Server({
-      // Only to be rid of dead connections: agents and managers tell by their own messages that they live. An answer waits while either end
-      // is busy, and in a cluster of thousands of nodes behind all that the leader tells them.
+      // These pings only clean up dead connections, because agents and managers have their own heartbeats. The timeout
+      // is long because a reply is delayed while either end is busy, and with thousands of nodes it queues behind the
+      // leader's other messages.
       'grpc.keepalive_time_ms': 60_000,
       'grpc.keepalive_timeout_ms': 60_000,
-      // Nobody reads its counters, which every message would pay for.
+      // The channelz counters are never read, and would slow down every message.
       'grpc.enable_channelz': 0,
       'grpc.max_receive_message_length': messageBytesMax,
       'grpc.max_send_message_length': messageBytesMax,

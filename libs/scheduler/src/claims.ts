@@ -1,4 +1,4 @@
-/** Generic resources of a node: which are free, and which ones a task gets. */
+/** Tracks which of a node's generic resources are free, and assigns them to tasks. */
 import type { GenericResources } from '#libs/model';
 import { add, type NodeLoad } from './node-load.js';
 
@@ -16,7 +16,7 @@ export function hasFree(load: NodeLoad, wanted: Wanted): boolean {
   return true;
 }
 
-/** The first free ones of a node that has enough. */
+/** Picks the first free resources of each kind. The node must have enough. */
 export function claimFrom(load: NodeLoad, wanted: Wanted): GenericResources {
   const has = load.node.description.resources.generic ?? {};
   return Object.fromEntries(
@@ -27,7 +27,7 @@ export function claimFrom(load: NodeLoad, wanted: Wanted): GenericResources {
   );
 }
 
-/** With -1 it is given back. */
+/** Adds a claim to the node's load, or removes it if `count` is -1. */
 export function countClaim(load: NodeLoad, claim: GenericResources, count: 1 | -1): void {
   for (const [kind, given] of Object.entries(claim)) {
     if (typeof given === 'number') add(load.claimed, kind, count * given);

@@ -7,16 +7,16 @@ import { NodeLoads } from './node-loads.js';
 
 export interface DataWait {
   explanation: string;
-  /** The task waits until somebody does what the explanation says. */
+  /** True if the task waits until a user follows the advice in the explanation. */
   needsUser?: boolean;
 }
 
 export interface DataPlacement {
   /** The nodes to try first, in this order. */
   nodeIds: readonly NodeId[];
-  /** Begins the explanation of a wait. */
+  /** The start of the explanation if the task has to wait. */
   waitsFor: string;
-  /** If set, the task may not go to any other node, and this ends the explanation. */
+  /** Advice that ends the explanation. If it is set, the task must not go to any node outside `nodeIds`. */
   wayOut?: string;
   /** The wait ends without the user's help. */
   endsByItself?: true;
@@ -48,7 +48,10 @@ export function chooseDataNode(
     : { explanation: `${waitsFor}${reason}. ${wayOut}`, needsUser: !endsByItself };
 }
 
-/** Undefined unless its data keeps a pending task from getting a node. Costs a pass over the tasks of the nodes that have the data. */
+/**
+ * Returns why a pending task is waiting for the node that has its data, or undefined if it is not. Costs one pass over
+ * the tasks of the nodes that have the data.
+ */
 export function dataWaitOf(
   view: ClusterView,
   task: Readonly<Task>,
@@ -65,8 +68,8 @@ export function dataWaitOf(
 }
 
 /**
- * True if only a passing condition is in the way: the node is reconnecting or rebooting, or the task's predecessor or another
- * stopping task still holds the memory or the port. Going elsewhere for that would leave the data behind.
+ * True if the obstacle is only temporary: the node is reconnecting or rebooting, or the task's predecessor or another
+ * stopping task still holds the memory or the port. Choosing another node in that case would leave the data behind.
  */
 function acceptsSoon(view: ClusterView, node: Readonly<Node>, task: Readonly<Task>, demand: Demand): boolean {
   const { stopping, ...status } = node.status;

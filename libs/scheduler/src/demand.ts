@@ -17,7 +17,7 @@ export interface Demand extends PlacementRules {
   memoryBytes: number;
   /** How many of each kind. */
   genericResources: ReadonlyMap<string, number>;
-  /** Drivers of its volumes that are plugins. */
+  /** The volume driver plugins that the tasks need. */
   volumePlugins: readonly string[];
   constraints: readonly string[];
   platforms: NonNullable<Placement['Platforms']>;
@@ -25,7 +25,7 @@ export interface Demand extends PlacementRules {
   hostPorts: readonly string[];
   /** The task is on an encrypted network. */
   isEncrypted: boolean;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   maxReplicasPerNode: number;
   /** Labels to spread over, outermost first: `node.labels.zone`. */
   spreadOver: readonly string[];
@@ -64,7 +64,7 @@ function isOnEncrypted(view: ClusterView, service: Service, { taskTemplate }: Re
     ({ Target = '' }) => view.networks.get(Target) ?? view.networkByName(Target) ?? [],
   );
   const isPublished = (service.spec.EndpointSpec?.Ports?.length ?? 0) > 0;
-  // Tasks on no network of the cluster are on ingress, as are those with published ports.
+  // Tasks without a cluster network are on the ingress network, as are tasks with published ports.
   if (named.length === 0 || (isPublished && networks.some(({ spec }) => isNodeLocal(spec))))
     networks.push(...view.networksOfKind('ingress'));
   return networks.some(({ spec }) => isWhollyEncrypted(view.cluster, spec));
@@ -87,7 +87,8 @@ function genericResourcesOf({ taskTemplate }: Readonly<Revision>): Map<string, n
   for (const resource of taskTemplate.Resources?.Reservations?.GenericResources ?? []) {
     const { Kind = '', Value = 0 } = resource.DiscreteResourceSpec ?? {};
     if (Value > 0) wanted.set(Kind, (wanted.get(Kind) ?? 0) + Value);
-    // Which of a kind's named ones a task gets is the scheduler's choice: as in SwarmKit, no node has what is asked for by name.
+    // The scheduler chooses which named resources a task gets. As in SwarmKit, a request for a specific name matches no
+    // node.
     const named = resource.NamedResourceSpec?.Kind;
     if (named) wanted.set(named, Infinity);
   }

@@ -1,12 +1,13 @@
 /**
- * A few nodes of many, without a look at all that each has: to replace one task costs about the same in every cluster. What `rankNodes` would
- * choose for tasks that each get a node without the service.
+ * A fast path that picks a few nodes without ranking all of them, so that replacing one task costs about the same in a
+ * cluster of any size. It gives the same result as `rankNodes` when each task can get a node that does not run the
+ * service yet.
  */
 import type { LoadOrder } from './load-order.js';
 import type { RankingInput } from './ranking.js';
 import { keepsFailing, stayingOfService, type NodeLoad } from './node-load.js';
 
-/** The best node for each of `count` tasks. Undefined: only a ranking of all nodes tells. */
+/** Returns the best node for each of `count` tasks, or undefined if a full ranking is needed. */
 export function emptiestNodes(
   order: LoadOrder,
   { demand, nowMs, accepts }: Pick<RankingInput, 'demand' | 'nowMs' | 'accepts'>,

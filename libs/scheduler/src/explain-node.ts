@@ -42,14 +42,14 @@ const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => strin
 /** Why a task that runs on this node breaks `enxame.near` or `enxame.apart`. They are checked only when a task is placed. */
 export function whyMisplaced(demand: Demand, load: NodeLoad): string | undefined {
   if (demand.near.length + demand.apart.length === 0) return undefined;
-  // The task itself is no reason for a service that keeps apart from itself.
+  // Leave out the task itself, in case the service must stay apart from its own tasks.
   add(load.presentByService, demand.service.id, -1);
   const reason = reasons['near']!(demand, load) || reasons['apart']!(demand, load);
   add(load.presentByService, demand.service.id, 1);
   return reason || undefined;
 }
 
-/** The same for a task in the store. Costs one pass over its node's tasks. */
+/** Like `whyMisplaced`, for a task in the store. Costs one pass over its node's tasks. */
 export function whyTaskIsMisplaced(view: ClusterView, task: Readonly<Task>): string | undefined {
   const [demand, node] = [demandOf(view, task), view.nodes.get(task.nodeId ?? '')];
   if (demand === undefined || node === undefined || demand.near.length + demand.apart.length === 0)

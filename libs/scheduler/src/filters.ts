@@ -1,7 +1,7 @@
 /**
- * The filters of the scheduler, in the order they are asked. Each accepts a node or stands as the reason why not; the
- * first that refuses speaks. Where SwarmKit has the filter, the words are its own (`manager/scheduler/filter.go`): people
- * search for them.
+ * The scheduler's filters, in the order in which they are applied. The first filter that refuses a node provides the
+ * explanation. Filters that SwarmKit also has use its wording (`manager/scheduler/filter.go`), because people search
+ * for those messages.
  */
 import { normalArchitecture, satisfiesConstraints } from '#libs/model';
 import type { Demand } from './demand.js';
@@ -10,7 +10,10 @@ import { hasTaskOf, type NodeLoad } from './node-load.js';
 
 export interface Filter {
   name: string;
-  /** False: it accepts every node for this demand, and need not be asked. Absent: it looks at the node alone. */
+  /**
+   * Returns false if the filter accepts every node for this demand, and can be skipped. Absent on filters that depend
+   * only on the node.
+   */
   concerns?(demand: Demand): boolean;
   accepts(demand: Demand, load: NodeLoad): boolean;
   explain(nodes: number): string;
@@ -133,22 +136,22 @@ export function refusingFilter(
   return among.find((filter) => !filter.accepts(demand, load));
 }
 
-/** Those that may refuse a node: of thousands of nodes no more is asked than matters. */
+/** Returns only the filters that could refuse a node for this demand, which saves work with thousands of nodes. */
 export function filtersFor(demand: Demand): readonly Filter[] {
   return filters.filter(({ concerns }) => concerns === undefined || concerns(demand));
 }
 
-/** The same for nodes that take tasks at all. */
+/** Like `filtersFor`, for nodes that have already passed `takesTasks`. */
 export function filtersOfTakers(demand: Demand): readonly Filter[] {
   return filters.filter(({ concerns }) => concerns?.(demand) === true);
 }
 
-/** Whether a node takes tasks at all. */
+/** Whether a node can accept any new task. */
 export function takesTasks(load: NodeLoad): boolean {
   return nodeFilters.every(({ accepts }) => accepts(load));
 }
 
-/** Docker's sentence for a task that waits: every filter's own words, commonest first. */
+/** Builds Docker's message for a pending task from the explanations of the filters, the most common first. */
 export function explainRefusals(demand: Demand, loads: Iterable<NodeLoad>): string {
   const refusals = new Map<Filter, number>();
   const among = filtersFor(demand);

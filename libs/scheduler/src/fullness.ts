@@ -2,14 +2,15 @@
 import type { Demand } from './demand.js';
 import type { NodeLoad } from './node-load.js';
 
-/** Every task counts as this much on top, so that tasks without reservations spread before they have been measured. */
+/** Added for every task, so that tasks without reservations are spread even before their usage is measured. */
 const perTask = { nanoCpus: 0.05e9, memoryBytes: 64 * 2 ** 20 };
-/** Small differences between measurements must not decide. */
+/** Measured memory is rounded down to a multiple of this, so that small differences do not affect the ranking. */
 export const measuredStepBytes = 64 * 2 ** 20;
 const packedShare = 0.8;
 
 /**
- * The shares of CPU and memory in use with one more task, added up. With that task, the larger of two empty nodes is the emptier.
+ * Returns the sum of the CPU and memory shares that would be in use with one more task. Counting that task makes the
+ * larger of two empty nodes rank as emptier.
  */
 export function fullness(load: NodeLoad): number {
   const { nanoCpus } = load.node.description.resources;
@@ -17,7 +18,10 @@ export function fullness(load: NodeLoad): number {
   return cpus / Math.max(nanoCpus, 1) + memoryShare(load);
 }
 
-/** No filter limits tasks that reserve no memory, so packing has to stop by itself. */
+/**
+ * Whether packing should stop at this node. No filter limits tasks that reserve no memory, so packing needs its own
+ * limit.
+ */
 export function isPacked(load: NodeLoad, demand: Demand): boolean {
   return demand.memoryBytes === 0 && memoryShare(load) > packedShare;
 }

@@ -1,9 +1,9 @@
-/** A binary heap whose first item may change its place: the best of many candidates, again and again. */
+/** A binary heap whose first item can be re-sorted in place, for repeatedly picking the best of many candidates. */
 export class Heap<T> {
   readonly #items: T[];
   readonly #goesBefore: (a: T, b: T) => boolean;
 
-  /** `goesBefore` must put every two items in an order, or equal ones come in any. */
+  /** `goesBefore` should be a total order, because items that tie come out in an arbitrary order. */
   constructor(items: readonly T[], goesBefore: (a: T, b: T) => boolean) {
     this.#items = [...items];
     this.#goesBefore = goesBefore;
@@ -14,7 +14,7 @@ export class Heap<T> {
     return this.#items[0];
   }
 
-  /** Call when the first item's place in the order may have become a later one. */
+  /** Call this when the first item may have moved later in the order. */
   firstChanged(): void {
     this.#sink(0);
   }

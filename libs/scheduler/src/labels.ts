@@ -15,7 +15,7 @@ const labels = serviceLabels.placement;
 /** A service that a label names. */
 export interface Neighbour {
   name: string;
-  /** Absent: no such service exists now. */
+  /** Absent if no such service currently exists. */
   service?: Readonly<Service>;
 }
 

@@ -1,19 +1,22 @@
 /**
- * Nodes by how full they are, kept in order while that changes: a tournament tree, in which each place above two others has the
- * emptier of their nodes. A change plays the matches above one node again.
+ * Keeps nodes ordered by fullness as it changes, using a tournament tree: each inner position holds the emptier of its
+ * two children. A change replays only the matches above one node.
  */
 import { fullness } from './fullness.js';
 import type { NodeLoad } from './node-load.js';
 
-/** Stands for the fullness of a node that is out of the tournament. */
+/** The fullness given to a node to take it out of the tournament. */
 const out = Number.MAX_VALUE;
 
 export class LoadOrder {
   readonly #loads: readonly NodeLoad[];
   readonly #numbers: ReadonlyMap<NodeLoad, number>;
-  /** By the node's number: its fullness when its matches were played. */
+  /** Each node's fullness when its matches were last played, by node number. */
   readonly #totals: Float64Array;
-  /** Numbers of nodes. The final is at 1, the matches below `n` at `2n` and `2n + 1`; the second half has the nodes themselves. */
+  /**
+   * The tree of node numbers. The root is at 1, and the children of `n` are at `2n` and `2n + 1`. The second half holds
+   * the leaves.
+   */
   readonly #winners: Int32Array;
   readonly #stale = new Set<NodeLoad>();
 
@@ -36,7 +39,7 @@ export class LoadOrder {
     this.#stale.add(load);
   }
 
-  /** The emptiest first. One walk at a time. */
+  /** Yields the nodes, emptiest first. Only one iteration may be active at a time. */
   *ascending(): Generator<NodeLoad, void> {
     for (const load of this.#stale) {
       const number = this.#numbers.get(load);

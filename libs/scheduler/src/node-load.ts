@@ -3,7 +3,9 @@ import { isTerminal, type Node, type NodeId, type RevisionId, type ServiceId, ty
 import type { Demand } from './demand.js';
 import type { Neighbour } from './labels.js';
 
-/** A service version that failed this often on a node within the window goes there last. SwarmKit's numbers. */
+/**
+ * A node is ranked last for a revision that has failed on it this often within the window. The numbers are SwarmKit's.
+ */
 export const recentFailuresMax = 5;
 export const recentFailuresWindowMs = 5 * 60_000;
 
@@ -13,23 +15,26 @@ export interface NodeLoad {
   freeMemoryBytes: number;
   /** Memory in use by tasks that reserve none, as the node last reported it. */
   measuredBytes: number;
-  /** Wanted tasks. */
+  /** The number of wanted tasks (see `isWanted`) of each service. */
   presentByService: Map<ServiceId, number>;
-  /** Wanted tasks whose replacements are being placed: they do not count for spreading. */
+  /** The number of wanted tasks whose replacements are being placed. They do not count for spreading. */
   outgoingByService: Map<ServiceId, number>;
-  /** All wanted tasks but the outgoing ones. */
+  /** The number of wanted tasks, excluding the outgoing ones. */
   stayingTotal: number;
-  /** How many tasks hold each port: two may while one of them stops. */
+  /** The number of tasks that hold each port. It can be two while one of them is stopping. */
   hostPortsInUse: Map<string, number>;
-  /** Generic resources of tasks: how many of a `kind`, and each `kind=name`. */
+  /**
+   * The generic resources that tasks have claimed, keyed by `kind` for counted resources and `kind=name` for named
+   * ones.
+   */
   claimed: Map<string, number>;
-  /** When tasks of a version failed here, by the clock of the leader. */
+  /** The times at which each revision's tasks failed on this node, by the leader's clock. */
   failuresAtMs: Map<RevisionId, number[]>;
 }
 
 export type Loads = ReadonlyMap<NodeId, NodeLoad>;
 
-/** True for a task that a node carries: placed and not ended. */
+/** True if the task occupies a node: it has been placed and has not ended. */
 export function holdsPlace(task: Readonly<Task>): boolean {
   const { state } = task.status;
   return task.nodeId !== undefined && state !== 'new' && state !== 'pending' && !isTerminal(state);
@@ -66,7 +71,7 @@ export function keepsFailing(load: NodeLoad, revision: RevisionId, nowMs: number
   return failures.filter((atMs) => atMs > nowMs - recentFailuresWindowMs).length >= recentFailuresMax;
 }
 
-/** Counts a task placed in this run, so that the next one sees it; with -1 it is taken back. */
+/** Adds a task placed in this run to the load, so that later placements see it. A `count` of -1 undoes that. */
 export function countPlaced(load: NodeLoad, demand: Demand, count: 1 | -1): void {
   load.freeNanoCpus -= count * demand.nanoCpus;
   load.freeMemoryBytes -= count * demand.memoryBytes;
@@ -75,13 +80,13 @@ export function countPlaced(load: NodeLoad, demand: Demand, count: 1 | -1): void
   load.stayingTotal += count;
 }
 
-/** Counts a wanted task as outgoing; with -1 it stays again. */
+/** Marks a wanted task as outgoing. A `count` of -1 undoes that. */
 export function countOutgoing(load: NodeLoad, id: ServiceId, count: 1 | -1): void {
   add(load.outgoingByService, id, count);
   load.stayingTotal -= count;
 }
 
-/** Counters at zero go, so that `has` means more than none. */
+/** Adds to a counter. A counter that reaches zero is deleted, so `has` means that the count is not zero. */
 export function add<Key>(counts: Map<Key, number>, key: Key, count: number): void {
   const sum = (counts.get(key) ?? 0) + count;
   if (sum === 0) counts.delete(key);

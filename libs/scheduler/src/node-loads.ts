@@ -1,6 +1,6 @@
 /**
- * The load of every node, kept in step with the store: a change costs as much as it changes, however large the cluster
- * is. Following all changes from the beginning and measuring a view give the same loads.
+ * The load of every node, updated incrementally from the store, so the cost of a change does not depend on the
+ * cluster's size. Following all changes from the beginning gives the same loads as measuring a view.
  */
 import {
   isWanted,
@@ -29,14 +29,17 @@ interface Reservation {
 
 export class NodeLoads {
   readonly #loads = new Map<NodeId, NodeLoad>();
-  /** Of revisions that tasks have or had: a task may go with its revision. */
+  /** Cached, because a task may be deleted together with its revision, and its reservation must still be subtracted. */
   readonly #reservations = new Map<RevisionId, Reservation>();
-  /** Tasks of services with ports on the node itself. */
+  /** The host ports that each task holds. */
   readonly #portsHeld = new Map<TaskId, readonly string[]>();
   #sorted: NodeLoad[] | undefined;
   #takers: NodeLoad[] | undefined;
   #order: LoadOrder | undefined;
-  /** Of the tasks that the last run of the scheduler found no node for, by their group. They hear of every change. */
+  /**
+   * By task group, the refusals for tasks that the last scheduler run could not place. They are notified of every
+   * change.
+   */
   readonly refusals = new Map<string, Refusals>();
 
   static measure(view: ClusterView): NodeLoads {
@@ -45,7 +48,7 @@ export class NodeLoads {
     return loads;
   }
 
-  /** Of loads that are empty so far; a node at each step. */
+  /** Fills an empty `NodeLoads`, one node per step. */
   *measureInSteps(view: ClusterView): Generator<void, void> {
     for (const node of view.nodes.all()) {
       this.#addNode(view, node);
@@ -76,25 +79,28 @@ export class NodeLoads {
     return this.#sorted;
   }
 
-  /** Of them, those that take tasks at all. */
+  /** The nodes that can accept new tasks. */
   takers(): readonly NodeLoad[] {
     this.#takers ??= this.all().filter(takesTasks);
     return this.#takers;
   }
 
-  /** The same by how full they are. */
+  /** The nodes that can accept new tasks, ordered by fullness. */
   order(): LoadOrder {
     this.#order ??= new LoadOrder(this.takers());
     return this.#order;
   }
 
-  /** Call after a change of a load. */
+  /** Must be called after a load has changed. */
   changed(load: NodeLoad): void {
     this.#order?.changed(load);
     for (const refusals of this.refusals.values()) refusals.changed(load);
   }
 
-  /** Takes a node's report of what its services use. Until the first one, a new leader ranks by reservations alone. */
+  /**
+   * Records a node's report of its services' memory use. Until the first report, a new leader ranks by reservations
+   * alone.
+   */
   noteUsage(view: ClusterView, nodeId: NodeId, { services }: Pick<StatsReport, 'services'>): void {
     const load = this.#loads.get(nodeId);
     if (load === undefined) return;
@@ -134,7 +140,7 @@ export class NodeLoads {
     }
   }
 
-  /** True when the node is new here and was measured with all it has. */
+  /** Returns true if the node is new, in which case all its tasks have been counted from the view. */
   #followNode(view: ClusterView, change: AppliedChange & { table: 'nodes' }): boolean {
     const { id, after } = change;
     const load = this.#loads.get(id);
@@ -146,7 +152,7 @@ export class NodeLoads {
       return false;
     }
     if (load === undefined) {
-      // The view may hold a later picture of the node, or none.
+      // The view may have a later version of the node, or the node may be gone.
       const node = view.nodes.get(id);
       if (node !== undefined) this.#addNode(view, node);
       return node !== undefined;
@@ -224,7 +230,10 @@ export class NodeLoads {
   }
 }
 
-/** True for the steps of a task from its placement until it is asked to stop: most of all changes. */
+/**
+ * True if the change does not affect the load. That covers a task's state changes between its placement and the request
+ * to stop, which are the most common changes.
+ */
 function weighsTheSame(before: Readonly<Task>, after: Readonly<Task>): boolean {
   return (
     holdsPlace(before) &&
@@ -239,7 +248,7 @@ function countFailure(load: NodeLoad, task: Readonly<Task>, count: 1 | -1): void
   const { state, atMs } = task.status;
   if (state !== 'failed' && state !== 'rejected') return;
   const times = load.failuresAtMs.get(task.revisionId) ?? [];
-  // In order, so that the way here leaves no trace.
+  // Keep the list sorted, so that the result does not depend on the order of the changes.
   if (count === 1) times.splice(times.findLastIndex((earlier) => earlier <= atMs) + 1, 0, atMs);
   else if (times.includes(atMs)) times.splice(times.indexOf(atMs), 1);
   if (times.length === 0) load.failuresAtMs.delete(task.revisionId);

@@ -1,8 +1,8 @@
 /**
- * Chooses among the nodes that passed the filters. Nodes where this version keeps failing go last, then the node with
- * fewest tasks of the service, then the one with most free CPU and memory. A service that packs takes the fullest
- * node instead. Spread preferences come before that: the nodes form a tree by label values and each step goes to the
- * branch with fewest tasks of the service.
+ * Ranks the nodes that passed the filters. Nodes on which this revision keeps failing come last. The others are ordered
+ * by fewest tasks of the service, then by most free CPU and memory. A service that packs prefers the fullest node
+ * instead. Spread preferences take precedence over all this: the nodes form a tree by label values, and each step
+ * descends into the branch with the fewest tasks of the service.
  * Source: SwarmKit `manager/scheduler/nodeset.go`, `decision_tree.go`.
  */
 import type { Node } from '#libs/model';
@@ -16,12 +16,12 @@ interface Candidate {
   penalised: boolean;
   ofService: number;
   fullness: number;
-  /** Place among the nodes: decides between equals. */
+  /** The node's position in the input, which breaks ties. */
   order: number;
 }
 
 interface Branch {
-  /** Tasks of the service on all nodes below, whether they take more or not. */
+  /** The service's tasks on all nodes in this branch, including nodes that cannot take more. */
   tasks: number;
   children: Branch[];
   candidates: Heap<Candidate>;
@@ -30,7 +30,9 @@ interface Branch {
 export interface Ranking {
   /** The best node now, or undefined when none is left. */
   best(): NodeLoad | undefined;
-  /** Counts one more task on the node `best` gave; a node that can take no more leaves. */
+  /**
+   * Counts one more task on the node that `best` returned. If `stays` is false, the node is removed from the ranking.
+   */
   placed(stays: boolean): void;
 }
 
@@ -39,7 +41,7 @@ export interface RankingInput {
   /** All nodes in a fixed order. */
   loads: readonly NodeLoad[];
   nowMs: number;
-  /** No node has a task of the service: none has to be asked. */
+  /** True if no node has a task of the service, so counting them can be skipped. */
   isNew: boolean;
   /** Whether a node may take a task now. */
   accepts(load: NodeLoad): boolean;
@@ -118,7 +120,7 @@ function grow(input: RankingInput, loads: readonly NodeLoad[], depth: number): B
   return { tasks, children, candidates: new Heap<Candidate>([], goesBefore) };
 }
 
-// A node without the label is a branch of its own, as in SwarmKit.
+// As in SwarmKit, the nodes without the label form a branch of their own.
 export function labelValue(node: Readonly<Node>, descriptor: string): string {
   if (descriptor.startsWith('node.labels.')) {
     return node.spec.Labels?.[descriptor.slice('node.labels.'.length)] ?? '';
@@ -136,7 +138,7 @@ function goesBefore(a: Candidate, b: Candidate): boolean {
   return a.order < b.order;
 }
 
-/** The fullest node that is not packed yet. When all are, the emptiest. */
+/** Prefers the fullest node that is not packed yet. If all are packed, prefers the emptiest. */
 function packsBefore(demand: Demand): (a: Candidate, b: Candidate) => boolean {
   return (a, b) => {
     if (a.penalised !== b.penalised) return b.penalised;

@@ -33,7 +33,7 @@ interface Candidate {
   tasks: Map<NodeLoad, Readonly<Task>[]>;
 }
 
-/** Moves for a service's own sake go first: they change how many tasks the nodes have. */
+/** Moves that improve a service's own placement come first, because they change the nodes' task totals. */
 const goals = ['service', 'nodes'] as const;
 type Goal = (typeof goals)[number];
 
@@ -61,7 +61,7 @@ class Search {
   readonly #view: ClusterView;
   readonly #loads: NodeLoads;
   readonly #receivers: readonly NodeLoad[];
-  /** For each service, those whose labels name it. A move must not break their rules. */
+  /** For each service, the services whose `near` or `apart` labels name it. A move must not break their rules. */
   readonly #followers = new Map<ServiceId, ServiceId[]>();
   readonly #avoiders = new Map<ServiceId, ServiceId[]>();
 
@@ -117,7 +117,7 @@ class Search {
     return undefined;
   }
 
-  /** The best node of each branch that the scheduler's filters accept, the emptiest branch first. */
+  /** Returns the best acceptable node of each branch, starting with the emptiest branch. */
   #targets(demand: Demand, branches: ReadonlyMap<string, number>): NodeLoad[] {
     const { id } = demand.service;
     const filters = filtersOfTakers(demand);

@@ -1,6 +1,6 @@
 /**
- * Why no node takes a demand, kept from one run to the next: a task that waits for days asks the nodes that have changed since, and not all
- * of them at every change in the cluster.
+ * Caches why no node accepts a demand, from one run to the next. For a task that waits for days, only the nodes that
+ * have changed are checked again, instead of all nodes after every change in the cluster.
  */
 import type { Demand } from './demand.js';
 import { explainCounts, filtersFor, refusingFilter, type Filter } from './filters.js';
@@ -9,7 +9,7 @@ import { add, type NodeLoad } from './node-load.js';
 export class Refusals {
   readonly #demand: Demand;
   readonly #filters: readonly Filter[];
-  /** Undefined, here and in the counts, for nodes that accept. */
+  /** The filter that refuses each node. Here and in `#counts`, undefined stands for a node that accepts. */
   readonly #byNode = new Map<NodeLoad, Filter | undefined>();
   readonly #counts = new Map<Filter | undefined, number>();
   readonly #stale: Set<NodeLoad>;
@@ -20,7 +20,7 @@ export class Refusals {
     this.#stale = new Set(loads);
   }
 
-  /** All else of a demand follows from these. */
+  /** Whether the cache is valid for this demand. The rest of a demand is derived from the fields compared here. */
   isOf(demand: Demand): boolean {
     const own = this.#demand;
     const neighbours = ({ near, apart }: Demand): string =>
@@ -33,7 +33,7 @@ export class Refusals {
     );
   }
 
-  /** Call for a new node, too. */
+  /** Marks a node to be checked again. Must also be called for a new node. */
   changed(load: NodeLoad): void {
     this.#stale.add(load);
   }

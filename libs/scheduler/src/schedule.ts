@@ -1,4 +1,7 @@
-/** Gives waiting tasks a node, or says why none will do. Pure: the same view and time give the same answer. */
+/**
+ * Assigns nodes to waiting tasks, or explains why no node fits. Deterministic: the same view and time give the same
+ * result.
+ */
 import {
   isWanted,
   type ClusterView,
@@ -36,29 +39,29 @@ interface Group {
   tasks: Readonly<Task>[];
 }
 
-/** Each takes some 40 bytes for every node. Further groups that wait ask all nodes in every run. */
+/** Each cache takes about 40 bytes per node. Waiting groups beyond this limit check all nodes in every run. */
 const refusalsKeptMax = 256;
 
-/** Run over the waiting tasks. */
+/** The state of one scheduler run. */
 interface Run extends Pick<ScheduleOptions, 'dataOf' | 'onPlaced'> {
   view: ClusterView;
   nowMs: number;
   loads: NodeLoads;
-  /** Takes back what the run has counted on the loads: the store will say what came of it. */
+  /** Undoes the run's changes to the loads. The real changes arrive later from the store. */
   undo: (() => void)[];
   /** Services of the tasks placed in this run. */
   placed: Set<ServiceId>;
   result: Schedule;
 }
 
-/** True for a task the scheduler has still to act on: the allocator lets tasks become pending. */
+/** True for a task that the scheduler still has to place. A task gets to `pending` through the allocator. */
 export function awaitsPlacement(task: Readonly<Task>): boolean {
   return isWanted(task) && task.status.state === 'pending';
 }
 
 export interface ScheduleOptions {
   nowMs: number;
-  /** Those of the view; absent: they are measured. */
+  /** The loads that match the view. If absent, they are measured. */
   loads?: NodeLoads | undefined;
   /** Where a task's data is. Undefined for a task that may run anywhere. */
   dataOf?(task: Readonly<Task>): DataPlacement | undefined;
@@ -105,7 +108,7 @@ export function schedule(view: ClusterView, { nowMs, loads, ...data }: ScheduleO
       group.tasks = group.tasks.filter((task) => !homeless.has(task) || !placeAtNewHome(run, group, task));
       if (group.tasks.length > 0) placeGroup(run, group);
     }
-    // These have no choice of node, so they leave the choice of a home to the others.
+    // These tasks cannot choose their node, so they come last, after the others have chosen a home for the data.
     for (const task of preassigned) if (homeless.has(task)) placePreassigned(run, task);
   } finally {
     for (const takeBack of run.undo) takeBack();
@@ -124,7 +127,8 @@ function addToGroup(view: ClusterView, groups: Map<string, Group>, task: Readonl
   if (demand !== undefined) groups.set(key, { key, demand, tasks: [task] });
 }
 
-// Services are served in the order they began to wait, so that a big one does not starve the others by its name.
+// Services are placed in the order in which they began to wait, so that a large one cannot starve the others just
+// because it sorts first.
 function oldestFirst(a: Group, b: Group): number {
   const age = (group: Group) => Math.min(...group.tasks.slice(0, 1000).map((task) => task.createdAtMs));
   return age(a) - age(b) || (a.demand.service.id < b.demand.service.id ? -1 : 1);

@@ -176,7 +176,7 @@ export type Input =
   | { kind: 'unreachable'; peer: MemberId }
   /** Starts an election now instead of after a timeout. Does nothing on a leader or where it would be unsafe. */
   | { kind: 'campaign' }
-  /** The leader is known to be dead, so this member may vote at once. Not available with `readLease`. */
+  /** The leader is known to be dead, so this member may vote at once. Ignored with `readLease`. */
   | { kind: 'forget-leader' }
   /**
    * Overrides the configured `electionTicks`, but never with a lower value, because leases rely on the configured one.
@@ -184,40 +184,40 @@ export type Input =
   | { kind: 'election-ticks'; ticks: number };
 
 export type Refusal =
-  /** This member does not lead; `leader` does, if known. */
+  /** This member is not the leader. The `leader` field names the leader, if it is known. */
   | 'not-leader'
-  /** This member led when it took the request and was deposed since. A read may be asked again. */
+  /** This member was the leader when it accepted the request, but has been deposed since. A read can be retried. */
   | 'lost-leadership'
   /** Leadership is being handed over. */
   | 'transferring'
-  /** As many bytes as may be wait for their commit, or for this member's disk. */
+  /** The limit on bytes that are uncommitted, or not yet on this member's disk, has been reached. */
   | 'uncommitted-full'
   /** Another change of membership is not applied yet. */
   | 'membership-pending'
-  /** The change makes no sense for the present membership; `detail` says why. */
+  /** The change is not valid for the current membership. `detail` says why. */
   | 'membership-invalid'
-  /** The leadership can only go to a voter that is not leading already. */
+  /** The target must be a voter other than the current leader. */
   | 'transfer-target-invalid';
 
 /**
- * `afterPersist` is a command's order relative to the disk: it must not be carried out before every persist command
- * up to that sequence is durable. A vote or an acknowledgement that overtook its own write could be taken back by
- * a crash; a leader's append requests may overtake its own disk (thesis, 10.2.1) and carry 0.
+ * `afterPersist` orders a command relative to disk writes: the command must not run until every persist command up to
+ * that sequence is durable. Otherwise a crash could undo a vote or an acknowledgement that was already sent. A leader's
+ * append requests may overtake its own disk (thesis, 10.2.1), so they have 0.
  */
 export type Command =
   | {
       kind: 'persist';
       sequence: number;
       hardState: HardState;
-      /** An entry at or before the log's end replaces it and all after it. */
+      /** An entry at an index that is already in use replaces that entry and all later ones. */
       entries: readonly Entry[];
       /** Set when a leader's snapshot replaces the whole log. */
       snapshot?: SnapshotMeta;
     }
   | { kind: 'send'; to: MemberId; message: Message; afterPersist: number }
   /**
-   * Entries that are on the disk alone are needed, `from..through` or the first `bytesMax` bytes of them. A write that
-   * comes after this command may replace them: the core will see it.
+   * Reads the entries `from..through` from disk, or only their first `bytesMax` bytes. A later write may replace them
+   * meanwhile, which the core detects.
    */
   | {
       kind: 'load';
@@ -228,18 +228,22 @@ export type Command =
       bytesMax: number;
       afterPersist: 0;
     }
-  /** Committed and durable here. Consecutive: each begins where the last ended. */
+  /** The entries are committed, and durable on this member. Each command continues where the previous one ended. */
   | { kind: 'apply'; entries: readonly Entry[]; afterPersist: 0 }
   /**
-   * Holds from `index` on. Comes right after the `apply` that ends with that entry, or after `install-snapshot`: a
-   * driver that carries out commands in order always knows the membership at its applied index, for its snapshots.
+   * The membership takes effect at `index`. This command directly follows the `apply` that ends with that entry, or
+   * `install-snapshot`. So a driver that runs commands in order always knows the membership at its applied index, which
+   * its snapshots need.
    */
   | { kind: 'membership-changed'; index: number; membership: Membership; afterPersist: number }
   /** Replace the state machine's state by the snapshot that came with the message. */
   | { kind: 'install-snapshot'; snapshot: SnapshotMeta; afterPersist: number }
   | { kind: 'proposed'; ref: number; index: number; term: number; afterPersist: 0 }
   | { kind: 'refused'; ref: number; reason: Refusal; leader?: MemberId; detail?: string; afterPersist: 0 }
-  /** Once the state machine has applied `index`, it shows every write acknowledged before the read was asked for. */
+  /**
+   * Once the state machine has applied `index`, it reflects every write that was acknowledged before the read was
+   * requested.
+   */
   | { kind: 'read-ready'; refs: readonly number[]; index: number; afterPersist: 0 }
   /** `stepped-down`: another term has begun; `aborted`: the target did not take over within an election timeout. */
   | { kind: 'transfer-ended'; ref: number; outcome: 'stepped-down' | 'aborted'; afterPersist: 0 }
@@ -250,57 +254,64 @@ export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 export interface CoreConfig {
   id: MemberId;
   /**
-   * The first membership of a new group: each founder gets the same one and writes it as entry 1 of term 1 when its
-   * disk is empty. A member that joins later has none and learns the membership from the leader.
+   * The initial membership of a new group. Every founder gets the same one, and writes it as entry 1 of term 1 if its
+   * disk is empty. A member that joins later omits it, and learns the membership from the leader.
    */
   bootstrap?: Membership;
-  /** A follower campaigns after this many to twice this many ticks without a leader. */
+  /** A follower campaigns after a random time without a leader, between this many ticks and twice as many. */
   electionTicks: number;
   heartbeatTicks: number;
-  /** Limits of one append request; a single larger entry still goes. */
+  /** Limits for one append request. A single larger entry is still sent. */
   appendEntriesMax: number;
   appendBytesMax: number;
-  /** Append requests to one member that may be unanswered, and the bytes of entries in them. */
+  /** Limits on the unacknowledged append requests to one member: their number, and the bytes of their entries. */
   inflightAppendsMax: number;
   inflightBytesMax: number;
-  /** Limit on entries that are not committed or not on the leader's disk. A single larger one still goes. */
+  /**
+   * The limit on entries that are uncommitted or not yet on the leader's disk. A single larger entry is still accepted.
+   */
   uncommittedBytesMax: number;
-  /** Limit on entries handed to the state machine and not applied yet. A single larger one still goes. */
+  /**
+   * The limit on entries that were passed to the state machine and are not applied yet. A single larger entry is still
+   * passed.
+   */
   applyingBytesMax: number;
   /** Limit on entries in memory. Older ones are read back from the disk when a member needs them. */
   heldBytesMax: number;
   /**
-   * Reads without a round of messages while a majority has promised not to elect anybody else. Off when missing.
-   * Clocks of members may run apart by this part of their speed at most, in [0, 0.5): 0.1 is a tenth.
+   * Enables read leases: reads need no round of messages while a majority has promised not to elect another leader.
+   * `clockDriftMax` is the most by which the members' clock rates may differ, as a fraction in [0, 0.5).
    */
   readLease?: { clockDriftMax: number };
   /** In [0, 1). Seeded in tests. */
   random: () => number;
 }
 
-/** Persistent state as the disk has it at the start. */
+/** The persistent state that was read from disk at startup. */
 export interface Recovered {
   hardState: HardState;
   snapshot?: SnapshotMeta;
-  /** The log up to `entries`, when it is too long for memory: it stays on the disk. */
+  /** Describes the log before `entries`, if the log is too long for memory. That part stays on disk. */
   outline?: LogOutline;
-  /** In order: every entry after the snapshot, or after `outline`. */
+  /** All entries after the snapshot, or after `outline`, in order. */
   entries: readonly Entry[];
 }
 
-/** Indexes and terms of a log, without its data: enough to agree with other members, not to send or apply. */
+/**
+ * The indexes and terms of a log, without its data. That is enough to compare logs, but not to send or apply entries.
+ */
 export interface LogOutline {
   first: number;
   last: number;
   /** Where each term begins. */
   terms: { from: number; term: number }[];
-  /** Where changes of membership are. */
+  /** The indexes of membership changes. */
   memberships: number[];
 }
 
-/** State of a member's replication, as its leader keeps it. */
+/** The leader's replication state for one member. */
 export type ProgressState =
-  /** `next` is a guess: one request at a time until an answer settles it. */
+  /** `next` is a guess, so one request is sent at a time until a response confirms it. */
   | 'probe'
   /** The logs agree: requests go out without waiting for answers. */
   | 'replicate'
@@ -317,7 +328,7 @@ export interface CoreStatus {
   lastIndex: number;
   durableIndex: number;
   snapshotIndex: number;
-  /** Holds at the last entry that was handed to the state machine. */
+  /** The membership as of the last entry that was passed to the state machine. */
   membership: Membership;
   transferringTo?: MemberId;
 }
@@ -332,7 +343,7 @@ export interface PeerProgress {
   pendingSnapshot: number;
   /** Heard from within the last election timeout. */
   isActive: boolean;
-  /** Nothing is sent until it answers. */
+  /** Nothing is sent to the member until it responds. */
   isPaused: boolean;
   inflightAppends: number;
   inflightBytes: number;

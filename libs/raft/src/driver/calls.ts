@@ -1,14 +1,14 @@
 /**
- * Changes of membership and transfers of leadership, on any member: the leader makes them, another member asks the leader.
- * Both are tried again until they are done, cannot be done, or time is up: each attempt begins by looking whether it is
- * done already.
+ * Membership changes and leadership transfers, requested on any member. The leader performs them, and other members
+ * forward them to the leader. Both are retried until they succeed, are refused for good, or time out. Each attempt
+ * first checks whether the call has already taken effect.
  */
 import { EnxameError, errorCatalogue, type ErrorCode } from '#libs/model';
 import { isJoint, isVoter } from '../core/membership/membership.js';
 import type { Command, Input, MemberId, Membership, PeerProgress } from '../core/types.js';
 import type { MembershipChange, PeerCall, PeerMessage, RaftLimits } from '../contract.js';
 
-/** `again`: nothing was begun. `unknown`: the call was, or may have been, begun, and its end is not known here. */
+/** `again`: the call was not started. `unknown`: it may have been started, and this member does not know the result. */
 type Outcome = 'done' | 'again' | 'unknown' | EnxameError;
 type Answer = Extract<PeerMessage, { kind: 'answer' }>;
 
@@ -18,12 +18,12 @@ export interface CallsDependencies {
   step(input: Input): void;
   send(to: MemberId, message: PeerMessage): void;
   leader(): MemberId | 'self' | undefined;
-  /** As applied here. */
+  /** The membership that this member has applied. */
   membership(): Membership;
-  /** Whether a change of membership is committed that is not applied here yet. */
+  /** Whether a membership change is committed but not yet applied by this member. */
   isMembershipLate(): boolean;
   appliedIndex(): number;
-  /** Whether a former member was removed, as far as is known here. */
+  /** Whether this member knows that `member` was removed. */
   isRemoved(member: MemberId): boolean;
   peers(): readonly PeerProgress[];
   failure(): EnxameError | undefined;
@@ -38,11 +38,11 @@ export class Calls {
   #nextRef = 1;
   #tickCount = 0;
   #tickWaiters: (() => void)[] = [];
-  /** Requests to the core, by number, until they are placed in the log. */
+  /** Requests to the core that are not in the log yet, by ref. */
   readonly #asked = new Map<number, (outcome: Outcome) => void>();
   #changes: Change[] = [];
   #transferring: Promise<Outcome> | undefined;
-  /** Requests to the leader, by number. */
+  /** Requests to the leader, by ref. */
   readonly #remote = new Map<number, (outcome: Outcome) => void>();
   readonly #dependencies: CallsDependencies;
 
@@ -65,7 +65,7 @@ export class Calls {
   async transferLeadership(to?: MemberId): Promise<void> {
     await this.#untilDone({ kind: 'transfer-leadership', ...(to === undefined ? {} : { to }) });
     const deadline = this.#tickCount + this.#dependencies.limits.callTimeoutTicks;
-    // The leader of before has stepped down; the new one may not have been heard yet.
+    // The old leader has stepped down, but this member may not have heard from the new one yet.
     while (this.#dependencies.leader() === undefined && this.#tickCount < deadline) await this.#nextTick();
   }
 
@@ -78,7 +78,8 @@ export class Calls {
     let firstLeader: MemberId | 'self' | undefined;
     let mayBeDone = false;
     for (let attempt = 0; ; attempt++) {
-      // A leader that removed itself is not asked any more, but it knows that it is done.
+      // Check this before the failure: a leader that removed itself accepts no more requests, but knows that the change
+      // was made.
       if (attempt > 0 && call.kind === 'change-membership' && this.#isMade(call.changes)) return;
       const failure = this.#dependencies.failure();
       if (failure !== undefined) throw failure;
@@ -116,7 +117,7 @@ export class Calls {
   }
 
   #change(changes: readonly MembershipChange[]): Promise<Outcome> {
-    // The change that comes next here may be the removal of a member that these add.
+    // Wait until the pending change is applied, because it may remove a member that these changes add.
     if (this.#dependencies.isMembershipLate()) return Promise.resolve('again');
     if (this.#isMade(changes)) return Promise.resolve('done');
     // Removed members are told to leave for good, so an id cannot be added again. The request may be a late repeat.
@@ -133,7 +134,7 @@ export class Calls {
   }
 
   #transfer(wanted: MemberId | undefined): Promise<Outcome> {
-    // A transfer to another target would end the one under way.
+    // Reuse a transfer in progress, because a transfer to another target would abort it.
     if (wanted === undefined && this.#transferring !== undefined) return this.#transferring;
     const to = wanted ?? this.#furthestVoter();
     if (to === undefined) {
@@ -193,7 +194,7 @@ export class Calls {
     );
   }
 
-  /** After every change of membership and every leap of the applied index. */
+  /** Called after every membership change, and whenever the applied index advances. */
   applied(): void {
     if (this.#changes.length === 0 || isJoint(this.#dependencies.membership())) return;
     const index = this.#dependencies.appliedIndex();
@@ -215,7 +216,7 @@ export class Calls {
       const ref = this.#nextRef++;
       this.#remote.set(ref, resolve);
       this.#dependencies.send(leader, { kind: 'call', ref, call });
-      // An answer may be lost as well as the question.
+      // Either the request or its response may be lost.
       const giveUpAt = this.#tickCount + this.#dependencies.limits.callRetryTicks;
       const watch = (): void => {
         if (!this.#remote.has(ref)) return;
@@ -230,7 +231,7 @@ export class Calls {
     });
   }
 
-  /** Answers another member's call; a member that does not lead answers "again". */
+  /** Handles another member's call. A member that is not the leader responds with "again". */
   async called(from: MemberId, ref: number, call: PeerCall): Promise<void> {
     const outcome = this.#dependencies.leader() === 'self' ? await this.#carryOut(call) : 'again';
     this.#dependencies.send(from, {
@@ -260,7 +261,7 @@ export class Calls {
     this.#asked.clear();
     this.#remote.clear();
     this.#changes = [];
-    // Calls that wait for a tick then find the failure.
+    // Wake the calls that are waiting for a tick, so that they see the failure.
     this.#wake();
   }
 
@@ -271,7 +272,10 @@ export class Calls {
   }
 }
 
-/** Without a wanted leader, any other than the first will do: asking again would move leadership on for nothing. */
+/**
+ * If no particular leader is wanted, any leader other than the original one will do. Asking again would cause a
+ * needless second transfer.
+ */
 function isHandedOver(
   wanted: MemberId | undefined,
   first: MemberId | undefined,
@@ -288,7 +292,10 @@ function errorOf(outcome: 'again' | 'unknown' | EnxameError): { code: ErrorCode;
   return { code: outcome.code, message: outcome.message };
 }
 
-/** The refusal is about a later state: the change may have been made, and undone, in between. */
+/**
+ * Turns the refusal of a retry into an unknown outcome, because the first attempt may have succeeded, and even have
+ * been undone since.
+ */
 function overtaken(call: PeerCall, refusal: EnxameError): EnxameError {
   if (refusal.code !== 'failed-precondition') return refusal;
   const words = `raft: ${inWords(call)} may or may not have happened: the first attempt was not confirmed, and the retry was refused`;

@@ -1,4 +1,4 @@
-/** Keeps commands that need a write waiting until it is on the disk, in the order in which the core gave them. */
+/** Holds back commands until the writes that they depend on are durable, and then runs them in the core's order. */
 import type { Command } from '../core/types.js';
 import type { RaftStorage } from '../wal/storage.js';
 
@@ -7,11 +7,11 @@ export type DiskBound = Exclude<Command, Persist>;
 
 export class DiskOrder {
   readonly #carryOut: (command: DiskBound) => void;
-  /** Commands whose writes are under way. */
+  /** Commands that are waiting for a write. */
   #waiting: DiskBound[] = [];
   #durableSequence = 0;
   #writtenSequence = 0;
-  /** Ticks since the disk has last ended a write, while one is under way. */
+  /** Ticks since the disk last completed a write. Counted only while a write is pending. */
   #stalledTicks = 0;
 
   constructor(carryOut: (command: DiskBound) => void) {
@@ -31,13 +31,13 @@ export class DiskOrder {
   written(sequence: number): void {
     this.#durableSequence = sequence;
     this.#stalledTicks = 0;
-    // The list is in order of `afterPersist`: each command waits for all that was written before it.
+    // The list is sorted by `afterPersist`, because each command waits for all writes issued before it.
     let ready = 0;
     while ((this.#waiting[ready]?.afterPersist ?? Number.POSITIVE_INFINITY) <= sequence) ready++;
     for (const command of this.#waiting.splice(0, ready)) this.#carryOut(command);
   }
 
-  /** To be called with every tick. True each time that a write has taken another `stalledTicks`. */
+  /** Must be called on every tick. Returns true once every `stalledTicks` ticks while no pending write completes. */
   isStalledFor(stalledTicks: number): boolean {
     if (this.#writtenSequence <= this.#durableSequence) return false;
     return ++this.#stalledTicks % stalledTicks === 0;

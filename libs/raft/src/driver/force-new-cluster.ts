@@ -1,6 +1,6 @@
 /**
- * Turns the log of a group into that of a sole member, after a majority is lost for good or when a cluster begins anew
- * from a backup. All entries stand, committed or not: no other member is left that could know better.
+ * Turns a group's log into the log of a sole member, after a majority is permanently lost or when a cluster is restored
+ * from a backup. All entries are kept, committed or not, because no other member is left to contradict them.
  */
 import { encodeMembershipEntry } from '../core/membership/codec.js';
 import { votersOnly } from '../core/membership/membership.js';
@@ -14,7 +14,7 @@ export function forceNewCluster(
   id: MemberId,
 ): { recovered: Recovered; batch: WalBatch } {
   const last = lastIndexOf(recovered);
-  // A vote given in this term is of no more use; the term itself must not come again.
+  // Start a new term: a term must never be reused, and the vote in the old one no longer matters.
   const term = recovered.hardState.term + 1;
   const entry: Entry = {
     index: last + 1,

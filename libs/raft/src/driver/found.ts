@@ -1,4 +1,4 @@
-/** A new group of one member that begins with a state from elsewhere: a backup. */
+/** Creates a new one-member group from an existing state, such as a backup. */
 import { dirname, join } from 'node:path';
 import { votersOnly } from '../core/membership/membership.js';
 import type { MemberId } from '../core/types.js';
@@ -12,14 +12,17 @@ export interface FoundingState extends FileOwner {
   /** Must not hold a log. */
   dir: string;
   id: MemberId;
-  /** Of the last entry the state stands for; whoever knew the state of before must not know a later term. */
+  /**
+   * The index and term of the last entry that the state covers. No node that knew the earlier state may have seen a
+   * later term.
+   */
   index: number;
   term: number;
-  /** Of the state machine. */
+  /** The state machine's snapshot. */
   chunks: Iterable<Uint8Array>;
 }
 
-/** Durable when it returns; a node that starts on the folder then leads with that state. */
+/** The group is durable when this returns. A node that starts on the directory becomes the leader with that state. */
 export function foundGroup(disk: Disk, { dir, id, index, term, chunks, ...owner }: FoundingState): void {
   if (disk.list(join(dir, 'wal')).length > 0) throw new Error(`${dir} already contains a Raft log`);
   const snapshots = join(dir, 'snapshots');

@@ -1,4 +1,4 @@
-/** How far the other members are, as this one knows. Pure. */
+/** Derives the status of the other members from what this member knows. Does no I/O. */
 import type { PeerStatus, RaftMember } from '../contract.js';
 import type { RaftCore } from '../core/raft-core.js';
 import type { MemberId } from '../core/types.js';
@@ -20,7 +20,7 @@ export function peerStatuses(
   });
 }
 
-/** Undefined when no other member answers. */
+/** Returns the lowest `match` among the members that respond, or undefined if none does. */
 export function slowestMatch(progress: readonly Progress[]): number | undefined {
   const active = progress.filter((peer) => peer.isActive);
   return active.length === 0 ? undefined : Math.min(...active.map((peer) => peer.match));

@@ -1,7 +1,8 @@
 /**
- * Proposals on their way, on any member. Each carries this process's session and a number of its own; it is handed to
- * the core here or sent to the leader, and done when it is applied here. Whenever it may have been lost (the leader
- * changed, no answer came) it is proposed again: the session table lets it be applied once.
+ * Tracks this member's pending proposals. Each has this process's session id and its own sequence number. It is passed
+ * to the local core or forwarded to the leader, and completes when this member applies it. If it may have been lost
+ * (the leader changed, or no response came), it is proposed again. The session table ensures that it is applied only
+ * once.
  */
 import { EnxameError } from '#libs/model';
 import type { Input, MemberId, Refusal } from '../core/types.js';
@@ -15,12 +16,12 @@ export interface ProposalResult {
 }
 
 interface Pending {
-  /** In its envelope. */
+  /** The data, wrapped in its envelope. */
   entry: Uint8Array;
   resolve: (value: ProposalResult) => void;
   reject: (error: EnxameError) => void;
   attempts: number;
-  /** Proposed again at this tick when the leader has not answered. */
+  /** The tick at which the proposal is retried if the leader has not responded. */
   retryAtTick: number;
   expiresAtTick: number;
 }
@@ -35,26 +36,29 @@ export interface ProposerDependencies {
   failure(): EnxameError | undefined;
 }
 
-/** Sequences that the session table must tell apart, for each proposal that may be pending. */
+/**
+ * Limits the range of unsettled sequence numbers, which the session table must track, to this many times
+ * `pendingProposalsMax`.
+ */
 const windowFactor = 8;
-/** A large proposal gets one more tick for each of these, because it takes longer to arrive. */
+/** A large proposal takes longer to arrive, so its retry is delayed by one tick per this many bytes. */
 const transferBytesPerTick = 256 * 1024;
 
 const transferTicks = ({ entry }: Pending): number => Math.floor(entry.length / transferBytesPerTick);
 const keyOf = ({ session, bornAt, sequence }: SessionHeader): string => `${session} ${bornAt} ${sequence}`;
 
 export class Proposer {
-  /** By sequence, which only grows: the oldest first. */
+  /** By sequence number, oldest first. */
   readonly #pending = new Map<number, Pending>();
   #bytes = 0;
   #session: { session: number; bornAt: number } | undefined;
   #nextSequence = 1;
-  /** Sequences to be handed on at the end of this turn. */
+  /** The sequence numbers of the proposals to submit at the end of this turn. */
   #fresh: number[] = [];
   #isFlushScheduled = false;
   #leader: MemberId | 'self' | undefined;
   #tickCount = 0;
-  /** Proposals of other members that the core has not placed yet, by the negative number they were given. */
+  /** Proposals from other members that the core has not appended yet, by their negative ref. */
   readonly #foreign = new Map<number, { from: MemberId; header: SessionHeader }>();
   /** Forwarded proposals that this leader has in its log and has not applied yet. Further copies would only delay them. */
   readonly #inLog = new Set<string>();
@@ -104,7 +108,7 @@ export class Proposer {
     );
   }
 
-  /** Everything up to here has its answer. */
+  /** Returns the sequence number up to which all proposals have completed. */
   #settled(): number {
     const oldest = this.#pending.keys().next();
     return (oldest.done === true ? this.#nextSequence : oldest.value) - 1;
@@ -194,7 +198,7 @@ export class Proposer {
     this.#handOn(late);
   }
 
-  /** An entry with this header was applied here. */
+  /** Called when this member applies an entry with this header. */
   applied(header: SessionHeader, verdict: Verdict, outcome: ProposalResult): void {
     if (this.#inLog.size > 0) this.#inLog.delete(keyOf(header));
     const session = this.#session;
@@ -206,7 +210,10 @@ export class Proposer {
     this.#take(header.sequence)?.resolve(outcome);
   }
 
-  /** The table forgot this session; what is pending was not applied, or this member would have seen it. */
+  /**
+   * Starts a new session after the table has evicted the old one. The pending proposals were not applied, or this
+   * member would have seen them.
+   */
   #renewSession(): void {
     this.#session = undefined;
     for (const [sequence, pending] of this.#pending) {
@@ -215,7 +222,7 @@ export class Proposer {
     this.#handOn([...this.#pending.keys()]);
   }
 
-  /** A snapshot took the place of entries that this member never saw. */
+  /** Called when a snapshot has replaced entries that this member never saw. */
   restored(sessions: SessionTable): void {
     for (const sequence of this.#pending.keys()) {
       const outcome = this.#session && sessions.outcomeOf({ ...this.#session, sequence });
@@ -254,11 +261,11 @@ export class Proposer {
       );
       return;
     }
-    // A new leader will be told, or this one is asked again.
+    // Retry on the next tick, or sooner if the leader changes.
     pending.retryAtTick = this.#tickCount + 1;
   }
 
-  /** Proposals of another member, to this one as the leader. */
+  /** Handles proposals that another member forwarded to this leader. */
   forwarded(from: MemberId, entries: readonly Uint8Array[]): void {
     const proposals: { ref: number; data: Uint8Array }[] = [];
     for (const data of entries) {
@@ -284,7 +291,7 @@ export class Proposer {
   }
 
   forwardRefused(sequences: readonly number[]): void {
-    // An earlier copy may be on its way all the same: only asking again is safe.
+    // An earlier copy may still be in flight, so it is only safe to retry, not to reject.
     for (const sequence of sequences) {
       const pending = this.#pending.get(sequence);
       if (pending !== undefined) pending.retryAtTick = this.#tickCount + 1 + transferTicks(pending);

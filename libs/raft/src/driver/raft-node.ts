@@ -1,7 +1,7 @@
 /**
- * The driver: carries out what the core asks for, in the order it asks. It owns the disk, the clock and the callers;
- * every decision is the core's. Its parts: the proposer and the reader (callers that wait), the replica (what was
- * applied), the snapshots, and the calls (changes of membership, transfer of leadership).
+ * The driver executes the core's commands in order. It owns the disk, the clock and the waiting callers, while the core
+ * makes every decision. Its parts are the proposer and the reader (waiting callers), the replica (applied state), the
+ * snapshots, and the calls (membership changes and leadership transfers).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assertNever, describeError, EnxameError } from '#libs/model';
@@ -60,13 +60,13 @@ class Driver implements RaftNode {
   #isRemoved = false;
   /** Last index of the log when it was read from the disk. */
   #recoveredIndex = 0;
-  /** Commit index of a log that is too long for memory. */
+  /** If the log is too long for memory, the commit index up to which it must be applied at startup. */
   #catchUpThrough = 0;
 
   readonly #disk = new DiskOrder((command) => this.#carryOut(command));
   /** Called when the write of `forceNewCluster` has ended. */
   #onFirstWrite: (() => void) | undefined;
-  /** Called when something was applied, or nothing will be. */
+  /** Called when entries have been applied, or when the node has failed. */
   #onAdvance: (() => void) | undefined;
 
   readonly #inputs: Input[] = [];
@@ -144,7 +144,10 @@ class Driver implements RaftNode {
     }
   }
 
-  /** The membership is known once its changes are applied; a log too long for memory is read from the disk for that. */
+  /**
+   * Waits until the committed entries are applied, because only then is the membership known. A log that is too long
+   * for memory is read from disk for this.
+   */
   async #catchUp(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#onAdvance = () => {
@@ -182,7 +185,7 @@ class Driver implements RaftNode {
     this.#stoppers.push(stop);
   }
 
-  /** A sole member with nothing to write has no heartbeat to send and no timeout to keep, so it wakes its process less often. */
+  /** An idle sole member has no heartbeats to send and no timeouts to track, so it ticks less often. */
   #setTickRate(): void {
     const status =
       this.#leader === 'self' && this.#core?.peers().length === 0 ? this.#core.status() : undefined;
@@ -202,17 +205,20 @@ class Driver implements RaftNode {
     this.#watchDisk();
   }
 
-  /** Hands over when the leader's disk stalls: entries that are not on its own disk are neither applied nor acknowledged. */
+  /**
+   * Transfers leadership if the leader's disk stalls, because it can neither apply nor acknowledge entries that are not
+   * on its own disk.
+   */
   #watchDisk(): void {
     const isStalled = this.#disk.isStalledFor(this.#limits.stalledDiskTicks);
-    // Where nobody can take over, everything waits for the disk as before.
+    // If no member can take over, everything keeps waiting for the disk.
     if (isStalled && this.#leader === 'self') this.#calls.handOver();
   }
 
   #receive(from: MemberId, message: PeerMessage): void {
     if (this.#core === undefined) return;
     if (this.#replica.isRemoved(from)) {
-      // A removed member may never have heard of its removal: nobody sends it the log any more.
+      // A removed member may never have learned of its removal, because it no longer receives the log.
       if (message.kind !== 'removed') this.#options.transport?.send(from, { kind: 'removed' });
       return;
     }
@@ -233,7 +239,10 @@ class Driver implements RaftNode {
     }
   }
 
-  /** A sole member leads as soon as its vote is on disk; once its read passes, everything committed is applied. */
+  /**
+   * Waits until a sole member is ready. It becomes the leader as soon as its vote is on disk, and once a read
+   * completes, everything committed has been applied.
+   */
   async #becomeReady(): Promise<void> {
     await new Promise<void>((resolve) => {
       const isSettled = (): boolean => this.#leader === 'self' || this.#failure !== undefined;
@@ -276,7 +285,9 @@ class Driver implements RaftNode {
     this.#core = makeCore(config, recovered, (input) => this.#step(input));
   }
 
-  /** On the disk before the core sees it: a crash in between begins again from what was there before. */
+  /**
+   * Writes the change to disk before the core sees it. After a crash before that write, the old log is still intact.
+   */
   async #forceNewCluster(found: Recovered): Promise<Recovered> {
     const { recovered, batch } = forceNewCluster(found, this.#options.id);
     const written = new Promise<void>((resolve, reject) => {
@@ -298,7 +309,7 @@ class Driver implements RaftNode {
     await storage?.close();
   }
 
-  /** Why this member can take no requests. */
+  /** Returns why this member cannot accept requests, if it cannot. */
   #refusal(): EnxameError | undefined {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#isRemoved) return removedError();
@@ -371,7 +382,9 @@ class Driver implements RaftNode {
     return () => this.#membershipListeners.delete(listener);
   }
 
-  /** Inputs one after the other, each with all its commands: an input that a listener causes meanwhile waits. */
+  /**
+   * Processes inputs one at a time, each with all its commands. An input that a listener causes meanwhile is queued.
+   */
   #step(first: Input): void {
     this.#inputs.push(first);
     if (this.#isStepping) return;
@@ -386,7 +399,7 @@ class Driver implements RaftNode {
       }
       if (this.#ticker?.isIdle) this.#setTickRate();
     } catch (cause) {
-      // A broken invariant: going on could only make it worse.
+      // An invariant is broken, so continuing could only make things worse.
       this.#inputs.length = 0;
       this.#fail(new EnxameError('internal', `raft: ${describeError(cause)}`, { cause }));
     } finally {
@@ -434,7 +447,7 @@ class Driver implements RaftNode {
   #load({ reader, ...range }: Extract<Command, { kind: 'load' }>): void {
     this.#storage?.readEntries(range).then(
       (entries) => this.#step({ kind: 'loaded', reader, entries }),
-      // A disk that cannot be read has ended this member already.
+      // A read error is fatal, and has already stopped this member.
       () => undefined,
     );
   }
@@ -469,14 +482,15 @@ class Driver implements RaftNode {
   }
 
   /**
-   * Ends the part of a removed member. One that knows of its removal from its own log goes on answering candidates until it
-   * is stopped: they may need it to learn that the change is committed. One that was told by others answers nothing.
+   * Shuts down a removed member. If it learned of its removal from its own log, it keeps responding to candidates until
+   * it is stopped, because they may need it to learn that the change is committed. If another member told it, it stops
+   * responding.
    */
   #leave({ goesOnAnswering }: { goesOnAnswering: boolean }): void {
     if (!goesOnAnswering) queueMicrotask(() => this.#fallSilent());
     if (this.#isRemoved) return;
     this.#isRemoved = true;
-    // Messages of this turn (the last acknowledgements) still go out.
+    // Deferred, so that this turn's messages (the last acknowledgements) are still sent.
     queueMicrotask(() => {
       this.#rejectAll(removedError());
       this.#announce({ role: 'follower', term: 0, isLeader: false });

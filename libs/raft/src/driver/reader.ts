@@ -1,7 +1,7 @@
 /**
- * Linearizable reads on any member. All that are asked in one turn share one round of the core; while as many rounds
- * as may be are under way, further reads gather for the next. A round whose answer is lost is asked again under a new
- * number, so that an old answer is never taken for a new question's.
+ * Linearizable reads on any member. Reads requested in the same turn share one round of the core. When the maximum
+ * number of rounds is in flight, further reads are batched for the next. A round whose response is lost is retried with
+ * a new ref, so that an old response is never mistaken for a new one.
  */
 import { EnxameError } from '#libs/model';
 import type { Input } from '../core/types.js';
@@ -31,7 +31,7 @@ export class Reader {
   #isFlushScheduled = false;
   readonly #rounds = new Map<number, Round>();
   #nextRef = 1;
-  /** Confirmed; each waits for the state machine. */
+  /** Confirmed reads that are waiting for the state machine to reach their index. */
   #confirmed: { index: number; waiters: Waiter[] }[] = [];
   #waiting = 0;
   #tickCount = 0;
@@ -90,13 +90,13 @@ export class Reader {
     this.#schedule();
   }
 
-  /** There is no leader, or it cannot answer now: the round is asked again. */
+  /** Retries the round on the next tick. There is no leader, or the leader cannot respond now. */
   refused(ref: number): void {
     const round = this.#rounds.get(ref);
     if (round !== undefined) round.retryAtTick = this.#tickCount + 1;
   }
 
-  /** A question to the leader of before is not answered any more. */
+  /** Retries all rounds, because the previous leader will not respond to them. */
   leaderChanged(): void {
     this.#askAgain([...this.#rounds.keys()]);
   }

@@ -1,10 +1,10 @@
-/** From a folder to what the core starts with. */
+/** Turns the content of a data directory into the core's initial state. */
 import { EnxameError } from '#libs/model';
 import { outlineOf, termInOutline } from '../core/outline.js';
 import type { Recovered, SnapshotMeta } from '../core/types.js';
 import type { WalContent } from '../wal/wal-content.js';
 
-/** Puts snapshot and log together and refuses a pair with something missing between them. */
+/** Combines the snapshot and the log. Throws `data-damaged` if there is a gap between them. */
 export function recover(dir: string, snapshot: SnapshotMeta | undefined, content: WalContent): Recovered {
   const base = snapshot?.index ?? 0;
   const { hardState } = content;
@@ -16,7 +16,8 @@ export function recover(dir: string, snapshot: SnapshotMeta | undefined, content
   }
   const { outline, entries } = content;
   const log = outline ?? outlineOf(entries);
-  // A crash came between a leader's snapshot and the cut of a log that had gone another way.
+  // The log can conflict with the snapshot if a crash came after a leader's snapshot was saved, but before the diverged
+  // log was discarded.
   const goneAstray = (termInOutline(log, base) ?? snapshot?.term) !== snapshot?.term;
   const isEmpty = goneAstray || log.last <= base;
   if (!isEmpty && log.first > base + 1) {

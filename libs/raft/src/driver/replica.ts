@@ -1,7 +1,7 @@
 /**
- * The replicated state of this member: the state machine, the session table and the members removed from the cluster.
- * Committed entries are applied in order, a slice at a time, and snapshots loaded in steps, so that neither a long backlog nor
- * a large state keeps the event loop from heartbeats.
+ * This member's replicated state: the state machine, the session table and the list of removed members. Committed
+ * entries are applied in order, a slice at a time, and snapshots are loaded in steps, so that neither a long backlog
+ * nor a large state delays heartbeats.
  */
 import { describeError, EnxameError } from '#libs/model';
 import { emptyMembership, membersOf } from '../core/membership/membership.js';
@@ -13,7 +13,7 @@ import { SessionTable, type Verdict } from './sessions/session-table.js';
 
 export interface ReplicaDependencies {
   stateMachine: StateMachine;
-  /** Entries, and bytes of them, that are applied before the event loop gets a turn. */
+  /** The most entries, and bytes of entries, that are applied before yielding to the event loop. */
   limits: { applySliceEntries: number; applySliceBytes: number };
   soon(callback: () => void): void;
   newestSnapshot(): StoredSnapshot | undefined;
@@ -31,7 +31,7 @@ export type ReplicaWork = Extract<
   { kind: 'apply' } | { kind: 'membership-changed' } | { kind: 'install-snapshot' }
 >;
 
-/** Only the last removed members are remembered: earlier ones have been told long ago. */
+/** Only the most recently removed members are remembered. Earlier ones learned of their removal long ago. */
 const removedMembersMax = 256;
 
 interface Head {
@@ -46,13 +46,15 @@ export function encodeHead({ sessions, removed }: { sessions: SessionTable; remo
 }
 
 export class Replica {
-  /** In order. `at` is the first entry of the first piece of work that is not applied yet. */
+  /** A queue. `#at` is the position of the next entry to apply within its first item. */
   #work: ReplicaWork[] = [];
   #at = 0;
   #isDraining = false;
-  /** A later turn goes on. One for all: every message that comes meanwhile would begin another. */
+  /**
+   * True if a later turn will continue the work. Without this flag, every incoming message would schedule another turn.
+   */
   #isScheduled = false;
-  /** What is left to do for the snapshot that comes first in the work. */
+  /** The remaining steps of the snapshot at the head of the queue. */
   #loading: Iterator<unknown> | undefined;
   #hasFailed = false;
   #sessions = new SessionTable();
@@ -68,7 +70,7 @@ export class Replica {
     this.#dependencies = dependencies;
   }
 
-  /** At the start, before any work. */
+  /** Loads the snapshot at startup, before any other work. */
   recover(snapshot: StoredSnapshot | undefined): void {
     if (snapshot !== undefined) for (const _ of this.#load(snapshot));
   }
@@ -117,8 +119,9 @@ export class Replica {
       }
       if (next.kind === 'install-snapshot' && !this.#install(next.snapshot)) return this.#goOnSoon();
       this.#work.shift();
-      // A membership change of this very index comes first: a snapshot taken now must name the right members.
-      // Of several snapshots in a row the newest is taken at once: it has newer members than the changes before it.
+      // Apply a membership change before reporting its index, so that a snapshot taken then has the right members. Skip
+      // changes older than the applied state: if several snapshots arrive in a row, the newest is loaded at once, with
+      // its newer membership.
       if (next.kind === 'membership-changed' && next.index >= this.lastApplied.index)
         this.#changeMembership(next.membership);
       if (this.#work[0]?.kind === 'membership-changed') continue;
@@ -145,7 +148,7 @@ export class Replica {
     while (this.#at < entries.length && this.#at - from < entriesMax && bytes < bytesMax) {
       const entry = entries[this.#at] as Entry;
       this.#at++;
-      // A snapshot that was newer than asked for may have brought it already.
+      // The entry may already be covered by a snapshot that was newer than the one requested.
       if (entry.index <= this.lastApplied.index) continue;
       this.#applyEntry(entry);
       bytes += entry.data.length;
@@ -184,7 +187,7 @@ export class Replica {
     this.#dependencies.advanced(this.lastApplied.index);
   }
 
-  /** Takes a step. True: that was the last one. */
+  /** Runs one step of loading the snapshot. Returns true when the load is complete. */
   #install(wanted: SnapshotMeta): boolean {
     if (wanted.index <= this.lastApplied.index) return true;
     this.#loading ??= this.#load(this.#stored(wanted));
@@ -196,7 +199,7 @@ export class Replica {
     return true;
   }
 
-  /** The newest one, which may be newer than asked for. */
+  /** Returns the newest snapshot on disk, which may be newer than `wanted`. */
   #stored(wanted: SnapshotMeta): StoredSnapshot {
     const snapshot = this.#dependencies.newestSnapshot();
     if (snapshot === undefined || snapshot.meta.index < wanted.index) {
@@ -217,7 +220,7 @@ export class Replica {
     this.lastApplied = { index: meta.index, term: meta.term };
   }
 
-  /** A picture of this moment; the state machine's chunks are made as they are asked for. */
+  /** Captures the current state. The state machine's chunks are produced lazily. */
   snapshot(): { meta: SnapshotMeta; chunks: Iterable<Uint8Array> } {
     const first = encodeHead({ sessions: this.#sessions, removed: this.#removed });
     const machine = this.#dependencies.stateMachine.snapshot();

@@ -1,4 +1,4 @@
-/** Snapshots of this member: taken when due, sent to members that are far behind, taken over from a leader. */
+/** Takes snapshots when they are due, sends them to members that lag far behind, and receives them from the leader. */
 import { describeError, EnxameError } from '#libs/model';
 import type { Input, MemberId, SnapshotMeta } from '../core/types.js';
 import type { OutgoingSnapshot, RaftLimits, RaftTransport, SnapshotIntake } from '../contract.js';
@@ -12,7 +12,7 @@ export interface SnapshotsDependencies {
   replica: Replica;
   step(input: Input): void;
   commitIndex(): number;
-  /** Of members that answer, how far the slowest is; undefined on a member that does not lead. */
+  /** The `match` of the slowest member that responds. Undefined if this member is not the leader. */
   slowestMatch(): number | undefined;
 }
 
@@ -27,14 +27,14 @@ interface Incoming {
 export class Snapshots implements SnapshotIntake {
   #index = 0;
   #bytesAtLast = 0;
-  /** Size of the last one that was taken here. */
+  /** The size of the last snapshot that this member took. */
   #size = 0;
   #notBefore = 0;
   #taking: Promise<void> | undefined;
   readonly #sending = new Map<MemberId, Promise<void>>();
   #incoming: Incoming | undefined;
   #isStopped = false;
-  /** Applied bytes at the snapshots of before: how much log lies behind each. */
+  /** The total of applied bytes at each earlier snapshot, which shows how much log has followed it. */
   #marks: { index: number; bytes: number }[] = [];
   error: EnxameError | undefined;
   readonly #dependencies: SnapshotsDependencies;
@@ -54,10 +54,11 @@ export class Snapshots implements SnapshotIntake {
     const bytes = replica.appliedBytes - this.#bytesAtLast;
     if (storage === undefined || this.#taking !== undefined || index < this.#notBefore) return;
     if (index - this.#index < limits.snapshotEntries && bytes < limits.snapshotBytes) return;
-    // Each costs as much as the state is large: the log behind it grows as long, so that a change costs the same in every state.
+    // A snapshot's cost grows with the state. Waiting until the log has grown as large keeps the cost per change
+    // constant.
     if (bytes < this.#size) return;
     this.#bytesAtLast = replica.appliedBytes;
-    // The picture is taken here, before anything else is applied; its chunks are made as they are written.
+    // The state is captured here, before anything else is applied. Its chunks are produced as they are written.
     const { meta, chunks } = replica.snapshot();
     let size = 0;
     const counted = (function* () {
@@ -73,7 +74,7 @@ export class Snapshots implements SnapshotIntake {
         this.#taken(meta);
       })
       .catch((cause: unknown) => {
-        // Without it the log only grows longer: that is no reason to stop, and room may come.
+        // A failed snapshot only lets the log grow, so keep running. Disk space may be freed later.
         const what = `raft: cannot write the snapshot at index ${meta.index}: ${describeError(cause)}`;
         this.error = new EnxameError('internal', what, { cause });
         this.#notBefore = meta.index + Math.ceil(limits.snapshotEntries / 10);
@@ -91,7 +92,9 @@ export class Snapshots implements SnapshotIntake {
     this.#dependencies.storage()?.release(compactThrough);
   }
 
-  /** Entries behind the snapshot stay for members that are a little late, as long as they are not too many bytes. */
+  /**
+   * Returns how far to compact the log. Entries before the snapshot are kept for lagging members, up to a byte limit.
+   */
   #compactThrough(index: number): number {
     const { keptEntries, keptBytes } = this.#dependencies.limits;
     const { appliedBytes } = this.#dependencies.replica;
@@ -103,7 +106,7 @@ export class Snapshots implements SnapshotIntake {
     return Math.max(0, slowest, Math.min(usual, this.#marks[0]?.index ?? usual));
   }
 
-  /** The newest snapshot, in place of the one that the message names. */
+  /** Sends the newest snapshot, which may be newer than the one that the message names. */
   send(to: MemberId, message: OutgoingSnapshot['message']): void {
     if (this.#sending.has(to)) return;
     const sending = this.#stream(to, message)
@@ -135,7 +138,7 @@ export class Snapshots implements SnapshotIntake {
     if (storage === undefined) throw new EnxameError('unavailable', 'raft: this member is not running');
     const { index } = message.snapshot;
     if (index <= this.#dependencies.commitIndex()) {
-      // The core's own answer tells the leader where to go on.
+      // The core's response tells the leader where to continue.
       this.#dependencies.step({ kind: 'message', from, message });
       throw new EnxameError(
         'conflict',
@@ -144,7 +147,7 @@ export class Snapshots implements SnapshotIntake {
     }
     const held = this.#incoming;
     if (held?.id === id) {
-      // The same content: what another leader, or a stream that broke, has brought is as good.
+      // The same id means the same content, so keep the chunks from an earlier stream or another leader.
       held.from = from;
       held.message = message;
       return held.wanted;
@@ -175,7 +178,7 @@ export class Snapshots implements SnapshotIntake {
     throw new EnxameError('conflict', 'raft: the received snapshot was replaced by a newer snapshot');
   }
 
-  /** Before the storage closes. A stream to another member is left: it may stand still for long. */
+  /** Must be called before the storage closes. Does not wait for outgoing streams, which may stall for a long time. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#taking;

@@ -1,4 +1,3 @@
-/** The real clock. */
 import type { RaftClock } from '../contract.js';
 
 export const systemClock: RaftClock = {

@@ -1,6 +1,6 @@
 /**
- * Read-only view of a data folder: segments, snapshots, the newest hard state, the membership, and the entries one by
- * one. The folder may be in use; a write that is under way shows as an unfinished one.
+ * A read-only view of a data directory: segments, snapshots, the newest hard state, the membership and the individual
+ * entries. The directory may be in use, in which case a write in progress appears as a torn write.
  */
 import { join } from 'node:path';
 import { decodeMembershipEntry, type MembershipEntry } from '../core/membership/codec.js';
@@ -29,7 +29,7 @@ export interface InspectedSegment {
 export interface InspectedSnapshot {
   file: string;
   meta: SnapshotMeta;
-  /** Chunks, bytes and checksum are in it. */
+  /** Made from the chunk count, the size and the checksum. */
   id: string;
   keyId: string | undefined;
 }
@@ -39,21 +39,21 @@ export interface InspectedRaft {
   /** Index range of the log as it stands; undefined when it is empty. */
   first: number | undefined;
   last: number | undefined;
-  /** At the commit index of the hard state. */
+  /** The membership as of the hard state's commit index. */
   membership: Membership;
   segments: InspectedSegment[];
   snapshots: InspectedSnapshot[];
   torn: WalContent['torn'];
 }
 
-/** An entry, and what is in it: a change of membership, or the bytes for the state machine. */
+/** An entry with its decoded content: a membership change, or the data for the state machine. */
 export interface InspectedEntry extends Entry {
   membership?: MembershipEntry;
   session?: { id: string; sequence: number };
 }
 
 export interface InspectOptions extends FileOwner {
-  /** The data folder: the one that holds `wal` and `snapshots`. */
+  /** The data directory, which contains `wal` and `snapshots`. */
   dir: string;
 }
 

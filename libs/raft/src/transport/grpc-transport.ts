@@ -1,6 +1,6 @@
 /**
- * The transport over gRPC with mutual TLS. It serves nothing by itself: its `service` is given to the manager's one
- * server. Libraries keep to themselves; this one imports `#libs/rpc`, where protobuf and credentials live.
+ * The Raft transport over gRPC with mutual TLS. It has no server of its own: its `service` is added to the manager's
+ * server. Libraries normally avoid importing each other, but this one needs `#libs/rpc` for protobuf and credentials.
  */
 import type { ClientDuplexStream, ServerDuplexStream } from '@grpc/grpc-js';
 import { EnxameError } from '#libs/model';
@@ -26,7 +26,7 @@ import { PeerStream, type StreamLimits } from './peer-stream.js';
 import { readSnapshotStream, type SnapshotLimits, writeSnapshotStream } from './snapshot-stream.js';
 
 export interface TransportLimits extends PeerConnectionLimits, StreamLimits, SnapshotLimits {
-  /** Members that dialed without this one having been told of them. */
+  /** The most peers that may be connected without having been listed in `setPeers`. */
   unknownPeersMax: number;
 }
 
@@ -59,31 +59,36 @@ export interface GrpcTransportOptions {
   address: () => string;
   /** Reads a certificate's subject; undefined when it is not a node's. */
   identify: (subject: CallerSubject) => PeerIdentity | undefined;
-  /** The node that a member is on; undefined while that is not known here. Members never move between nodes. */
+  /**
+   * Returns the id of the node that runs a member, or undefined if it is not known yet. Members never move between
+   * nodes.
+   */
   holderOf: (member: MemberId) => string | undefined;
   /**
-   * Whether a manager certificate is still in force. Asked about peers that are not known members, at their hello and for
-   * each message. `validFrom` is the certificate's. Absent: all are.
+   * Returns whether a manager certificate still counts. Called for peers that are not known members, at their hello and
+   * for each message. `validFrom` is from the certificate. If absent, all are accepted.
    */
   admits?: (peer: { member: MemberId; nodeId: string; validFrom: string }) => boolean;
-  /** A sole member needs none; without them nobody is dialed and everybody is refused. */
+  /** A sole member needs no credentials. Without them, the transport dials no peer and refuses all connections. */
   credentials?: PeerCredentials;
   /** In [0, 1). */
   random: () => number;
-  /** Told of peers that were refused or are away, with the reason, at every try: in the same words for the same reason. */
+  /**
+   * Called on every attempt in which a peer is refused or unreachable. The same reason always gives the same message.
+   */
   log?: (message: string) => void;
   limits?: Partial<TransportLimits>;
 }
 
 export interface GrpcTransport extends AddressedTransport {
-  /** To be served, on a server that asks for certificates, at `address`. */
+  /** Must be served at `address`, by a server that requests client certificates. */
   readonly service: RpcService;
-  /** For the first time, or renewed: streams that were opened with older ones are opened anew. */
+  /** Sets or renews the credentials. Streams that were opened with older credentials are reopened. */
   setCredentials(credentials: PeerCredentials): void;
   close(): void;
 }
 
-/** A peer that has dialed this member: who it says it is, and what its certificate says. */
+/** A peer that dialed this member: the member id that it claims, and the facts from its certificate. */
 interface Caller {
   member: MemberId;
   nodeId: string;

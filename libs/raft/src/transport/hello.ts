@@ -1,4 +1,6 @@
-/** Authorization of a peer: a manager of this cluster, with this protocol version, that means this member. */
+/**
+ * Authorizes a peer: it must be a manager of this cluster, use this protocol version, and intend to reach this member.
+ */
 import { EnxameError } from '#libs/model';
 import type { CallerSubject, raft } from '#libs/rpc';
 import type { MemberId } from '../core/types.js';
@@ -14,8 +16,8 @@ export interface PeerIdentity {
 }
 
 /**
- * Returns the holder of a certificate. Throws `unauthorized` without one and `forbidden` for one that is not a manager's
- * of this cluster.
+ * Returns the identity in a certificate. Throws `unauthorized` if there is no certificate, and `forbidden` if it does
+ * not belong to a manager of this cluster.
  */
 export function checkCertificate(
   subject: CallerSubject | undefined,
@@ -43,8 +45,8 @@ export function checkCertificate(
 }
 
 /**
- * A manager speaks for its own member alone. `holder` is the node that has the member, where that is known: a member
- * that has only just joined learns it with the log.
+ * Throws if a node claims another node's member id. `holder` is the node that owns the id. It is undefined on a member
+ * that has just joined and not received the log yet.
  */
 export function checkHolder(
   member: MemberId,

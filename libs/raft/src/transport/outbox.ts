@@ -1,16 +1,19 @@
 /**
- * Queue of messages to one peer. All messages of one turn of the event loop leave in one envelope. Requests that carry
- * entries or proposals keep their order among themselves; small messages pass them, so that a 10 MB proposal under way
- * delays no heartbeat.
+ * The queue of messages to one peer. The messages of one event loop turn are sent in one envelope. Requests with
+ * entries or proposals stay in order, but small messages overtake them, so that sending a 10 MB proposal does not delay
+ * heartbeats.
  */
 import type { raft } from '#libs/rpc';
 import type { PeerMessage } from '../contract.js';
 import { encodeMessage } from './wire.js';
 
 export interface OutboxLimits {
-  /** Bytes waiting for one peer. Above it, entries and proposals are dropped; above twice as much, every message. */
+  /**
+   * The limit on queued bytes. Above it, entries and proposals are dropped. Above twice the limit, all messages are
+   * dropped.
+   */
   outboxBytesMax: number;
-  /** A message that is larger leaves in pieces of this size. */
+  /** A larger message is sent in pieces of this size. */
   envelopeBytesMax: number;
 }
 
@@ -37,7 +40,7 @@ export class Outbox {
     return this.#control.length === 0 && this.#bulk.length === 0 && this.#piecesOf === undefined;
   }
 
-  /** False when it was dropped. */
+  /** Returns false if the message was dropped. */
   add(message: PeerMessage): boolean {
     const isBulk = message.kind === 'append-request' || message.kind === 'forward';
     const { outboxBytesMax } = this.#limits;
@@ -97,7 +100,7 @@ export class Outbox {
   }
 }
 
-/** A little more than the message's bytes on the wire. */
+/** Returns a slight overestimate of the message's size on the wire. */
 function sizeOf(message: PeerMessage): number {
   const headBytes = 256;
   const partBytes = 16;
@@ -110,7 +113,10 @@ function sizeOf(message: PeerMessage): number {
   return headBytes;
 }
 
-/** Merges consecutive append requests, and acknowledgements: each message costs the receiver a write and an answer. */
+/**
+ * Merges consecutive append requests, or consecutive acknowledgements, because each message costs the receiver a write
+ * and a response.
+ */
 function join(first: PeerMessage, second: PeerMessage): PeerMessage | undefined {
   if (first.kind === 'append-request' && second.kind === 'append-request') return joinAppends(first, second);
   if (first.kind !== 'append-response' || second.kind !== 'append-response') return undefined;

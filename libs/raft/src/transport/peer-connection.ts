@@ -1,6 +1,6 @@
 /**
- * Connection to another member: its address, and at most one established stream. Both ends may dial, since either may be
- * the only one that knows the other's address; `replaces` settles which of two streams stays, equally on both ends.
+ * The connection to another member: its address, and at most one established stream. Both ends may dial, because only
+ * one of them may know the other's address. If there are two streams, `#replaces` makes both ends keep the same one.
  */
 import { EnxameError } from '#libs/model';
 import type { raft } from '#libs/rpc';
@@ -9,10 +9,12 @@ import type { PeerMessage } from '../contract.js';
 import type { PeerStream } from './peer-stream.js';
 
 export interface PeerConnectionLimits {
-  /** Waiting time after the first failed dial; it doubles up to the maximum. Each is drawn from half to all of it. */
+  /**
+   * The delay after the first failed dial. It doubles up to the maximum, and each delay is randomly cut by up to half.
+   */
   redialMsMin: number;
   redialMsMax: number;
-  /** The member with the higher id lets the other one dial first. */
+  /** The member with the higher id waits this long, to let the other one dial first. */
   politeMs: number;
 }
 
@@ -24,7 +26,10 @@ export interface PeerConnectionDependencies {
   limits: PeerConnectionLimits;
   random(): number;
   nowMs(): number;
-  /** Opens a stream; `established` or `failed` of the link will be called. Undefined without credentials. */
+  /**
+   * Opens a stream, which later calls `established` or `ended` on `link`. Returns undefined if there are no
+   * credentials.
+   */
   dial(link: PeerConnection, address: string): PeerStream | undefined;
   unreachable(peer: MemberId): void;
   log(message: string): void;
@@ -42,7 +47,10 @@ export class PeerConnection {
   #retryTimer: NodeJS.Timeout | undefined;
   #failures = 0;
   #isClosed = false;
-  /** Address from the manager's store. Only a change of it counts: the peer's own hello may know better. */
+  /**
+   * The address from the manager's store. It is applied only when it changes, because the peer's hello may have a more
+   * recent one.
+   */
   #toldAddress: string | undefined;
   address: string | undefined;
   readonly #dependencies: PeerConnectionDependencies;
@@ -58,7 +66,7 @@ export class PeerConnection {
     return this.#current !== undefined;
   }
 
-  /** False for a peer that dialed by itself and is not in the manager's store. */
+  /** False for a peer that dialed this member but is not in the manager's store. */
   get isKnown(): boolean {
     return this.#toldAddress !== undefined;
   }
@@ -78,7 +86,7 @@ export class PeerConnection {
     return this.isConnected;
   }
 
-  /** A stream on which both hellos have passed. */
+  /** Called once both hellos have been exchanged on a stream. */
   established(stream: PeerStream, hello: raft.Hello): void {
     if (stream === this.#dialing) this.#dialing = undefined;
     if (this.#isClosed) return stream.end();
@@ -93,15 +101,15 @@ export class PeerConnection {
     if (current !== undefined && !this.#replaces(fresh, current)) return stream.retire();
     this.#current = fresh;
     current?.stream.retire();
-    // A dial that is under way is left to end by the rule: the other side may be taking it already, and if both ends
-    // took theirs back, none would be left.
+    // Do not cancel a dial in progress: `#replaces` will decide. The peer may already have accepted it, and if both
+    // ends cancelled their dials, no stream would be left.
     clearTimeout(this.#retryTimer);
     this.#retryTimer = undefined;
   }
 
   #replaces(fresh: Established, standing: Established): boolean {
     if (fresh.stream.opener === standing.stream.opener) return true;
-    // The peer's process has started again: what stood before is dead, whether this end has noticed or not.
+    // The peer has restarted, so the old stream is dead, even if this end has not noticed.
     if (fresh.incarnation !== standing.incarnation) return true;
     // A peer dials only without a stream. So either both dialed at once, or this end missed the end of the old one.
     if (fresh.sinceMs - standing.sinceMs > simultaneousMs) return true;
@@ -115,7 +123,7 @@ export class PeerConnection {
       this.#dependencies.unreachable(this.peer);
     } else if (stream === this.#dialing) {
       this.#dialing = undefined;
-      // Not needed any more: the peer came by itself.
+      // The dial is no longer needed, because the peer has connected to this member.
       if (this.isConnected) return;
       this.#failures++;
     } else return;
@@ -123,7 +131,7 @@ export class PeerConnection {
     if (!this.#isClosed && this.#dialing === undefined) this.#dialAfter(this.#backoffMs());
   }
 
-  /** Dials with the present credentials; the new stream replaces the current one. */
+  /** Dials again with the current credentials. The new stream replaces the old one. */
   renew(): void {
     if (this.#current === undefined || this.#current.stream.opener === 'self') this.#dialAfter(0);
   }

@@ -1,5 +1,6 @@
 /**
- * Stream between two members, opened by either: a hello each way, then messages. It ends once, and says why.
+ * A stream between two members, opened by either of them. Each side sends a hello, and then messages. The stream
+ * reports its end exactly once, with the reason.
  */
 import type { ClientDuplexStream, ServerDuplexStream } from '@grpc/grpc-js';
 import { EnxameError } from '#libs/model';
@@ -9,14 +10,14 @@ import { Outbox, type OutboxLimits } from './outbox.js';
 import { decodeMessages } from './wire.js';
 
 export interface StreamLimits extends OutboxLimits {
-  /** Limit on a message that comes in pieces. */
+  /** The size limit for a message that arrives in pieces. */
   messageBytesMax: number;
   helloTimeoutMs: number;
-  /** Time for a replaced stream to end. */
+  /** How long a replaced stream is given to finish. */
   retireMs: number;
-  /** Longest wait of a new commit index for entries to travel with. */
+  /** How long a new commit index may be held back, in the hope of sending it together with entries. */
   newsDelayMs: number;
-  /** A peer that has asked for something within this time hears of commits at once: it waits to see them. */
+  /** A peer that sent a request within this time is told of commits at once, because it is waiting for them. */
   askedLatelyMs: number;
 }
 
@@ -44,7 +45,7 @@ export class PeerStream {
   #hasEnded = false;
   #isFlushScheduled = false;
   #newsTimer: NodeJS.Timeout | undefined;
-  /** Arrival of the oldest commit index that waits. */
+  /** When the oldest commit index that is being held back was queued. */
   #newsSinceMs: number | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #mustDrain = false;
@@ -101,7 +102,7 @@ export class PeerStream {
       return;
     }
     this.#isFlushScheduled = true;
-    // Not at the end of the turn: that is one more look at every socket before the entries leave.
+    // `setImmediate` would poll all sockets once more before the entries are sent.
     process.nextTick(() => {
       this.#isFlushScheduled = false;
       this.#flush();
@@ -109,15 +110,15 @@ export class PeerStream {
   }
 
   /**
-   * A request without entries tells of a commit, or asks where the logs agree. By itself it would wake the peer, and
-   * its answer this process, once more for every write; the next entries take it along for nothing.
+   * Whether a message can be held back. A request without entries only announces a commit or probes the log. Sent
+   * alone, it would cost both processes an extra wakeup per write, while it is free if sent with the next entries.
    */
   #mayWait(message: PeerMessage): boolean {
     if (message.kind !== 'append-request' || message.entries.length > 0) return false;
     return performance.now() - this.#askedAtMs > this.#limits.askedLatelyMs;
   }
 
-  /** Without an error the stream is only not needed any more. */
+  /** Ends the stream. Omit `error` if the stream is simply no longer needed. */
   end(error?: EnxameError): void {
     if (this.#hasEnded) return;
     const call = this.#call;
@@ -128,8 +129,8 @@ export class PeerStream {
   }
 
   /**
-   * Ends a stream that another has replaced. Messages under way arrive all the same: the opener ends the stream after the
-   * last one, the other side only waits.
+   * Ends a stream that has been replaced, without losing queued messages. The opener closes it after its last message,
+   * and the other side only waits.
    */
   retire(): void {
     if (this.#hasEnded) return;
@@ -141,7 +142,10 @@ export class PeerStream {
     this.#call.stream.end();
   }
 
-  /** Commits that left with entries since the timer was set are gone; later ones wait their own time. */
+  /**
+   * Sends a held-back commit index when its delay is over. If the one that started the timer was already sent with
+   * entries, a later one gets its own full delay.
+   */
   #sendNews(): void {
     this.#newsTimer = undefined;
     if (this.#newsSinceMs === undefined) return;

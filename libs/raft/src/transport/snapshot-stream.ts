@@ -1,4 +1,7 @@
-/** A snapshot on a stream of its own: the receiver says where to begin, the sender waits for it at every step. */
+/**
+ * Sends a snapshot on a separate stream. The receiver says which chunk to start from, and its flow control paces the
+ * sender.
+ */
 import type { ClientDuplexStream, ServerDuplexStream } from '@grpc/grpc-js';
 import { once } from 'node:events';
 import { EnxameError } from '#libs/model';
@@ -9,9 +12,9 @@ import { protocolError } from './peer-stream.js';
 
 export interface SnapshotLimits {
   snapshotPieceBytesMax: number;
-  /** Limit on a chunk of the state machine. */
+  /** The size limit for one chunk of the state machine's snapshot. */
   chunkBytesMax: number;
-  /** Without any progress the stream is given up. */
+  /** The stream is aborted after this long without progress. */
   snapshotStallMs: number;
 }
 
@@ -26,7 +29,7 @@ export async function writeSnapshotStream(
   const { hello, snapshot, limits } = options;
   const stall = new StallTimer(limits.snapshotStallMs, () => stream.cancel());
   const broken = new Promise<never>((_, reject) => stream.once('error', reject));
-  // The race below reports it; without one under way it would be an unhandled rejection.
+  // The races below report the error. This prevents an unhandled rejection while no race is pending.
   broken.catch(() => undefined);
   let isBroken = false;
   stream.on('error', () => {
@@ -89,11 +92,11 @@ function* piecesOf(chunk: Uint8Array, bytesMax: number): Iterable<raft.Piece> {
   } while (at < bytes.length);
 }
 
-/** Resolves when the intake has taken everything; rejects with what the sender is to be told. */
+/** Resolves when the intake has the whole snapshot. Rejects with the error to send to the sender. */
 export async function readSnapshotStream(
   stream: Incoming,
   options: {
-    /** Throws unless the sender may speak. */
+    /** Throws if the sender is not authorized. */
     admit: (hello: raft.Hello | undefined) => MemberId;
     intake: SnapshotIntake;
     limits: SnapshotLimits;
@@ -109,7 +112,7 @@ export async function readSnapshotStream(
   let pieces: Buffer[] = [];
   let pieceBytes = 0;
   try {
-    // The stream must live on when the reading ends here: the sender is to be told the reason on it.
+    // Keep the stream open if this loop exits early, so that the error can still be sent to the sender.
     const parts: AsyncIterable<raft.SnapshotPart> = stream.iterator({ destroyOnReturn: false });
     for await (const { body } of parts) {
       if (body === undefined) throw protocolError('received an empty message during the snapshot transfer');

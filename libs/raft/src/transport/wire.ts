@@ -46,7 +46,7 @@ const messageKinds: ReadonlySet<string> = new Set(
   } satisfies Record<PeerMessage['kind'], true>),
 );
 
-/** The message's bytes in pieces; data is not copied. */
+/** Returns the encoded message as a list of buffers, without copying its data. */
 export function encodeMessage(message: PeerMessage): Uint8Array[] {
   switch (message.kind) {
     case 'append-request': {
@@ -87,7 +87,10 @@ function encodeHead(head: object, partCount: number): Uint8Array {
   return encoded;
 }
 
-/** Every message of the bytes, in order. Their data are views of `bytes`. Throws `invalid-argument`. */
+/**
+ * Decodes all messages, in order. Their data are views of `bytes`. Throws `invalid-argument` if the bytes are
+ * malformed.
+ */
 export function decodeMessages(bytes: Buffer): PeerMessage[] {
   const messages: PeerMessage[] = [];
   const reader = new Reader(bytes);

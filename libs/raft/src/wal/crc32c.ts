@@ -24,7 +24,7 @@ function makeTables(): [Table, Table, Table, Table, Table, Table, Table, Table] 
 
 type Table = Int32Array;
 
-/** Goes on from the checksum of what came before; an unsigned 32-bit number. */
+/** Returns the checksum as an unsigned 32-bit number. `before` is the checksum of the preceding data. */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   let crc = ~before;
   let at = 0;

@@ -1,4 +1,4 @@
-/** The storage itself, synchronous: one request after the other over a disk. */
+/** The synchronous storage implementation, which handles one request at a time on a `Disk`. */
 import { dirname, join } from 'node:path';
 import { assertNever, describeError, EnxameError, type ErrorCode, isEnxameError } from '#libs/model';
 import type { SnapshotMeta } from '../core/types.js';
@@ -36,7 +36,9 @@ export class DiskStorage {
     this.#wal = wal;
   }
 
-  /** `payloads` are of the frames with entries after the newest snapshot, or with a snapshot; see `contentOf`. */
+  /**
+   * `payloads` come from the frames that hold a snapshot marker or entries after the newest snapshot. See `contentOf`.
+   */
   static open(
     disk: Disk,
     options: StorageOptions,
@@ -44,8 +46,8 @@ export class DiskStorage {
     const snapshots = snapshotFolder(options);
     disk.makeDirectory(snapshots);
     removeUnfinished(disk, snapshots);
-    // A snapshot may have got its name just before the process was killed: the log must not go on after one that a
-    // power cut takes back.
+    // A snapshot may have been renamed just before the process was killed. Sync it, so that the log does not build on a
+    // snapshot that a power cut could undo.
     disk.syncDirectory(snapshots);
     removeOldSnapshots(disk, snapshots, options.keptSnapshots);
     const owner = ownerOf(options);
@@ -68,7 +70,7 @@ export class DiskStorage {
       Object.assign(found, { snapshot: note.snapshot, hardState: note.hardState });
     }
     if (payloads.isOver && shape.outline !== undefined) found.outline = shape.outline;
-    // The folders themselves must outlive a power cut as well as what is in them.
+    // The directories themselves must survive a power cut, not only their content.
     disk.syncDirectory(options.dir);
     disk.syncDirectory(dirname(options.dir));
     return { storage: new DiskStorage(disk, options, owner, wal), found, payloads: payloads.take() };
@@ -78,7 +80,7 @@ export class DiskStorage {
     try {
       return this.#carryOut(request);
     } catch (error) {
-      // After a failed sync the kernel may have dropped the very pages that were to be written: the log ends here.
+      // After a failed sync, the kernel may have dropped the unwritten pages, so the log cannot be used any more.
       const isFatal = ['append', 'read-entries', 'release'].includes(request.kind);
       return failure(this.#options.dir, error, isFatal);
     }
@@ -182,7 +184,7 @@ export class DiskStorage {
   }
 }
 
-/** Reading alone, which needs no storage at work. */
+/** Only reads, so it needs no open storage. */
 export function readNewestSnapshot(disk: Disk, options: StorageOptions): StoredSnapshot | undefined {
   return newestSnapshot(disk, snapshotFolder(options), ownerOf(options));
 }
@@ -197,7 +199,7 @@ export function failure(
   isFatal: boolean,
 ): Extract<StorageReply, { kind: 'failed' }> {
   const words = describeError(error);
-  // The project's own errors name their file.
+  // An `EnxameError` already names its file.
   const message = isEnxameError(error) ? words : `raft log ${dir}: ${words}`;
   return { kind: 'failed', code: codeOf(error), message, isFatal };
 }

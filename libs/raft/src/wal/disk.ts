@@ -1,30 +1,32 @@
 /**
- * The few things the log asks of a disk, all synchronous: code that stands on this port runs in a thread of its own
- * over real files, and in a simulation over a disk that forgets what was not synced, tears writes, fills up, stalls
- * and flips bits. Errors carry the system's `code` (`ENOSPC`, `EIO`, ...).
+ * The disk operations that the log needs, all synchronous. In production they run in a separate thread on real files.
+ * In simulations they run on a disk that loses unsynced data, tears writes, fills up, stalls and flips bits. Errors
+ * have the system's `code` (`ENOSPC`, `EIO`, ...).
  */
 export interface Disk {
-  /** With every folder above it that is missing; 0700. */
+  /** Also creates missing parents, with mode 0700. */
   makeDirectory(path: string): void;
-  /** Names in the folder, sorted. Empty when there is no such folder. */
+  /** Returns the names in the directory, sorted. Empty if the directory does not exist. */
   list(dir: string): string[];
-  /** `create` makes the file, 0600, or empties the one that is there. The other modes want it to exist. */
+  /**
+   * `create` creates the file with mode 0600, or truncates an existing one. The other modes require the file to exist.
+   */
   open(path: string, mode: 'read' | 'write' | 'create'): DiskFile;
-  /** Replaces what has the new name. Durable, like every change of a name, once the folder is synced. */
+  /** Replaces any file at `to`. Like every change to a name, it is durable only once the directory is synced. */
   rename(from: string, to: string): void;
-  /** A file that is not there is no error. */
+  /** Does nothing if the file does not exist. */
   remove(path: string): void;
   syncDirectory(dir: string): void;
 }
 
 export interface DiskFile {
   size(): number;
-  /** Fills `into` from `position` on; fewer bytes only where the file ends. */
+  /** Fills `into`, starting at `position` in the file. Reads fewer bytes only at the end of the file. */
   read(into: Uint8Array, position: number): number;
-  /** The whole of `bytes`, or a throw; then any part of it may be in the file. */
+  /** Writes all of `bytes` or throws. After a throw, any part of them may be in the file. */
   write(bytes: Uint8Array, position: number): void;
   truncate(bytes: number): void;
-  /** Content and length are durable when this returns. After a throw nothing about the file's content is sure. */
+  /** The content and length are durable when this returns. After a throw, the file's content is undefined. */
   sync(): void;
   close(): void;
 }

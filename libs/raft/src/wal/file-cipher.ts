@@ -19,7 +19,7 @@ export interface StorageKey {
   key: Uint8Array;
 }
 
-/** Encryption in a file's header; absent from plain files. */
+/** The encryption parameters in a file's header. Absent from unencrypted files. */
 export interface CipherHeader {
   keyId: string;
   /** Base64. */
@@ -28,7 +28,7 @@ export interface CipherHeader {
 
 export interface FileCipher {
   seal(payload: Uint8Array, offset: number): Uint8Array[];
-  /** Throws when the bytes are not what was sealed for this place with this key. */
+  /** Throws if the bytes were not sealed with this key for this file and offset. */
   open(stored: Buffer, offset: number): Buffer;
 }
 
@@ -42,13 +42,13 @@ export const plain: FileCipher = {
   open: (stored) => stored,
 };
 
-/** For a new file: with the first key, which is the current one. */
+/** Returns the parameters for a new file, which uses the first key. */
 export function newCipherHeader(keys: readonly StorageKey[]): CipherHeader | undefined {
   const [key] = keys;
   return key === undefined ? undefined : { keyId: key.id, salt: randomBytes(32).toString('base64') };
 }
 
-/** `headerBytes` are the file's whole first frame; `path` is for the words of an error. */
+/** `headerBytes` is the file's whole first frame. `path` is only used in error messages. */
 export function fileCipher(options: {
   header: CipherHeader | undefined;
   headerBytes: Uint8Array;

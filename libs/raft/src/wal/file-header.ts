@@ -6,15 +6,15 @@ import { encodeFrame, frameChain, isEarlierFormat, readFrame } from './frame.js'
 
 export const fileFormat = 2;
 
-/** Cluster and keys that a folder's files must belong to. */
+/** The cluster and keys that the files in a data directory must match. */
 export interface FileOwner {
-  /** Once known: files of another cluster are refused. */
+  /** If set, files of another cluster are refused. */
   clusterId?: string;
-  /** The first one is for new files. None: new files are not encrypted. */
+  /** The first key encrypts new files. Without keys, new files are not encrypted. */
   keys: readonly StorageKey[];
 }
 
-/** The fields that every header has beside its own. */
+/** The fields that all headers share. */
 interface HeaderFields {
   format: number;
   kind: 'segment' | 'snapshot';
@@ -45,7 +45,10 @@ export interface ReadHeader {
   end: number;
 }
 
-/** Refuses what is damaged, of another format or another cluster, or encrypted with a key that is not there. */
+/**
+ * Throws if the header is damaged, has another format, belongs to another cluster, or needs a key that is not
+ * available.
+ */
 export function readHeader(file: FileWindow, path: string, owner: FileOwner): ReadHeader {
   const read = readFrame(file, 0, 0);
   if (read.kind !== 'frame') {
@@ -91,7 +94,7 @@ export function parseJson(path: string, offset: number, payload: Buffer): Record
     const value: unknown = JSON.parse(payload.toString('utf8'));
     if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
   } catch {
-    // Said below.
+    // Reported by the error below.
   }
   throw damaged(path, offset, 'the data block contains no valid record');
 }

@@ -2,7 +2,7 @@ import type { Disk, DiskFile } from './disk.js';
 
 const windowBytes = 1024 * 1024;
 
-/** A file of any size through a window of it: what is read one after the other costs one read per window. */
+/** Reads a file of any size through a buffer, so that sequential access costs one system call per window. */
 export class FileWindow {
   readonly size: number;
   #window = Buffer.alloc(0);
@@ -20,11 +20,11 @@ export class FileWindow {
     return new FileWindow(disk.open(path, 'read'));
   }
 
-  /** `length` bytes from `offset` on, which must lie within the file. Valid for as long as the caller keeps it. */
+  /** Returns `length` bytes at `offset`, which must be within the file. Later reads do not overwrite the result. */
   bytes(offset: number, length: number): Buffer {
     if (offset < this.#begin || offset + length > this.#begin + this.#window.length) {
       const wanted = Math.min(Math.max(length, windowBytes), this.size - offset);
-      // A new buffer each time: what was handed out before may still be in use.
+      // Allocate a new buffer each time, because earlier results may still be in use.
       const window = Buffer.allocUnsafeSlow(wanted);
       this.#window = window.subarray(0, this.#file.read(window, offset));
       this.#begin = offset;

@@ -1,4 +1,7 @@
-/** Two processes that write one log destroy it. The lock is named after the directory's inode. */
+/**
+ * Locks a data directory, because two processes that write to one log would destroy it. The lock is named after the
+ * directory's inode.
+ */
 import { mkdirSync, statSync } from 'node:fs';
 import { takeLock, type ProcessLock } from '#libs/files';
 import { EnxameError } from '#libs/model';

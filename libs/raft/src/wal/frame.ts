@@ -21,7 +21,7 @@ export const frameEndBytes = 4;
 export const framePayloadBytesMax = 512 * 1024 * 1024;
 const magic = 0x52786e45;
 const endMark = 0x21646e45;
-/** Of the frames of format 1, whose checksums were of another kind. */
+/** The magic number of format 1, whose frames had different checksums. */
 const earlierMagic = 0x57786e45;
 const sectorBytes = 512;
 const zeros = Buffer.alloc(64 * 1024);
@@ -50,7 +50,7 @@ export type FrameRead =
   | { kind: 'frame'; stored: Buffer; chain: number; end: number }
   /** Nothing but zeros follows, if anything. */
   | { kind: 'end' }
-  /** Nothing was acknowledged from here on, if this is the last file. */
+  /** An incomplete write. If this is the last file, nothing from here on was acknowledged. */
   | { kind: 'torn' }
   | { kind: 'damaged'; reason: string };
 
@@ -71,7 +71,7 @@ export function readFrame(file: FileWindow, offset: number, previousChain: numbe
   return { kind: 'damaged', reason: 'the data block does not match its checksum' };
 }
 
-/** True for a file that begins as one of format 1. */
+/** True if the file starts with the magic number of format 1. */
 export function isEarlierFormat(file: FileWindow): boolean {
   return file.size >= 4 && file.bytes(0, 4).readUInt32LE(0) === earlierMagic;
 }
@@ -90,11 +90,11 @@ function readWithoutHeader(file: FileWindow, offset: number): FrameRead {
   if (isZeroFrom(file, offset)) return { kind: 'end' };
   const headerEnd = Math.min(offset + frameHeaderBytes, file.size);
   const header = file.bytes(offset, headerEnd - offset);
-  // The header itself is the last that was written of the frame.
+  // The write stopped within the header.
   if (header.length < frameHeaderBytes || (header.at(-1) === 0 && isZeroFrom(file, headerEnd))) {
     return { kind: 'torn' };
   }
-  // The header's beginning is missing. No frame can follow one that was never whole.
+  // The start of the header never reached the disk. That counts as a torn write only if no frame follows it.
   const isMissing = isZero(header.subarray(0, 4)) || hasZeroedSector(header, offset);
   if (isMissing && !hasFrameAfter(file, offset)) return { kind: 'torn' };
   return { kind: 'damaged', reason: 'the header of the data block does not match its checksum' };
@@ -105,7 +105,7 @@ function hasFrameAfter(file: FileWindow, offset: number): boolean {
   const wanted = Buffer.allocUnsafe(4);
   wanted.writeUInt32LE(magic);
   for (let at = offset; at + frameHeaderBytes <= file.size; at += step) {
-    // Steps overlap, so that a magic number across their border is seen.
+    // Steps overlap, so that a magic number on their boundary is found.
     const bytes = file.bytes(at, Math.min(step + wanted.length, file.size - at));
     for (let found = bytes.indexOf(wanted); found >= 0; found = bytes.indexOf(wanted, found + 1)) {
       if (readHeader(file, at + found) !== undefined) return true;
@@ -122,7 +122,7 @@ function isZeroFrom(file: FileWindow, offset: number): boolean {
   return true;
 }
 
-/** True when a sector's part of these bytes reads as zeros alone: it never reached the disk. */
+/** True if the bytes within any one sector are all zero, which suggests that the sector never reached the disk. */
 function hasZeroedSector(bytes: Buffer, offset: number): boolean {
   let start = 0;
   while (start < bytes.length) {

@@ -1,4 +1,4 @@
-/** Where entries are in the log's files, and how they are read back one stretch at a time. */
+/** An index of where entries are in the log's files, used to read them back. */
 import type { Entry } from '../core/types.js';
 import type { Disk } from './disk.js';
 import type { FileCipher } from './file-cipher.js';
@@ -8,33 +8,33 @@ import { readFrame } from './frame.js';
 import { decodeBatch } from './records.js';
 import { EntryList } from './wal-content.js';
 
-/** A frame, as reading can begin there. */
+/** The position of a frame, with everything needed to start reading there. */
 export interface FramePlace {
   segment: { path: string; cipher: FileCipher };
   offset: number;
-  /** Of the frame before. */
+  /** The chain checksum of the previous frame. */
   chain: number;
 }
 
 export interface EntryRange {
   from: number;
   through: number;
-  /** Of the entries' data. One alone always comes. */
+  /** The limit on the entries' data. At least one entry is always returned. */
   bytesMax: number;
 }
 
-/** Between two places known in a segment: reading begins at most so far before what is wanted. */
+/** The distance between indexed frames in a segment. A read starts at most about this far before the wanted entry. */
 const stretchBytes = 64 * 1024;
 
 /**
- * Known is the place of one frame in every stretch. Each stands for the entries from its first one to the next place's:
- * there the log goes on without a break, and what was replaced since is not in it.
+ * A sparse index with one frame per stretch of the log. Each place covers the entries from its `first` up to the next
+ * place's `first`. Those entries are consecutive on disk, and none of them has been replaced.
  */
 export class LogPlaces {
   #places: (FramePlace & { first: number })[] = [];
   #last = 0;
 
-  /** A frame with entries from `first`, the lowest, to `last` was added to the log. */
+  /** Records that a frame was appended. `first` is its lowest index, and `last` is the index of its last entry. */
   add(first: number, last: number, frame: FramePlace): void {
     if (last === 0) return;
     const follows = first === this.#last + 1;
@@ -45,12 +45,12 @@ export class LogPlaces {
     if (!follows || !isNear) this.#places.push({ ...frame, first });
   }
 
-  /** The segment is gone. */
+  /** Called when the segment has been removed. */
   forget(segment: FramePlace['segment']): void {
     this.#places = this.#places.filter((place) => place.segment !== segment);
   }
 
-  /** Throws `data-damaged`. */
+  /** Throws `data-damaged` if a frame is corrupt. */
   read(disk: Disk, { from, through, bytesMax }: EntryRange): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
@@ -71,7 +71,7 @@ export class LogPlaces {
   }
 }
 
-/** Entries from `next` to before `end`, which follow each other from this place on. */
+/** Yields the entries from `next` up to but excluding `end`, which are consecutive from this place on. */
 function* stretchFrom(
   disk: Disk,
   { segment: { path, cipher }, ...place }: FramePlace,

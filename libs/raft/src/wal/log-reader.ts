@@ -50,8 +50,8 @@ export function segmentFile(sequence: number): string {
 }
 
 /**
- * An unfinished frame at the very end is reported; any other mismatch is refused with `data-damaged`, which names file
- * and offset. `visit` may throw a RangeError, which is refused the same way.
+ * Reports a torn frame at the very end of the log. Any other mismatch throws `data-damaged` with the file and offset. A
+ * RangeError from `visit` is reported the same way.
  */
 export function readLog(disk: Disk, dir: string, owner: FileOwner, visit: VisitBatch): LogRead {
   const names = disk.list(dir).filter((name) => segmentName.test(name));
@@ -131,9 +131,9 @@ function readSegment(
 
 interface SegmentFields {
   sequence: number;
-  /** Of the last frame in the segment before. */
+  /** The chain checksum of the last frame in the previous segment. */
   chain: number;
-  /** Goes along, so that older segments can be removed before this one holds a frame. */
+  /** Repeated in each header, so that older segments can be removed before this one has a frame. */
   hardState: HardState;
 }
 

@@ -1,11 +1,12 @@
 /// <reference lib="es2024.sharedmemory" />
 /**
- * Mailbox between the driver's thread and the storage's: requests one way, replies the other, each in order and numbered.
+ * Passes requests from the driver's thread to the storage thread, and replies back. Both are numbered and stay in
+ * order.
  *
- * A message port costs more than the write itself: both ends serialize, and wake by way of an event loop. So the batch of
- * a write lies in shared memory, and a counter is all that either side waits on: the storage's thread sleeps on it (it has
- * no event loop to keep), the driver's is called back. Large and rare messages go through a port, and are there before the
- * counter says so.
+ * A message port would cost more than the write itself, because both ends serialize and are woken through an event
+ * loop. So a write's batch is put in shared memory, and each side waits only on a counter. The storage thread blocks on
+ * it, since it has no event loop to serve, and the driver gets a callback. Large or rare messages go through a port,
+ * and are posted before the counter announces them.
  */
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import type { HardState } from '../core/types.js';
@@ -14,11 +15,11 @@ import type { StorageReply, StorageRequest } from './storage.js';
 /** Room for the payload and hard state of one write; larger ones go through the port. */
 const slotBytes = 512 * 1024;
 
-/** Places in the counters. They run over after 2^32 requests, so they are compared for equality alone. */
+/** Indexes into the counters. Counters wrap around after 2^32 requests, so they are only compared for equality. */
 const place = {
   requested: 0,
   answered: 1,
-  /** The request that lies in the slot. */
+  /** The number of the request that is in the slot. */
   inSlot: 2,
   payloadBytes: 3,
   hardStateBytes: 4,
@@ -37,7 +38,7 @@ export interface MailboxEnd {
 
 class Memory {
   readonly counters: Int32Array;
-  /** Of the first and the last entry in the slot. */
+  /** The indexes of the first and the last entry in the slot. */
   readonly #indexes: Float64Array;
   readonly #slot: Uint8Array;
 
@@ -55,7 +56,7 @@ class Memory {
     Atomics.store(this.counters, at, value);
   }
 
-  /** False when it does not fit. The slot is free: one write is under way at a time. */
+  /** Returns false if the batch does not fit. The slot must be free: only one write uses it at a time. */
   put(number: number, { batch }: Extract<StorageRequest, { kind: 'append' }>): boolean {
     const hardState = Buffer.from(JSON.stringify(batch.hardState), 'utf8');
     const { payload } = batch;
@@ -126,7 +127,7 @@ export class Mailbox {
     if (!this.#isWatching) void this.#watch();
   }
 
-  /** Ends the mailbox: everybody who waits gets this reply. */
+  /** Closes the mailbox, and gives this reply to all pending requests. */
   end(reply: StorageReply): void {
     for (const done of this.#waiting.splice(0)) done(reply);
     this.#answered = this.#requested;
@@ -161,7 +162,9 @@ export class Mailbox {
 
   #fetched: Fetched | undefined;
 
-  /** Every reply that is not just "done" is in the port, with its number. */
+  /**
+   * Returns the reply to a request. Every reply other than `done` arrives through the port, with its request's number.
+   */
   #replyOf(number: number, lastByPort: number): StorageReply {
     if (this.#fetched === undefined && ((lastByPort - number) | 0) >= 0) {
       const received = receiveMessageOnPort(this.#port);
@@ -174,7 +177,7 @@ export class Mailbox {
   }
 }
 
-/** The storage's end: carries out one request after the other until `handle` says that it was the last. */
+/** The storage thread's end. Handles requests one at a time until `handle` returns `isLast`. */
 export function serveMailbox(
   end: MailboxEnd,
   handle: (request: StorageRequest) => { reply: StorageReply; isLast: boolean },

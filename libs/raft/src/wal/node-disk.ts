@@ -61,7 +61,7 @@ class NodeFile implements DiskFile {
     return filled;
   }
 
-  /** A single write may be short without failing, on a disk that is nearly full for one. */
+  /** A single write can be short without failing, for example on a nearly full disk. */
   write(bytes: Uint8Array, position: number): void {
     let written = 0;
     while (written < bytes.length) {

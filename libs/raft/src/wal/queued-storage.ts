@@ -1,6 +1,6 @@
 /**
- * The driver's end of the storage: joins batches that come while a write is under way (group commit), and hands snapshots
- * over in pieces.
+ * The driver's end of the storage. Merges the batches that arrive during a write (group commit), and passes snapshots
+ * on in pieces.
  */
 import { EnxameError } from '#libs/model';
 import type { Entry, SnapshotMeta } from '../core/types.js';
@@ -19,7 +19,7 @@ import type {
   StoredSnapshot,
 } from './storage.js';
 
-/** Chunks of a snapshot handed over together. */
+/** Snapshot chunks are passed to the storage in groups of about this size. */
 const handOverBytes = 256 * 1024;
 
 export class QueuedStorage implements RaftStorage {
@@ -51,7 +51,8 @@ export class QueuedStorage implements RaftStorage {
     if (this.#waiting === undefined || batch.snapshot !== undefined) {
       this.#waiting = { ...batch, entries: [...batch.entries], sequence };
     } else {
-      // Entries may simply follow: a later one replaces an earlier one of its index when the log is read.
+      // Entries can simply be appended: when the log is read, a later entry replaces an earlier one with the same
+      // index.
       this.#waiting.hardState = batch.hardState;
       this.#waiting.sequence = sequence;
       for (const entry of batch.entries) this.#waiting.entries.push(entry);
@@ -89,7 +90,7 @@ export class QueuedStorage implements RaftStorage {
       for (const chunk of chunks) {
         gathered.push(chunk);
         gatheredBytes += chunk.length;
-        // Each wait also lets the event loop turn.
+        // Each wait also yields to the event loop.
         if (gatheredBytes >= handOverBytes) await handOver();
       }
       await handOver();
@@ -166,7 +167,7 @@ export class QueuedStorage implements RaftStorage {
     });
   }
 
-  /** False after a failure; a fatal one ends everything. */
+  /** Returns false if the reply is a failure. A fatal failure also stops the storage. */
   #check(reply: StorageReply): boolean {
     if (reply.kind !== 'failed') return true;
     if (reply.isFatal && this.#failure === undefined) {

@@ -1,10 +1,12 @@
-/** Payload of a frame: the hard state, then entries, or the snapshot that the log begins after. */
+/**
+ * The payload of a frame: the hard state and entries, optionally preceded by the snapshot after which the log begins.
+ */
 import type { Entry, HardState, SnapshotMeta } from '../core/types.js';
 
 export interface WalBatch {
   hardState: HardState;
   entries: readonly Entry[];
-  /** The log up to here is gone; `entries` follow the snapshot. */
+  /** If set, the log before this batch is discarded, and `entries` follow the snapshot. */
   snapshot?: SnapshotMeta;
 }
 
@@ -13,7 +15,7 @@ const entryKinds = ['noop', 'data', 'membership'] as const satisfies readonly En
 /** kind u8, entry kind u8, index u48, term u48, data length u32. */
 const entryHeaderBytes = 18;
 
-/** The parts of the payload, entry data not copied. */
+/** Returns the payload as a list of buffers, without copying the entries' data. */
 function encodeBatch(batch: WalBatch): Uint8Array[] {
   const parts: Uint8Array[] = [];
   if (batch.snapshot !== undefined) parts.push(encodeJson(recordKind.snapshot, batch.snapshot));
@@ -36,10 +38,10 @@ function encodeEntries(entries: readonly Entry[]): Uint8Array[] {
   return parts;
 }
 
-/** A batch ready for the log's thread: one buffer that can be handed over without a copy. */
+/** A batch encoded as one buffer, which can be transferred to the log's thread without a copy. */
 export interface PackedBatch {
   payload: Uint8Array<ArrayBuffer>;
-  /** The lowest index of an entry, and that of the last one; 0 when there is none. */
+  /** The lowest entry index, and the index of the last entry. Both are 0 if there are no entries. */
   firstIndex: number;
   lastIndex: number;
   hardState: HardState;
@@ -61,12 +63,12 @@ export function packBatch(batch: WalBatch): PackedBatch {
   return { payload, firstIndex: lowestIndex(entries), lastIndex: entries.at(-1)?.index ?? 0, hardState };
 }
 
-/** Writes that were joined may hold entries that take the place of others before them. */
+/** The first entry is not always the lowest: in merged writes, later entries may replace earlier ones. */
 export function lowestIndex(entries: readonly Entry[]): number {
   return entries.reduce((lowest, { index }) => Math.min(lowest, index), entries[0]?.index ?? 0);
 }
 
-/** Entries alone, to be read by `decodeBatch`. */
+/** Encodes only entries, in the format that `decodeBatch` reads. */
 export function packEntries(entries: readonly Entry[]): Uint8Array<ArrayBuffer> {
   return join(encodeEntries(entries));
 }
@@ -77,7 +79,7 @@ export interface ReadBatch {
   entries: Entry[];
 }
 
-/** Throws RangeError or SyntaxError on bytes that no writer made; the caller knows which file they are in. */
+/** Throws a RangeError or SyntaxError on malformed bytes. The caller adds the file's name. */
 export function decodeBatch(payload: Buffer): ReadBatch {
   const batch: ReadBatch = { entries: [] };
   let at = 0;
@@ -93,7 +95,7 @@ export function decodeBatch(payload: Buffer): ReadBatch {
         kind: entryKind,
         index: payload.readUIntLE(at + 2, 6),
         term: payload.readUIntLE(at + 8, 6),
-        // No copy: a frame's entries come and go together.
+        // No copy is needed, because a frame's entries have about the same lifetime.
         data: payload.subarray(at + entryHeaderBytes, end),
       });
       at = end;

@@ -3,7 +3,7 @@ import { crc32c } from './crc32c.js';
 
 export const encodedSumBytes = 14;
 
-/** Checksum of a snapshot's content, by which two members compare it: number, bytes and CRC of the chunks. */
+/** A summary of a snapshot's content that lets two members compare snapshots: the chunks' count, total size and CRC. */
 export class ContentSum {
   chunkCount = 0;
   #bytes = 0;
@@ -21,7 +21,7 @@ export class ContentSum {
     return `${index}-${term}-${this.chunkCount}-${this.#bytes}-${this.#checksum.toString(16)}`;
   }
 
-  /** The end of a snapshot file. */
+  /** Encodes the last record of a snapshot file. */
   encode(): Buffer {
     const end = Buffer.allocUnsafe(encodedSumBytes);
     end.writeUInt32LE(this.chunkCount, 0);

@@ -1,6 +1,7 @@
 /**
- * Snapshots: `<index>-<term>.snapshot`, a chain of frames: a header, the state machine's chunks, an end with
- * their number and checksum. A file gets its name only when it is whole and durable, so one that does not check is damage.
+ * A snapshot file, `<index>-<term>.snapshot`, is a chain of frames: a header, the state machine's chunks, and a trailer
+ * with their count and checksum. A file gets its final name only when it is complete and durable, so any failed check
+ * means corruption.
  */
 import { join } from 'node:path';
 import { EnxameError } from '#libs/model';
@@ -17,7 +18,7 @@ const fileName = /^([0-9]{16})-([0-9]+)\.snapshot$/;
 /** Written and synced in steps of this size, so that the log never waits behind more than one of them. */
 const stepBytes = 1024 * 1024;
 
-/** Writes a snapshot beside the ones that are there; `finish` gives it its name. */
+/** Writes a snapshot to a temporary file, which `finish` renames. */
 export class SnapshotFileWriter {
   readonly #temporary: string;
   readonly #file: DiskFile;
@@ -32,7 +33,7 @@ export class SnapshotFileWriter {
   readonly #dir: string;
   readonly #meta: SnapshotMeta;
 
-  /** `handle` tells apart two writers at work at once. */
+  /** `handle` distinguishes the temporary files of concurrent writers. */
   constructor(disk: Disk, dir: string, meta: SnapshotMeta, owner: FileOwner, handle: number) {
     this.#disk = disk;
     this.#dir = dir;
@@ -63,7 +64,7 @@ export class SnapshotFileWriter {
     if (this.#bufferedBytes >= stepBytes) this.#flush();
   }
 
-  /** Refuses content that is not what `expectedId` names. */
+  /** Throws `data-damaged` if the content does not match `expectedId`. */
   finish(expectedId: string | undefined): void {
     const id = this.#sum.idFor(this.#meta);
     if (expectedId !== undefined && id !== expectedId) {
@@ -115,7 +116,7 @@ export class SnapshotFileWriter {
   }
 }
 
-/** Reads one chunk after the other. A frame that does not check is refused with `data-damaged`, file and offset. */
+/** Reads a snapshot's chunks in order. A corrupt frame throws `data-damaged` with the file and offset. */
 export class SnapshotFileReader {
   readonly meta: SnapshotMeta;
   readonly keyId: string | undefined;
@@ -153,7 +154,7 @@ export class SnapshotFileReader {
     return this.#sum.chunkCount;
   }
 
-  /** The next chunk; undefined, however often it is asked for, after the last one. */
+  /** Returns the next chunk. After the last one, every call returns undefined. */
   next(): Buffer | undefined {
     const at = this.#position;
     const read = readFrame(this.#file, at, this.#chain);
@@ -170,7 +171,7 @@ export class SnapshotFileReader {
     return payload;
   }
 
-  /** Id from the end of the file, against which the chunks are checked when they are read. */
+  /** Returns the id from the file's trailer. The chunks are checked against it as they are read. */
   id(): string {
     const isEncrypted = this.keyId !== undefined;
     const endBytes = encodedSumBytes + (isEncrypted ? cipherExtraBytes : 0);
@@ -192,7 +193,7 @@ export class SnapshotFileReader {
   }
 }
 
-/** The newest snapshot, its chunks read as they are taken, or undefined when there is none. */
+/** Returns the newest snapshot, or undefined if there is none. Its chunks are read lazily. */
 export function newestSnapshot(disk: Disk, dir: string, owner: FileOwner): StoredSnapshot | undefined {
   const path = newestSnapshotPath(disk, dir);
   if (path === undefined) return undefined;
@@ -221,7 +222,7 @@ export function newestMeta(disk: Disk, dir: string, owner: FileOwner): SnapshotM
   return reader.meta;
 }
 
-/** Removes all but the newest snapshots. */
+/** Removes all snapshots except the newest and the `kept` ones before it. */
 export function removeOldSnapshots(disk: Disk, dir: string, kept: number): void {
   const names = snapshotNames(disk, dir);
   for (const name of names.slice(0, Math.max(0, names.length - 1 - kept))) disk.remove(join(dir, name));
@@ -232,7 +233,7 @@ export function snapshotPaths(disk: Disk, dir: string): string[] {
   return snapshotNames(disk, dir).map((name) => join(dir, name));
 }
 
-/** Ids of the keys of all snapshots. */
+/** Returns the ids of the keys that encrypt the snapshots. */
 export function snapshotKeyIds(disk: Disk, dir: string, owner: FileOwner): string[] {
   return snapshotPaths(disk, dir).flatMap((path) => {
     const reader = new SnapshotFileReader(disk, path, owner);

@@ -4,9 +4,10 @@ import type { WalBatch } from './records.js';
 import type { LogShape } from './wal-content.js';
 
 /**
- * A snapshot from the leader is durable before the log's note of it is. After a crash between the two, the log ends
- * before the snapshot, or goes on from another entry in its place: the note is to be written now, lest later entries
- * follow a gap, or old ones follow what they never followed.
+ * A snapshot from the leader is made durable before the log's marker for it. After a crash between the two, the log
+ * ends before the snapshot, or has a conflicting entry at the snapshot's index. This returns the missing marker, which
+ * must be written now. Otherwise new entries would follow a gap, or old entries would follow a snapshot that they
+ * conflict with.
  */
 export function joinSnapshot(
   log: Pick<LogShape, 'outline' | 'termAtSnapshot' | 'snapshot'>,
@@ -14,13 +15,14 @@ export function joinSnapshot(
   meta: SnapshotMeta | undefined,
 ): WalBatch | undefined {
   if (meta === undefined || log.snapshot?.index === meta.index) return undefined;
-  // Entries up to an own snapshot may be gone from the log, or still be there; the ones after it follow.
+  // After this member's own snapshot, the entries that it covers may already be gone from the log. The rest follow it
+  // correctly.
   if (log.outline !== undefined && log.outline.first > meta.index) return undefined;
   if (log.termAtSnapshot === meta.term) return undefined;
   return {
     snapshot: meta,
     entries: [],
-    // The snapshot's term is known here now, from its leader; no vote was given in it.
+    // If the snapshot's term is newer, adopt it. This member has not voted in that term.
     hardState:
       meta.term > hardState.term
         ? { term: meta.term, commit: meta.index }

@@ -1,4 +1,7 @@
-/** The storage's own thread. Its synchronous writes block nobody, and a busy thread pool does not delay them. */
+/**
+ * The storage's worker thread. Its synchronous writes do not block the main thread, and a busy thread pool does not
+ * delay them.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { DiskStorage, failure } from './disk-storage.js';
 import { nodeDisk } from './node-disk.js';
@@ -25,7 +28,7 @@ function reply(message: WorkerReply, transfer: readonly ArrayBuffer[] = []): voi
 
 try {
   const { storage, found, payloads } = DiskStorage.open(nodeDisk, options);
-  // The reader takes the bytes themselves: the log is in memory once.
+  // Transfer the buffers instead of copying them, so that the log is in memory only once.
   const buffers = payloads.map((payload) => payload.buffer);
   reply({ kind: 'opened', found, payloads }, buffers);
   serveMailbox(mailbox, (request) => {

@@ -7,16 +7,16 @@ import type { PackedBatch, WalBatch } from './records.js';
 import type { WalContent } from './wal-content.js';
 
 export interface StorageOptions {
-  /** Made when missing. One process at a time. */
+  /** Created if missing. Only one process may use it at a time. */
   dir: string;
   segmentBytesMax: number;
-  /** A log with more bytes after its snapshot is not brought to memory when it is opened. */
+  /** If the log after the snapshot is larger than this, it is not loaded into memory when it is opened. */
   heldBytesMax: number;
-  /** Snapshots kept beside the newest one. */
+  /** The number of snapshots kept in addition to the newest. */
   keptSnapshots: number;
-  /** Once known: a log of another cluster is refused. */
+  /** If set, a log that belongs to another cluster is refused. */
   clusterId?: string;
-  /** The first one encrypts what is written; the others only read. None: nothing is encrypted. */
+  /** The first key encrypts new data, and the others are only used for reading. Without keys, nothing is encrypted. */
   keys?: readonly StorageKey[];
 }
 
@@ -29,7 +29,9 @@ export interface StorageEvents {
   failed(error: EnxameError): void;
 }
 
-/** Rejects with `data-damaged` (file and offset in the message) or `conflict` (folder in use). */
+/**
+ * Rejects with `data-damaged` (with the file and offset in the message), or with `conflict` if the directory is in use.
+ */
 export type OpenStorage = (options: StorageOptions, events: StorageEvents) => Promise<OpenedStorage>;
 
 export interface OpenedStorage {
@@ -38,25 +40,28 @@ export interface OpenedStorage {
 }
 
 export interface RaftStorage {
-  /** `sequence` only grows; `persisted` is called for the last one of each group. */
+  /**
+   * `sequence` must increase. Batches may be written together, and `persisted` is called only for the last one of each
+   * write.
+   */
   append(batch: WalBatch, sequence: number): void;
-  /** Reads durable entries, which a write under way may be about to replace. A rejection was told to `failed`. */
+  /** Reads durable entries, which a pending write may be about to replace. A rejection is also reported to `failed`. */
   readEntries(range: EntryRange): Promise<readonly Entry[]>;
-  /** The log through `index` is not needed any more. */
+  /** Allows the log through `index` to be deleted. */
   release(index: number): void;
-  /** The chunks are read from the disk as they are taken. Throws `data-damaged`. */
+  /** The chunks are read from disk lazily. Throws `data-damaged` if the file is corrupt. */
   newestSnapshot(): StoredSnapshot | undefined;
-  /** Visible as the newest one only when it is whole and durable. A rejection has changed nothing. */
+  /** The snapshot becomes the newest one only once it is complete and durable. If this rejects, nothing has changed. */
   writeSnapshot(meta: SnapshotMeta, chunks: Iterable<Uint8Array>): Promise<void>;
-  /** The newest snapshot, to be sent to another member; it stays readable while newer ones take its place. */
+  /** Opens the newest snapshot for sending to another member. It stays readable even if newer snapshots replace it. */
   openSnapshot(): Promise<SnapshotReader | undefined>;
-  /** A snapshot from another member. */
+  /** Starts writing a snapshot that another member sends. */
   receiveSnapshot(meta: SnapshotMeta, id: string): Promise<SnapshotWriter>;
-  /** Holds from the next write on. Earlier keys go along for as long as a file needs them. */
+  /** Takes effect from the next write. Earlier keys must still be passed as long as any file needs them. */
   adjust(options: StorageAdjustment): Promise<void>;
   /** Ids of the keys that files on the disk are encrypted with. */
   keyIdsInUse(): Promise<readonly string[]>;
-  /** Waits for everything appended before. */
+  /** Waits until all appended batches are written. */
   close(): Promise<void>;
 }
 
@@ -67,22 +72,22 @@ export interface StoredSnapshot {
 
 export interface SnapshotReader {
   meta: SnapshotMeta;
-  /** Names the content, with a checksum of it: equal ids, equal chunks. */
+  /** Identifies the content, and includes its checksum. The same id means the same chunks. */
   id: string;
-  /** The chunk of this number, the first being 0; undefined after the last one. */
+  /** Returns the chunk with this zero-based number, or undefined after the last chunk. */
   read(number: number): Promise<Uint8Array | undefined>;
   close(): Promise<void>;
 }
 
 export interface SnapshotWriter {
   /**
-   * Takes chunks in order and resolves with the number it wants next. A chunk of another number is left, so a stream
-   * that broke can go on from there.
+   * Accepts chunks in order, and resolves with the number of the next one. A chunk with another number is ignored, so a
+   * broken stream can resume from the returned number.
    */
   write(number: number, chunk: Uint8Array): Promise<number>;
-  /** Makes it the newest snapshot, durably; rejects with `data-damaged` when it is not what its id names. */
+  /** Durably makes this the newest snapshot. Rejects with `data-damaged` if the content does not match its id. */
   finish(): Promise<void>;
-  /** Leaves nothing behind. */
+  /** Removes the partial snapshot. */
   abort(): Promise<void>;
 }
 
@@ -109,12 +114,12 @@ export type StorageReply =
   | { kind: 'wanted'; number: number }
   | { kind: 'snapshot'; snapshot: { meta: SnapshotMeta; id: string } | undefined }
   | { kind: 'chunk'; chunk: Uint8Array | undefined }
-  /** `isFatal`: what is on disk is what was acknowledged, and nothing more will be written. */
+  /** With `isFatal`, nothing more will be written. Everything that was acknowledged is on disk. */
   | { kind: 'failed'; code: ErrorCode; message: string; isFatal: boolean };
 
 /** Answers every request once, in order, and never before `send` has returned. */
 export interface StorageChannel {
   send(request: StorageRequest, done: (reply: StorageReply) => void): void;
-  /** After `close` was answered, or a fatal failure. */
+  /** Called after `close` has been answered, or after a fatal failure. */
   end(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** The storage in a worker thread over this machine's disk, with the folder locked against other processes. */
+/** Runs the storage in a worker thread on this machine's disk, with the directory locked against other processes. */
 import { Worker } from 'node:worker_threads';
 import { EnxameError } from '#libs/model';
 import { readNewestSnapshot } from './disk-storage.js';

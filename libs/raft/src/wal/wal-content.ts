@@ -1,4 +1,4 @@
-/** Content of a log as read from its records, of which later ones replace earlier ones. */
+/** The content of a log, built from its records. Later records replace earlier ones. */
 import { addToOutline, emptyOutline, termInOutline } from '../core/outline.js';
 import type { Entry, HardState, LogOutline, SnapshotMeta } from '../core/types.js';
 import { decodeBatch, type ReadBatch } from './records.js';
@@ -9,9 +9,9 @@ export interface WalContent {
   snapshot?: SnapshotMeta;
   /** At least the entries after the newest snapshot file. */
   entries: Entry[];
-  /** In place of the entries, when they are too many for memory. */
+  /** Set instead of `entries` if they do not fit in memory. */
   outline?: LogOutline;
-  /** Set when an unfinished write was cut off the end. Nothing of it had been acknowledged. */
+  /** Set if an incomplete write was cut off the end. None of it had been acknowledged. */
   torn?: { file: string; offset: number; bytes: number };
 }
 
@@ -44,7 +44,7 @@ export class EntryList {
   }
 }
 
-/** Payloads of the frames that matter, in buffers of their own, for as long as they are not too much for memory. */
+/** Keeps copies of the needed frames' payloads, unless their total size exceeds the limit. */
 export class PayloadList {
   #payloads: Uint8Array<ArrayBuffer>[] = [];
   #bytes = 0;
@@ -78,7 +78,7 @@ export class PayloadList {
   }
 }
 
-/** Follows a log while it is read, when a snapshot stands for every entry through `after`. */
+/** Builds a log's outline while it is read. A snapshot covers all entries through `after`. */
 export class LogShape {
   /** Undefined while there are no entries. */
   outline: LogOutline | undefined;
@@ -95,7 +95,10 @@ export class LogShape {
     return this.outline && termInOutline(this.outline, this.#after);
   }
 
-  /** True when the frame matters. Throws RangeError on a gap between entries. */
+  /**
+   * Returns true if the frame is needed to rebuild the log after the snapshot. Throws a RangeError on a gap between
+   * entries.
+   */
   take({ entries, snapshot }: ReadBatch): boolean {
     if (snapshot !== undefined) {
       this.snapshot = snapshot;
@@ -103,7 +106,8 @@ export class LogShape {
       this.#hasKept = false;
     }
     for (const entry of entries) this.#follow(entry);
-    // An old entry may take others with it that came before; then those that follow it are needed as well.
+    // Once a frame is kept, keep all later ones too: even an entry with an old index may replace entries that were
+    // kept.
     this.#hasKept ||= entries.some(({ index }) => index > this.#after);
     return snapshot !== undefined || (this.#hasKept && entries.length > 0);
   }

@@ -1,7 +1,7 @@
 /**
- * The write-ahead log: numbered segment files of frames. Everything here is synchronous and belongs in a thread of
- * its own. `append` returns when the batch is durable, or throws and has written nothing that a later `append`
- * or `openWal` would see.
+ * The write-ahead log: numbered segment files of frames. Everything here is synchronous, and belongs in a separate
+ * thread. `append` either returns when the batch is durable, or throws and leaves nothing that a later `append` or
+ * `openWal` would see.
  */
 import { join } from 'node:path';
 import type { Entry, HardState } from '../core/types.js';
@@ -15,16 +15,18 @@ import { lowestIndex, type PackedBatch } from './records.js';
 import type { Found } from './wal-content.js';
 
 export interface WalOptions {
-  /** A new segment is begun once the current one is larger. */
+  /** A new segment is started once the current one exceeds this size. */
   segmentBytesMax: number;
 }
 
-/** Room is set aside in steps, by writing zeros: within it a sync has no new length and no new block to record. */
+/**
+ * The file is preallocated with zeros in steps of this size, so that most syncs have no new length or block to record.
+ */
 const setAsideBytes = 256 * 1024;
 
 export class Wal {
   #file: DiskFile;
-  /** Length of the file: from `end.offset` to here are zeros. */
+  /** The length of the file. The bytes from `end.offset` up to it are zeros. */
   #size: number;
 
   readonly #disk: Disk;
@@ -78,7 +80,7 @@ export class Wal {
     this.#hardState = batch.hardState;
   }
 
-  /** Entries that were appended and not released. Throws `data-damaged`. */
+  /** Reads entries that were appended and not released. Throws `data-damaged` if a frame is corrupt. */
   read(range: EntryRange): Entry[] {
     return this.#places.read(this.#disk, range);
   }
@@ -126,13 +128,16 @@ export class Wal {
     }
   }
 
-  /** Part of a frame may be in the file. Should cutting it fail as well, opening will: the frame is not whole. */
+  /**
+   * Removes any partial frame after a failed write. If this fails too, the next `openWal` cuts off the incomplete
+   * frame.
+   */
   #tryToCut(offset: number): void {
     try {
       this.#file.truncate(offset);
       this.#size = offset;
     } catch {
-      // The first error is the one to tell.
+      // The caller reports the original error.
     }
   }
 
@@ -162,7 +167,7 @@ export class Wal {
   }
 }
 
-/** Reads the whole log, cuts an unfinished frame off its end, and is ready to go on. Otherwise as `readLog`. */
+/** Reads the whole log like `readLog`, cuts any torn frame off its end, and opens it for appending. */
 export function openWal(
   disk: Disk,
   dir: string,
@@ -196,8 +201,8 @@ export function openWal(
 }
 
 /**
- * Syncs the log that was read: the last frames may be in the kernel's cache alone, of a process that was killed between a
- * write and its sync. From now on they count as durable.
+ * Syncs the log that was just read. If the previous process was killed between a write and its sync, the last frames
+ * may only be in the page cache, yet from now on they count as durable.
  */
 function settle(disk: Disk, last: Segment | undefined, cutAt: number | undefined): void {
   if (last === undefined) return;
@@ -210,7 +215,10 @@ function settle(disk: Disk, last: Segment | undefined, cutAt: number | undefined
   }
 }
 
-/** The file gets its name only when it is whole, so a segment without a header is damage, never a crash. */
+/**
+ * The file gets its final name only when its header is complete, so a segment without a header means corruption, never
+ * a crash.
+ */
 function createSegment(
   disk: Disk,
   dir: string,

@@ -29,7 +29,7 @@ export function wrapProposal(header: SessionHeader, data: Uint8Array): Uint8Arra
   return entry;
 }
 
-/** Undefined for bytes that no proposer wrote. The data are a view. */
+/** Returns undefined if the bytes are not a valid envelope. `data` is a view, not a copy. */
 export function unwrapProposal(entry: Uint8Array): { header: SessionHeader; data: Uint8Array } | undefined {
   if (entry.length < envelopeBytes || entry[0] !== format) return undefined;
   const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.byteLength);

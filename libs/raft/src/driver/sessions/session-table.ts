@@ -1,18 +1,18 @@
 /**
- * Session table of applied proposals: the part of the replicated state that makes a repeated proposal harmless
- * (Ongaro's thesis, 6.3). Every member keeps the same table, since it changes by applied entries alone.
+ * The session table records which proposals were applied, so that repeating a proposal is harmless (Ongaro's thesis,
+ * 6.3). It is part of the replicated state: only applied entries change it, so all members have the same table.
  *
- * A session is one run of one member's process. Its proposals may be applied out of order, so the table remembers
- * each one above the mark through which the proposer waits for nothing. The table is bounded: the session that was
- * used longest ago goes first, and from then on a proposal of an unknown session that began before the last use of
- * any session that went is refused: it might have been applied already.
+ * A session is one run of one member's process. Its proposals may be applied out of order, so the table remembers each
+ * one above `settled`, the sequence up to which the proposer no longer waits. The table is bounded, and evicts the
+ * least recently used session. After that, a proposal from an unknown session is refused if that session began before
+ * the last use of an evicted one, because the proposal may already have been applied.
  */
 import type { SessionHeader } from './envelope.js';
 
-/** The same on every member, or their tables would differ. */
+/** Must be the same on every member, or their tables would differ. */
 export const sessionsMax = 1024;
 
-/** `expired`: the session is not known any more; nothing was done. */
+/** `expired` means that the session is no longer known, so the proposal was not applied. */
 export type Verdict = 'first' | 'repeated' | 'expired';
 
 interface Session {
@@ -28,10 +28,10 @@ type Stored = [id: number, bornAt: number, settled: number, usedAt: number, appl
 
 export class SessionTable {
   readonly #sessions = new Map<number, Session>();
-  /** No session that was used at or before this index is sure to be here. */
+  /** Sessions last used at or before this index may have been evicted. */
   #evictedThrough = 0;
 
-  /** Takes note of the proposal in the entry at `index`. Only a `first` one is to be applied. */
+  /** Records the proposal in the entry at `index`. It must be applied only if the verdict is `first`. */
   take(header: SessionHeader, index: number): Verdict {
     const session = this.#find(header) ?? this.#begin(header);
     if (session === undefined) return 'expired';

@@ -1,6 +1,6 @@
 /**
- * A program for tests that kill it: many writers at once, each line printed once it is acknowledged.
- * Arguments: the data folder, and a word that begins every line.
+ * A program that tests kill. It runs several concurrent writers, and prints each line once it is acknowledged. Its
+ * arguments are the data directory and a prefix for the lines.
  */
 import { createRaftNode } from '../raft-node.js';
 import { systemClock } from '../system-clock.js';

@@ -1,7 +1,7 @@
 /**
- * A program for tests that kill it: one member of a group over gRPC and real files, with writers that never end. It
- * prints each line once it is acknowledged as `ack LINE`. On any input the writers end; then it prints
- * `ledger JSON`, all that its state machine holds. Its configuration is the first argument, JSON.
+ * A program that tests kill: one member of a group, over gRPC and real files, with writers that run continuously. It
+ * prints `ack LINE` for each acknowledged line. Any input stops the writers. After a second input it prints `ledger
+ * JSON`, the content of its state machine. The first argument is its configuration as JSON.
  */
 import { once } from 'node:events';
 import { identityFromSubject } from '#libs/pki';
@@ -13,7 +13,7 @@ import { Ledger } from './ledger.js';
 
 export interface GroupMemberConfig {
   id: string;
-  /** Begins every line of this run. */
+  /** The prefix of every line that this run writes. */
   word: string;
   dir: string;
   members: string[];
@@ -60,7 +60,7 @@ async function write(): Promise<void> {
       await node.propose(Buffer.from(line));
       process.stdout.write(`ack ${line}\n`);
     } catch {
-      // The outcome is unknown: the line may be there, once, or not.
+      // The outcome is unknown: the line was applied either once or not at all.
     }
   }
 }
@@ -70,7 +70,7 @@ await once(process.stdin, 'data');
 isWriting = false;
 await Promise.all(writers);
 process.stdout.write('idle\n');
-// The others have to end, too, before this reads what all of them wrote.
+// Wait until the other members have stopped writing too, so that the read sees all their lines.
 await once(process.stdin, 'data');
 await node.readIndex();
 process.stdout.write(`ledger ${JSON.stringify(ledger.lines)}\n`);

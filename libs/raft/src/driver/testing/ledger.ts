@@ -1,6 +1,6 @@
 import type { StateMachine } from '../../contract.js';
 
-/** Remembers what it was fed; its snapshot is the same list. */
+/** A state machine that stores the applied entries as a list of lines. */
 export class Ledger implements StateMachine {
   lines: string[] = [];
 

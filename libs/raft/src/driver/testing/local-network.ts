@@ -1,4 +1,4 @@
-/** A network inside the process: messages as bytes, lost, doubled or held up as a test wishes. */
+/** An in-process network that passes messages as bytes. A test can drop, duplicate or delay them. */
 import type { MemberId } from '../../core/types.js';
 import type { OutgoingSnapshot, PeerMessage, RaftTransport, TransportReceiver } from '../../contract.js';
 import { decodeMessages, encodeMessage } from '../../transport/wire.js';
@@ -6,11 +6,11 @@ import { decodeMessages, encodeMessage } from '../../transport/wire.js';
 export class LocalNetwork {
   readonly #receivers = new Map<MemberId, TransportReceiver>();
   readonly #isolated = new Set<MemberId>();
-  /** False loses the message. */
+  /** Return false to drop the message. */
   passes: (from: MemberId, to: MemberId, message: PeerMessage) => boolean = () => true;
-  /** How often a message arrives. */
+  /** Returns how many copies of a message are delivered. */
   copies: () => number = () => 1;
-  /** Before a chunk of a snapshot goes out; a throw breaks the stream. */
+  /** Called before each snapshot chunk is sent. Throwing breaks the stream. */
   beforeChunk: (to: MemberId, number: number) => void = () => undefined;
 
   isolate(member: MemberId): void {

@@ -1,6 +1,6 @@
 /**
- * Several members in one process, over files in a temporary folder, with a clock that runs as fast as the event loop
- * turns and dice of its own: no test waits for real time, and each does the same every time.
+ * Several members in one process, with files in a temporary directory. The clock advances with the turns of the event
+ * loop and randomness is seeded, so tests never wait for real time and are repeatable.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,7 @@ export class TestGroup {
   #isRunning = true;
   limits: Partial<RaftLimits> = {};
   random = seededRandom(1);
-  /** Given to members that start from now on. */
+  /** Options for the members that are started from now on. */
   overrides: Partial<RaftNodeOptions> = {};
 
   readonly #clock: RaftClock = {
@@ -96,7 +96,7 @@ export class TestGroup {
     return member;
   }
 
-  /** Resolves with the member that leads, among those that are given or all. */
+  /** Waits for a leader among the given members, or among all members, and returns it. */
   async leader(...among: MemberId[]): Promise<TestMember> {
     let leader: TestMember | undefined;
     await this.until(() => {

@@ -1,4 +1,4 @@
-/** A cluster's certificate authority and what its nodes show. */
+/** A test cluster's certificate authority, which issues credentials for its nodes. */
 import type { ClusterId, NodeId } from '#libs/model';
 import {
   checkCertificateRequest,

@@ -1,4 +1,4 @@
-/** A transport on a real server on loopback, and what came out of it. */
+/** A transport on a real loopback server, which records what it receives. */
 import { identityFromSubject } from '#libs/pki';
 import { RpcServer } from '#libs/rpc';
 import type { OutgoingSnapshot, PeerMessage, SnapshotIntake } from '../../contract.js';
@@ -15,10 +15,10 @@ export interface TestPeerOptions {
   limits?: Partial<TransportLimits>;
   /** The node of each member, as far as this one knows. */
   holders?: Record<string, string>;
-  /** Nodes whose certificates are not in force; may change. */
+  /** Nodes whose certificates no longer count. The test may change the set. */
   revoked?: ReadonlySet<string>;
   snapshots?: SnapshotIntake;
-  /** Where others reach it, when not directly. */
+  /** Returns the port of a proxy through which others reach this peer. */
   through?: (port: number) => Promise<number>;
 }
 
@@ -61,7 +61,7 @@ export class TestPeer {
     return peer;
   }
 
-  /** Tells both of each other. */
+  /** Gives each peer the addresses of the others. */
   static introduce(...peers: TestPeer[]): void {
     for (const peer of peers) {
       const others = peers.filter((other) => other !== peer);
